@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
 
 /** Prints a one-line usage error without a stack trace, and exits with code 1. */
-export function refuse(text: string): never {
+export function exitWithError(text: string): never {
   process.stderr.write(`error: ${text}\n`);
   process.exit(1);
 }
@@ -43,20 +43,20 @@ export const readOptions: typeof parseArgs = (config) => {
   try {
     return parseArgs(config);
   } catch (error) {
-    return refuse(error instanceof Error ? error.message : String(error));
+    return exitWithError(error instanceof Error ? error.message : String(error));
   }
 };
 
 /** Parses an integer option of at least `least`, or exits with a usage error. */
-export function wholeOption(name: string, text: string, least = 0): number {
+export function integerOption(name: string, text: string, least = 0): number {
   const value = Number(text);
   if (/^\d+$/.test(text) && Number.isSafeInteger(value) && value >= least) return value;
-  return refuse(`--${name} is ${JSON.stringify(text)}, expected a whole number from ${least} on`);
+  return exitWithError(`--${name} is ${JSON.stringify(text)}, expected a whole number from ${least} on`);
 }
 
 /** Parses a positive number option, or exits with a usage error. */
 export function positiveOption(name: string, text: string): number {
   const value = Number(text);
   if (Number.isFinite(value) && value > 0) return value;
-  return refuse(`--${name} is ${JSON.stringify(text)}, expected a number above 0`);
+  return exitWithError(`--${name} is ${JSON.stringify(text)}, expected a number above 0`);
 }

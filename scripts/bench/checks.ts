@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { RollcallClient } from '../../src/client/client.ts';
 import { planMembers, ProcessCluster } from '../../test/kit/processes/process-cluster.ts';
-import { readOptions, wholeOption } from '../command-line.ts';
+import { readOptions, integerOption } from '../command-line.ts';
 import { usageOf } from './cluster/member-figures.ts';
 
 const help = `Usage: npm run bench -- checks [options]    (after npm run build)
@@ -58,8 +58,8 @@ async function register(client: RollcallClient, count: number, kind: 'tcp' | 'ht
 
 async function main(): Promise<void> {
   if (values.help) return say(help.trimEnd());
-  const count = wholeOption('instances', values.instances, 1);
-  const seconds = wholeOption('seconds', values.seconds, 1);
+  const count = integerOption('instances', values.instances, 1);
+  const seconds = integerOption('seconds', values.seconds, 1);
   const kind = values.kind === 'http' ? 'http' : 'tcp';
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-checks-'));
   const cluster = new ProcessCluster({ directory, members: await planMembers(3) });

@@ -8,7 +8,7 @@ import { buildClient } from './cluster/load-client.ts';
 import { BenchRound, rateRows, type RoundOptions } from './cluster/round.ts';
 import { configurationOf } from './cluster/settings.ts';
 import { figure, type Sample, tableOf } from './cluster/table.ts';
-import { positiveOption, readOptions, refuse, wholeOption } from '../command-line.ts';
+import { positiveOption, readOptions, exitWithError, integerOption } from '../command-line.ts';
 import { EtcdCluster } from './failover/etcd-cluster.ts';
 import type { MeasuredCluster } from './failover/measured-cluster.ts';
 import { RollcallCluster } from './failover/rollcall-cluster.ts';
@@ -52,14 +52,15 @@ if (values.help) {
   process.stdout.write(help);
   process.exit(0);
 }
-const rounds = wholeOption('rounds', values.rounds ?? (values.quick ? '2' : '5'), 1);
+const rounds = integerOption('rounds', values.rounds ?? (values.quick ? '2' : '5'), 1);
 const measuredMs = Math.ceil(positiveOption('seconds', values.seconds ?? (values.quick ? '0.7' : '3')) * 1_000);
-const instances = wholeOption('instances', values.instances, 1);
+const instances = integerOption('instances', values.instances, 1);
 const chosen = new Set(values.rows.split(',').filter((name) => name !== ''));
-for (const name of chosen) if (!groups.includes(name)) refuse(`--rows has "${name}", expected ${groups.join(', ')}`);
-if (values.peer !== undefined && values.peer !== 'etcd') refuse(`--peer is "${values.peer}", expected etcd`);
-if (spawnSync('go', ['version']).status !== 0) refuse('go is not installed');
-if (values.peer !== undefined && spawnSync('etcd', ['--version']).status !== 0) refuse('etcd is not installed');
+for (const name of chosen)
+  if (!groups.includes(name)) exitWithError(`--rows has "${name}", expected ${groups.join(', ')}`);
+if (values.peer !== undefined && values.peer !== 'etcd') exitWithError(`--peer is "${values.peer}", expected etcd`);
+if (spawnSync('go', ['version']).status !== 0) exitWithError('go is not installed');
+if (values.peer !== undefined && spawnSync('etcd', ['--version']).status !== 0) exitWithError('etcd is not installed');
 const stores = values.peer === undefined ? ['Rollcall'] : ['Rollcall', values.peer];
 const extraConfiguration = readSettings();
 
@@ -67,7 +68,7 @@ function readSettings(): string {
   try {
     return configurationOf(values.config);
   } catch (error) {
-    return refuse(`--config: ${error instanceof Error ? error.message : String(error)}`);
+    return exitWithError(`--config: ${error instanceof Error ? error.message : String(error)}`);
   }
 }
 
@@ -81,7 +82,8 @@ async function clusterOf(store: string, directory: string): Promise<MeasuredClus
     ...(values.executable !== undefined && { launcher: resolve(values.executable) }),
     // The client would wait for minutes for a member that has refused its configuration.
     onExit: (id, code) => {
-      if (code !== null && code !== 0) refuse(`member ${id} has ended with code ${code}:\n${cluster.logTail(id)}`);
+      if (code !== null && code !== 0)
+        exitWithError(`member ${id} has ended with code ${code}:\n${cluster.logTail(id)}`);
     },
   });
   return new RollcallCluster(cluster, false);

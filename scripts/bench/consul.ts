@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { cpus, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { onInterruption, readOptions, wholeOption } from '../command-line.ts';
+import { onInterruption, readOptions, integerOption } from '../command-line.ts';
 import { Clients } from './consul/clients.ts';
 import { type Servers, startConsul, startRollcall } from './consul/servers.ts';
 import { quantile, usageOf } from './cluster/member-figures.ts';
@@ -97,8 +97,8 @@ async function letWait({ pids, urls }: Servers, queries: number): Promise<void> 
 
 async function main(): Promise<void> {
   if (values.help) return void process.stdout.write(help);
-  const rounds = wholeOption('rounds', values.rounds);
-  const waiting = wholeOption('waiting', values.waiting);
+  const rounds = integerOption('rounds', values.rounds);
+  const waiting = integerOption('waiting', values.waiting);
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-consul-'));
   const all: Servers[] = [];
   const stop = (): Promise<unknown> => Promise.all(all.map((servers) => servers.stop()));

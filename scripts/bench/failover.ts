@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SeededRandom } from '../../src/base/random.ts';
 import { planMembers, ProcessCluster } from '../../test/kit/processes/process-cluster.ts';
-import { onInterruption, positiveOption, readOptions, refuse, wholeOption } from '../command-line.ts';
+import { onInterruption, positiveOption, readOptions, exitWithError, integerOption } from '../command-line.ts';
 import { EtcdCluster } from './failover/etcd-cluster.ts';
 import {
   type Counts,
@@ -63,10 +63,10 @@ const { values } = readOptions({
 });
 
 const counts: Counts = {
-  kill: wholeOption('kills', values.kills),
-  pause: wholeOption('pauses', values.pauses),
-  term: wholeOption('terms', values.terms),
-  none: wholeOption('nones', values.nones),
+  kill: integerOption('kills', values.kills),
+  pause: integerOption('pauses', values.pauses),
+  term: integerOption('terms', values.terms),
+  none: integerOption('nones', values.nones),
 };
 const untilMs = performance.now() + positiveOption('minutes', values.minutes) * 60_000;
 
@@ -78,7 +78,7 @@ function storesToMeasure(): string[] {
   }
   const names = values.against.split(',');
   for (const name of names) {
-    if (name !== 'rollcall' && name !== 'etcd') refuse(`--against takes rollcall and etcd; ${name} is neither`);
+    if (name !== 'rollcall' && name !== 'etcd') exitWithError(`--against takes rollcall and etcd; ${name} is neither`);
   }
   return names;
 }
@@ -113,11 +113,11 @@ async function measure(cluster: MeasuredCluster, earlier: readonly GapResult[]):
   const run = new GapRun({
     cluster,
     setup: setupOf(cluster.name),
-    random: new SeededRandom(wholeOption('seed', values.seed) + earlier.length),
+    random: new SeededRandom(integerOption('seed', values.seed) + earlier.length),
     plan,
-    clients: wholeOption('clients', values.clients, 1),
-    lanes: wholeOption('lanes', values.lanes, 1),
-    pauseMs: wholeOption('pause-ms', values['pause-ms']),
+    clients: integerOption('clients', values.clients, 1),
+    lanes: integerOption('lanes', values.lanes, 1),
+    pauseMs: integerOption('pause-ms', values['pause-ms']),
     isCalm: values.calm,
     untilMs,
     onRound: (round, number) => tell(cluster.name, round, number, plan.length),
@@ -145,7 +145,7 @@ async function main(): Promise<number> {
   const names = stores.map((store) => (store === 'etcd' ? 'etcd' : 'Rollcall'));
   const other = resultOfOtherSetup(results, new Map(names.map((name) => [name, setupOf(name)])));
   if (other !== undefined)
-    refuse(`${values.results} has figures of ${other.name} with ${other.setup}: give another file`);
+    exitWithError(`${values.results} has figures of ${other.name} with ${other.setup}: give another file`);
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-failover-'));
   let isClean = false;
   try {

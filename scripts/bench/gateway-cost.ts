@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { startRegistry } from '../../src/testkit/index.ts';
 import { RollcallClient } from '../../src/client/client.ts';
 import { freePorts } from '../../test/kit/processes/free-ports.ts';
-import { endsWithUs } from '../../test/kit/processes/process-cluster.ts';
-import { readOptions, wholeOption } from '../command-line.ts';
+import { killOnExit } from '../../test/kit/processes/process-cluster.ts';
+import { readOptions, integerOption } from '../command-line.ts';
 
 const help = `Usage: npm run bench -- gateway-cost [options]    (after npm run build)
 
@@ -34,7 +34,7 @@ const ticksPerSecond = 100;
 
 async function ready(args: readonly string[]): Promise<ChildProcess> {
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
-  endsWithUs(child);
+  killOnExit(child);
   for await (const text of child.stdout) if (String(text).includes('"serves"')) break;
   child.stdout.resume();
   return child;
@@ -72,8 +72,8 @@ async function main(): Promise<void> {
     process.stdout.write(help);
     return;
   }
-  const rounds = wholeOption('rounds', values.rounds, 1);
-  const calls = wholeOption('calls', values.calls, 1);
+  const rounds = integerOption('rounds', values.rounds, 1);
+  const calls = integerOption('calls', values.calls, 1);
   const body = 'x'.repeat(200);
   const instance = createServer((_request, response) => response.end(body)).listen(0, '127.0.0.1');
   // A plain pipe does not survive a connection that ends between two rounds.

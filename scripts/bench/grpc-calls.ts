@@ -5,8 +5,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { endsWithUs, planMembers, ProcessCluster } from '../../test/kit/processes/process-cluster.ts';
-import { positiveOption, readOptions, wholeOption } from '../command-line.ts';
+import { killOnExit, planMembers, ProcessCluster } from '../../test/kit/processes/process-cluster.ts';
+import { positiveOption, readOptions, integerOption } from '../command-line.ts';
 import type { CallReport, Failure, Replacement } from './grpc-calls/service.ts';
 
 const help = `Usage: npm run bench -- grpc-calls [options]    (after npm run build)
@@ -42,7 +42,7 @@ const say = (text: string): void => void process.stdout.write(`${text}\n`);
 async function started(program: string, members: string, ...args: readonly string[]): Promise<ChildProcess> {
   const env = { ...process.env, ROLLCALL_SERVER: members };
   const child = fork(join(import.meta.dirname, 'grpc-calls', program), args, { env });
-  endsWithUs(child);
+  killOnExit(child);
   await heard(child);
   return child;
 }
@@ -136,8 +136,8 @@ async function main(): Promise<number> {
     return 0;
   }
   const seconds = positiveOption('seconds', values.seconds);
-  const servers = wholeOption('servers', values.servers, 1);
-  const callers = wholeOption('callers', values.callers, 1);
+  const servers = integerOption('servers', values.servers, 1);
+  const callers = integerOption('callers', values.callers, 1);
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-grpc-calls-'));
   const bench = new Bench(new ProcessCluster({ directory, members: await planMembers(3) }));
   try {

@@ -7,12 +7,12 @@ import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import {
   commandOf,
-  endsWithUs,
+  killOnExit,
   launcher,
   planMembers,
   ProcessCluster,
 } from '../../test/kit/processes/process-cluster.ts';
-import { readOptions, wholeOption } from '../command-line.ts';
+import { readOptions, integerOption } from '../command-line.ts';
 import { quantile, usageOf } from './cluster/member-figures.ts';
 
 const help = `Usage: npm run bench -- start [options]    (after npm run build)
@@ -62,7 +62,7 @@ async function start({ launcher: program }: Build): Promise<Running> {
   const startMs = performance.now();
   const command = commandOf(program, ['--output', 'json', 'dev', '--port', '0']);
   const child = spawn(...command, { stdio: ['ignore', 'pipe', 'inherit'] });
-  endsWithUs(child);
+  killOnExit(child);
   const [said] = (await Promise.race([once(child.stdout, 'data'), once(child, 'exit')])) as [unknown];
   const [, client = '', http = ''] = /"server":"([^"]+)","http":"([^"]+)"/.exec(String(said)) ?? [];
   while (!(await serves(http))) {
@@ -131,8 +131,8 @@ function say(line: string): void {
 
 async function main(): Promise<void> {
   if (values.help) return say(help.trimEnd());
-  const rounds = wholeOption('rounds', values.rounds);
-  const afterSeconds = wholeOption('idle', values.idle);
+  const rounds = integerOption('rounds', values.rounds);
+  const afterSeconds = integerOption('idle', values.idle);
   const builds: Build[] = [{ name: 'this build', launcher, startMs: [], commandMs: [] }];
   if (values.against !== undefined) {
     const other = resolve(values.against, statSync(values.against).isFile() ? '' : 'dist/cli/launcher.cjs');

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { planMembers, ProcessCluster } from '../../test/kit/processes/process-cluster.ts';
 import { buildClient, runJob } from './cluster/load-client.ts';
 import { configurationOf } from './cluster/settings.ts';
-import { onInterruption, readOptions, wholeOption } from '../command-line.ts';
+import { onInterruption, readOptions, integerOption } from '../command-line.ts';
 import { lateness, rise, type Scrape, scrape } from './cluster/scrape.ts';
 import { usageOf } from './cluster/member-figures.ts';
 
@@ -25,7 +25,7 @@ if (values.help) {
   process.stdout.write(help);
   process.exit();
 }
-const connections = wholeOption('connections', values.connections, 1);
+const connections = integerOption('connections', values.connections, 1);
 const startMsMax = 60_000;
 const directory = mkdtempSync(join(tmpdir(), 'rollcall-storm-'));
 process.on('exit', () => rmSync(directory, { recursive: true, force: true }));

@@ -7,13 +7,13 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { RollcallClient } from '../../src/client/client.ts';
 import { statusIn, syncNamespace } from '../../src/format/sync-status.ts';
 import {
-  endsWithUs,
+  killOnExit,
   launcher,
   planMembers,
   ProcessCluster,
   waitFor,
 } from '../../test/kit/processes/process-cluster.ts';
-import { readOptions, wholeOption } from '../command-line.ts';
+import { readOptions, integerOption } from '../command-line.ts';
 import { startConsul } from './consul/servers.ts';
 import { usageOf } from './cluster/member-figures.ts';
 
@@ -79,7 +79,7 @@ async function measure(sides: Sides, direction: 'import' | 'export', services: n
     return `${((performance.now() - beganMs) / 1_000).toFixed(1)} s`;
   };
   const sync = spawn(process.execPath, [launcher, '--server', servers, 'sync', '--config', file], { stdio: 'ignore' });
-  endsWithUs(sync);
+  killOnExit(sync);
   const first = await seconds('the first copy', async () => {
     const { entry } = await client.config.get(direction, { namespace: syncNamespace });
     return statusIn(direction, entry?.text ?? '')?.directions[0]?.copies === services * perService;
@@ -101,7 +101,7 @@ async function measure(sides: Sides, direction: 'import' | 'export', services: n
 }
 
 async function main(program: string): Promise<void> {
-  const services = wholeOption('services', values.services);
+  const services = integerOption('services', values.services);
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-sync-'));
   const cluster = new ProcessCluster({ directory, members: await planMembers(3) });
   const consul = await startConsul(program, join(directory, 'consul'));

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RollcallClient } from '../../src/client/client.ts';
 import { planMembers, ProcessCluster, sleep } from '../../test/kit/processes/process-cluster.ts';
-import { onInterruption, readOptions, wholeOption } from '../command-line.ts';
+import { onInterruption, readOptions, integerOption } from '../command-line.ts';
 import { usageOf } from './cluster/member-figures.ts';
 
 const help = `Usage: npm run bench -- xds [options]    (Linux; after npm run build)
@@ -29,10 +29,10 @@ if (values.help) {
   process.stdout.write(help);
   process.exit();
 }
-const streams = wholeOption('streams', values.streams, 1);
-const instances = wholeOption('instances', values.instances, 1);
-const rounds = wholeOption('rounds', values.rounds, 1);
-const changes = wholeOption('changes', values.changes, 1);
+const streams = integerOption('streams', values.streams, 1);
+const instances = integerOption('instances', values.instances, 1);
+const rounds = integerOption('rounds', values.rounds, 1);
+const changes = integerOption('changes', values.changes, 1);
 const writers = 16;
 const directory = mkdtempSync(join(tmpdir(), 'rollcall-xds-'));
 process.on('exit', () => rmSync(directory, { recursive: true, force: true }));

@@ -1,12 +1,12 @@
 // `npm start`: three members, a fleet of real gRPC servers, and what happens when some of them are killed. `--help`
 // says more.
 import { defaultHome, homeAt, rotateLogs } from './home.ts';
-import { parseShowOptions, type ShowOptions, usage } from './options.ts';
-import { refusal } from './refusal.ts';
+import { parseDemoOptions, type DemoOptions, usage } from './options.ts';
+import { findStartupConflict } from './startup-conflict.ts';
 import { Run } from './run.ts';
 import { Screen, wantsColours } from './screen.ts';
 
-async function main(options: ShowOptions): Promise<number> {
+async function main(options: DemoOptions): Promise<number> {
   await import('../build/prepare.ts');
   const startMs = performance.now();
   const screen = new Screen({
@@ -15,7 +15,7 @@ async function main(options: ShowOptions): Promise<number> {
     elapsedMs: () => performance.now() - startMs,
   });
   const home = options.directory === undefined ? defaultHome() : await homeAt(options.directory);
-  const reasons = await refusal(home);
+  const reasons = await findStartupConflict(home);
   if (reasons !== undefined) return refuse(reasons);
   rotateLogs(home);
   screen.title('Rollcall: three members, a real fleet, two kills');
@@ -27,9 +27,9 @@ function refuse(reasons: readonly string[]): number {
   return 1;
 }
 
-function parsed(): ShowOptions | undefined {
+function parsed(): DemoOptions | undefined {
   try {
-    return parseShowOptions(process.argv.slice(2));
+    return parseDemoOptions(process.argv.slice(2));
   } catch (error) {
     process.stderr.write(`${error instanceof Error ? error.message : String(error)}\n\n${usage}\n`);
     return undefined;

@@ -8,7 +8,7 @@ import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { RollcallClient } from '../../src/client/client.ts';
 import { HealthService } from '../../src/frontends/grpc/health-service.ts';
 import type { FleetReport } from './fleet-process.ts';
-import { patienceMs } from './machine.ts';
+import { stepTimeoutMs } from './machine.ts';
 
 const [service = '', id = '', ttlText = '', ...servers] = process.argv.slice(2);
 const ttlMs = Number(ttlText);
@@ -36,7 +36,7 @@ async function serve(): Promise<{ readonly server: Server; readonly port: number
 
 /** Registers this process, renews its lease, re-registers if the lease is lost, and deregisters at shutdown. */
 class Registration {
-  readonly #client = new RollcallClient({ servers, callTimeoutMs: patienceMs });
+  readonly #client = new RollcallClient({ servers, callTimeoutMs: stepTimeoutMs });
   readonly #port: number;
   readonly #keeper = this.#client.keepAlive({
     onLost: () => this.#lost(),

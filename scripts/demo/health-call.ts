@@ -4,13 +4,13 @@ import { grpc } from '../../src/gen/rollcall.js';
 const { HealthCheckRequest, HealthCheckResponse } = grpc.health.v1;
 
 /** The result of `grpc.health.v1.Health/Check`, and its latency including connection setup. */
-export interface HealthAnswer {
+export interface HealthCallResult {
   readonly status: string;
   readonly durationMs: number;
 }
 
 /** Calls a server over a new connection. Rejects with the gRPC error on timeout. */
-export async function checkHealth(address: string, name: string, timeoutMs: number): Promise<HealthAnswer> {
+export async function checkHealth(address: string, name: string, timeoutMs: number): Promise<HealthCallResult> {
   const client = new Client(address, credentials.createInsecure());
   const startMs = performance.now();
   try {

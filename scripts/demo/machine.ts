@@ -7,7 +7,7 @@ const busyLoadPerCore = 2;
  * A generous timeout that only guards against hangs. A step waits until its condition holds or a process exits, and how
  * long that takes depends on the machine.
  */
-export const patienceMs = 300_000;
+export const stepTimeoutMs = 300_000;
 
 /** `the machine is busy (load 10.2 on 2 cores)`; undefined where it is not, or does not say (Windows). */
 export function busyText(load = loadavg()[0] ?? 0, cores = availableParallelism()): string | undefined {

@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util';
 
-export interface ShowOptions {
+export interface DemoOptions {
   /** End after the last step instead of leaving the cluster running. */
   readonly once: boolean;
   /**
@@ -23,7 +23,7 @@ one of the fleet and then the leader, shows what happens, and leaves everything 
 Environment: NO_COLOR turns colours off; they are used only on a terminal.`;
 
 /** @throws {Error} naming the argument that is not understood. */
-export function parseShowOptions(args: readonly string[]): ShowOptions {
+export function parseDemoOptions(args: readonly string[]): DemoOptions {
   const { values } = parseArgs({
     args: [...args],
     options: {

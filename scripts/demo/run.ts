@@ -2,7 +2,7 @@ import { RollcallClient } from '../../src/client/client.ts';
 import { commandsToTry, firstPort } from './hints.ts';
 import type { Home } from './home.ts';
 import { type Interruption, Interruptions } from './interruption.ts';
-import { busyText, nextText, patienceMs } from './machine.ts';
+import { busyText, nextText, stepTimeoutMs } from './machine.ts';
 import { isTaken } from './ports.ts';
 import type { RunProcess } from './run-record.ts';
 import type { Scene } from './scene.ts';
@@ -47,7 +47,7 @@ export class Run {
     if (busy !== undefined) screen.alarm('npm start', `${busy}: everything takes longer`);
     const fleetTtlMs = busy === undefined ? ttlMs : busyTtlMs;
     this.#stage = new Stage({ home, ttlMs: fleetTtlMs, onLost: (name, how) => this.#lost(name, how) });
-    this.#client = new RollcallClient({ servers: this.#stage.cluster.clientAddresses, callTimeoutMs: patienceMs });
+    this.#client = new RollcallClient({ servers: this.#stage.cluster.clientAddresses, callTimeoutMs: stepTimeoutMs });
     this.#scene = {
       screen,
       stage: this.#stage,

@@ -2,7 +2,7 @@ import type { RollcallClient } from '../../src/client/client.ts';
 import type { Status } from '../../test/kit/processes/cluster-status.ts';
 import { waitFor } from '../../test/kit/processes/process-cluster.ts';
 import type { FleetProcess } from './fleet-process.ts';
-import { patienceMs } from './machine.ts';
+import { stepTimeoutMs } from './machine.ts';
 import type { Screen } from './screen.ts';
 import type { ShownWatch } from './shown-watch.ts';
 import type { Stage } from './stage.ts';
@@ -41,16 +41,16 @@ export function killedOf({ killed }: Scene): KilledLeader {
 
 /** `waitFor` with a synchronous condition. */
 export function waitUntil(what: string, holds: () => boolean): Promise<true> {
-  return waitFor(what, patienceMs, () => Promise.resolve(holds() ? true : undefined));
+  return waitFor(what, stepTimeoutMs, () => Promise.resolve(holds() ? true : undefined));
 }
 
 /** Returns a member's status as soon as it responds. */
 export function statusOf({ stage }: Scene, id: string): Promise<Status> {
-  return waitFor(`member ${id} to answer`, patienceMs, () => stage.cluster.statusOf(id));
+  return waitFor(`member ${id} to answer`, stepTimeoutMs, () => stage.cluster.statusOf(id));
 }
 
 /** Throws if the fleet process has reported an error. */
-export function assertWell(service: FleetProcess): void {
+export function assertNoFailure(service: FleetProcess): void {
   if (service.failure !== '') throw new Error(`${service.name}: ${service.failure}`);
 }
 
@@ -62,7 +62,7 @@ export async function discoverExactly(scene: Scene, service: string): Promise<Di
   const expected = scene.stage.fleet.filter((each) => each.service === service).sort(byId);
   let seen: readonly string[] = [];
   const look = async (): Promise<DiscoveredFleet | undefined> => {
-    for (const each of expected) assertWell(each);
+    for (const each of expected) assertNoFailure(each);
     const startMs = performance.now();
     const { instances: all, header } = await scene.client.discover({ service });
     const instances = all.filter(({ metadata }) => 'pid' in metadata);
@@ -77,7 +77,7 @@ export async function discoverExactly(scene: Scene, service: string): Promise<Di
     return { found, member: header.member, revision: header.revision, durationMs };
   };
   try {
-    return await waitFor(`${service} to be exactly ${expected.map(({ id }) => id).join(', ')}`, patienceMs, look);
+    return await waitFor(`${service} to be exactly ${expected.map(({ id }) => id).join(', ')}`, stepTimeoutMs, look);
   } catch (error) {
     throw new Error(`${service} is ${seen.join(', ')} at last`, { cause: error });
   }

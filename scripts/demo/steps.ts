@@ -2,10 +2,10 @@ import { RollcallClient } from '../../src/client/client.ts';
 import { rollcall } from '../../src/gen/rollcall.js';
 import type { FleetProcess } from './fleet-process.ts';
 import { checkHealth } from './health-call.ts';
-import { patienceMs } from './machine.ts';
-import { type Beat, Pulse } from './pulse.ts';
+import { stepTimeoutMs } from './machine.ts';
+import { type ProbeWrite, WriteProbe } from './write-probe.ts';
 import { waitFor } from '../../test/kit/processes/process-cluster.ts';
-import { assertWell, discoverExactly, killedOf, type Scene, statusOf, waitUntil, watchOf } from './scene.ts';
+import { assertNoFailure, discoverExactly, killedOf, type Scene, statusOf, waitUntil, watchOf } from './scene.ts';
 import { duration } from './screen.ts';
 import { ShownWatch } from './shown-watch.ts';
 
@@ -45,7 +45,7 @@ async function startMembers(scene: Scene): Promise<string> {
     const pid = stage.startMember(id);
     screen.line(`member ${id}`, `pid ${pid}  clients 127.0.0.1:${client}  http://127.0.0.1:${http}/metrics`);
   }
-  const leader = await stage.cluster.leader(patienceMs);
+  const leader = await stage.cluster.leader(stepTimeoutMs);
   const tookMs = performance.now() - startMs;
   const status = await statusOf(scene, leader);
   const kept = status.boot > 1 ? `, start ${status.boot} on this data` : ', on new data';
@@ -55,7 +55,7 @@ async function startMembers(scene: Scene): Promise<string> {
 
 async function startFleet(scene: Scene): Promise<string> {
   const { screen, stage, client } = scene;
-  const watch = new ShownWatch(client, screen, patienceMs);
+  const watch = new ShownWatch(client, screen, stepTimeoutMs);
   scene.watch = watch;
   await waitUntil('the first batch of the watch', () => watch.begun);
   const startMs = performance.now();
@@ -83,7 +83,7 @@ async function callFleet(scene: Scene): Promise<string> {
       `${service}: ${found.length} by ${member} at revision ${revision} in ${duration(durationMs)}`,
     );
     for (const { id, address } of found) {
-      const health = await checkHealth(address, service, patienceMs);
+      const health = await checkHealth(address, service, stepTimeoutMs);
       screen.line('call', `${id}  ${address}  Health/Check  ${health.status}  ${duration(health.durationMs)}`);
       if (health.status !== 'SERVING') throw new Error(`${id} at ${address} answered ${health.status}`);
       calls++;
@@ -118,12 +118,12 @@ async function killService(scene: Scene): Promise<string> {
 
 async function killLeader(scene: Scene): Promise<string> {
   const { screen, stage } = scene;
-  const leader = await stage.cluster.leader(patienceMs);
+  const leader = await stage.cluster.leader(stepTimeoutMs);
   const survivors = stage.plans.filter(({ id }) => id !== leader).map(({ id }) => id);
   const servers = survivors.map((id) => stage.addressOf(id));
-  const writer = new RollcallClient({ servers, callTimeoutMs: patienceMs });
+  const writer = new RollcallClient({ servers, callTimeoutMs: stepTimeoutMs });
   try {
-    const pulse = new Pulse(writer);
+    const pulse = new WriteProbe(writer);
     screen.line('writer', `registers over and over through ${survivors.join(' and ')}`);
     await waitUntil(`${beatsBefore} registrations`, () => pulse.sentAfter(0).length >= beatsBefore);
     const status = await statusOf(scene, leader);
@@ -146,7 +146,7 @@ async function killLeader(scene: Scene): Promise<string> {
 
 /** The survivors' new leader. */
 async function elected({ screen, stage }: Scene, killedAtMs: number): Promise<string> {
-  const leader = await stage.cluster.leader(patienceMs);
+  const leader = await stage.cluster.leader(stepTimeoutMs);
   const afterMs = performance.now() - killedAtMs;
   const term = (await stage.cluster.statusOf(leader))?.term ?? 0;
   screen.line(`member ${leader}`, `leads in term ${term}, known to both ${duration(afterMs)} after the kill`);
@@ -154,9 +154,9 @@ async function elected({ screen, stage }: Scene, killedAtMs: number): Promise<st
 }
 
 /** The member that acknowledged the first registration that was sent after the kill. */
-async function firstBeat({ screen }: Scene, pulse: Pulse, killedAtMs: number): Promise<string> {
-  const look = (): Promise<Beat | undefined> => Promise.resolve(pulse.sentAfter(killedAtMs)[0]);
-  const beat = await waitFor('a registration after the leader was killed', patienceMs, look);
+async function firstBeat({ screen }: Scene, pulse: WriteProbe, killedAtMs: number): Promise<string> {
+  const look = (): Promise<ProbeWrite | undefined> => Promise.resolve(pulse.sentAfter(killedAtMs)[0]);
+  const beat = await waitFor('a registration after the leader was killed', stepTimeoutMs, look);
   const afterMs = beat.acknowledgedAtMs - killedAtMs;
   screen.line('writer', `first registration acknowledged by ${beat.member}, ${duration(afterMs)} after the kill`);
   return beat.member;
@@ -168,7 +168,7 @@ async function leasesSurvive(scene: Scene): Promise<string> {
   // A renewal that was acknowledged later than one time to live after the kill: no lease lives on old renewals alone.
   const isRenewed = (service: FleetProcess): boolean => service.renewedAtMs > atMs + ttlMs;
   await waitUntil('a renewal of each lease by the new leader', () => {
-    for (const service of fleet.keys()) assertWell(service);
+    for (const service of fleet.keys()) assertNoFailure(service);
     return [...fleet.keys()].every(isRenewed);
   });
   for (const [service] of fleetPlan) await discoverExactly(scene, service);
@@ -179,7 +179,7 @@ async function leasesSurvive(scene: Scene): Promise<string> {
   );
   const expired = [...fleet].filter(([service, incarnation]) => service.incarnation !== incarnation);
   for (const [service] of expired) {
-    assertWell(service);
+    assertNoFailure(service);
     screen.alarm(service.id, `could not renew its lease for ${duration(ttlMs)}, and registered again`);
   }
   const left = stage.fleet.length;
@@ -193,7 +193,7 @@ async function memberReturns(scene: Scene): Promise<string> {
   const startMs = performance.now();
   screen.line(`member ${id}`, `started again, pid ${stage.startMember(id)}`);
   await statusOf(scene, id);
-  const statuses = await stage.cluster.converged(patienceMs);
+  const statuses = await stage.cluster.converged(stepTimeoutMs);
   const tookMs = performance.now() - startMs;
   for (const [member, { role, appliedIndex: applied, stateHash }] of statuses) {
     screen.line(
@@ -202,7 +202,7 @@ async function memberReturns(scene: Scene): Promise<string> {
     );
   }
   await asksOnly(scene, id);
-  const held = await waitFor('the watch to hold the instances of the registry', patienceMs, async () => {
+  const held = await waitFor('the watch to hold the instances of the registry', stepTimeoutMs, async () => {
     const { services } = await client.listServices({});
     const count = services.reduce((sum, { instances }) => sum + instances, 0);
     return watch.instances.size === count ? count : undefined;
@@ -218,7 +218,7 @@ async function memberReturns(scene: Scene): Promise<string> {
 /** Checks that the restarted member serves an up-to-date, linearizable read. */
 async function asksOnly(scene: Scene, id: string): Promise<void> {
   const { screen, stage } = scene;
-  const client = new RollcallClient({ servers: stage.addressOf(id), callTimeoutMs: patienceMs });
+  const client = new RollcallClient({ servers: stage.addressOf(id), callTimeoutMs: stepTimeoutMs });
   try {
     const [service] = newcomer;
     const { revision: known } = watchOf(scene);
@@ -237,7 +237,7 @@ async function asksOnly(scene: Scene, id: string): Promise<void> {
 /** Resolves once a process of the fleet is registered, and says so. */
 async function registered({ screen }: Scene, service: FleetProcess): Promise<void> {
   await waitUntil(`${service.name} to be registered`, () => {
-    assertWell(service);
+    assertNoFailure(service);
     return service.incarnation > 0;
   });
   const { id, pid, address, member, registerMs } = service;

@@ -7,7 +7,7 @@ import { dirname, join, relative } from 'node:path';
 import { build, type BuildOptions, type Plugin } from 'esbuild';
 import type protobuf from 'protobufjs';
 import { executableRoot } from '../../src/base/system-files.ts';
-import { packAsset, packOf, tellPosition } from '../../src/base/system-pack.ts';
+import { packAsset, packOf, writePackOffset } from '../../src/base/system-pack.ts';
 import { programFrame } from '../../src/base/system-program.ts';
 import { type BundledPackage, packagesOf } from '../build/licences.ts';
 
@@ -86,7 +86,7 @@ export async function makeExecutable(options: ExecutableOptions): Promise<readon
     ['llvm-strip', 'strip'].some((strip) => spawnSync(strip, ['--strip-all', out]).status === 0);
     const inject = [join(root, 'node_modules/postject/dist/cli.js'), out, 'NODE_SEA_BLOB', join(work, 'blob')];
     execFileSync(process.execPath, [...inject, '--sentinel-fuse', fuse], { stdio: 'pipe' });
-    tellPosition(out, pack);
+    writePackOffset(out, pack);
     return packages;
   } finally {
     rmSync(work, { recursive: true, force: true });

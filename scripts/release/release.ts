@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { readOptions, refuse } from '../command-line.ts';
+import { readOptions, exitWithError } from '../command-line.ts';
 import { type BundledPackage, noticeOf, packageAt } from '../build/licences.ts';
 import { libraryFolderOf, makeArchive, makeDebianPackage, makeImage, sha256Of } from './archives.ts';
 import { type Architecture, makeExecutable, v8Flag } from './executable.ts';
@@ -32,7 +32,7 @@ type Manifest = { readonly version: string; readonly dependencies: Readonly<Reco
 
 function run(program: string, args: readonly string[], cwd = root): string {
   const { status, stdout, stderr, error } = spawnSync(program, args, { cwd, encoding: 'utf8', maxBuffer: 2 ** 26 });
-  if (status !== 0) refuse(`${[program, ...args].join(' ')} failed:\n${error?.message ?? `${stdout}${stderr}`}`);
+  if (status !== 0) exitWithError(`${[program, ...args].join(' ')} failed:\n${error?.message ?? `${stdout}${stderr}`}`);
   return stdout;
 }
 
@@ -102,7 +102,7 @@ if (values.help) {
   process.exit();
 }
 const own = architectures.find((each) => each === process.arch && process.platform === 'linux');
-if (own === undefined) refuse('executables are made on Linux, x64 or arm64');
+if (own === undefined) exitWithError('executables are made on Linux, x64 or arm64');
 const out = resolve(root, values.out);
 const work = mkdtempSync(join(tmpdir(), 'rollcall-release-'));
 process.once('exit', () => rmSync(work, { recursive: true, force: true }));
@@ -127,17 +127,18 @@ async function release(native: Architecture): Promise<void> {
   const remote =
     values.repository ?? spawnSync('git', ['remote', 'get-url', 'origin'], { cwd: root, encoding: 'utf8' }).stdout;
   const homepage = webAddress(remote.trim());
-  if (homepage === undefined) refuse('no address of the sources; give --repository https://...');
-  if (run('git', ['status', '--porcelain']) !== '') refuse('there are changes that are not committed');
+  if (homepage === undefined) exitWithError('no address of the sources; give --repository https://...');
+  if (run('git', ['status', '--porcelain']) !== '') exitWithError('there are changes that are not committed');
   const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as Manifest;
   const { version } = manifest;
   if (version.endsWith('-dev') && !values.development)
-    refuse(`${version} is a development version: see docs/releases.md`);
+    exitWithError(`${version} is a development version: see docs/releases.md`);
   const notes = notesOf(readFileSync(join(root, 'CHANGELOG.md'), 'utf8'), version);
-  if (notes === undefined) refuse(`${version} is released, and CHANGELOG.md has newer changes: raise the version`);
-  if (existsSync(out) && readdirSync(out).length > 0) refuse(`${out} is not empty`);
+  if (notes === undefined)
+    exitWithError(`${version} is released, and CHANGELOG.md has newer changes: raise the version`);
+  if (existsSync(out) && readdirSync(out).length > 0) exitWithError(`${out} is not empty`);
   const missing = architectures.find((each) => libraryFolderOf(each) === undefined);
-  if (missing !== undefined) refuse(`this machine has no libraries for ${missing}: see docs/releases.md`);
+  if (missing !== undefined) exitWithError(`this machine has no libraries for ${missing}: see docs/releases.md`);
   const makerFolder = buildWithNode(native);
   pack(out, homepage);
   for (const architecture of architectures) {

@@ -7,14 +7,14 @@ import { allFaults } from '../../test/kit/chaos/faults/all-faults.ts';
 import type { Fault } from '../../test/kit/chaos/faults/fault.ts';
 import { choosePlace, type ChosenPlace, NoSuchPlace } from '../../test/kit/chaos/places/choose-place.ts';
 import { removeImage } from '../../test/kit/chaos/places/images.ts';
-import { plantedHunts, plantedSource } from '../../test/kit/chaos/places/planted-source.ts';
+import { mutantScenarios, mutantSource } from '../../test/kit/chaos/places/mutant-source.ts';
 import { htmlReport } from '../../test/kit/chaos/report/html-report.ts';
 import { summarize } from '../../test/kit/chaos/report/summary.ts';
 import { table, textReport, verdictLine } from '../../test/kit/chaos/report/text-report.ts';
 import { type CampaignOptions, runCampaign } from '../../test/kit/chaos/run/campaign.ts';
 import type { Place } from '../../test/kit/chaos/places/place.ts';
 import type { RunResult } from '../../test/kit/chaos/run/types.ts';
-import { onInterruption, positiveOption, readOptions, refuse, wholeOption } from '../command-line.ts';
+import { onInterruption, positiveOption, readOptions, exitWithError, integerOption } from '../command-line.ts';
 
 const list = allFaults.map(({ name, about }) => `  ${name.padEnd(19)} ${about}`).join('\n');
 const help = `Usage: npm run chaos -- [options]
@@ -62,14 +62,14 @@ const { values } = readOptions({
 });
 
 // Before anything is built.
-const voidShareMax = wholeOption('void-max', values['void-max']) / 100;
-if (values.runs !== undefined && values.minutes !== undefined) refuse('give either --runs or --minutes');
+const voidShareMax = integerOption('void-max', values['void-max']) / 100;
+if (values.runs !== undefined && values.minutes !== undefined) exitWithError('give either --runs or --minutes');
 const minutes = values.runs === undefined ? positiveOption('minutes', values.minutes ?? '5') : Infinity;
 const settings = {
-  seed: wholeOption('seed', values.seed),
-  faultsPerRun: wholeOption('per-run', values['per-run'], 1),
-  actionsPerSecond: wholeOption('rate', values.rate, 1),
-  runsMax: values.runs === undefined ? Infinity : wholeOption('runs', values.runs, 1),
+  seed: integerOption('seed', values.seed),
+  faultsPerRun: integerOption('per-run', values['per-run'], 1),
+  actionsPerSecond: integerOption('rate', values.rate, 1),
+  runsMax: values.runs === undefined ? Infinity : integerOption('runs', values.runs, 1),
 };
 
 function say(line: string): void {
@@ -81,7 +81,7 @@ function faultsNamed(names: string): readonly Fault[] {
   if (names === '') return allFaults;
   return names.split(',').flatMap((name) => {
     const found = allFaults.filter((fault) => fault.name.startsWith(name));
-    return found.length > 0 ? found : refuse(`--faults: no fault begins with "${name}"; --help lists them`);
+    return found.length > 0 ? found : exitWithError(`--faults: no fault begins with "${name}"; --help lists them`);
   });
 }
 
@@ -120,11 +120,11 @@ const places = ['auto', 'containers', 'namespaces', 'processes'];
 
 /** Reports an unavailable environment as a one-line error. */
 async function choose(...[asked, ...rest]: Parameters<typeof choosePlace>): Promise<ChosenPlace> {
-  if (!places.includes(asked)) refuse(`--place takes ${places.slice(1).join(', ')}; ${asked} is none of them`);
+  if (!places.includes(asked)) exitWithError(`--place takes ${places.slice(1).join(', ')}; ${asked} is none of them`);
   try {
     return (chosen = await choosePlace(asked, ...rest));
   } catch (error) {
-    return error instanceof NoSuchPlace ? refuse(error.message) : Promise.reject(error);
+    return error instanceof NoSuchPlace ? exitWithError(error.message) : Promise.reject(error);
   }
 }
 
@@ -142,9 +142,9 @@ function common(): Omit<CampaignOptions, 'members' | 'faults' | 'shim' | 'makePl
 
 /** Returns whether this mutant causes a violation within the time limit. */
 async function findPlanted(name: string): Promise<boolean> {
-  const hunt = plantedHunts[name];
+  const hunt = mutantScenarios[name];
   const faults = hunt === undefined ? faultsNamed(values.faults) : faultsNamed(hunt.faults.join());
-  const copy = plantedSource(name);
+  const copy = mutantSource(name);
   try {
     say(`planted: ${name}`);
     const source = { tag: `planted-${name}`, directory: copy.directory };
@@ -182,13 +182,13 @@ async function main(): Promise<number> {
   onInterruption(() => void (isInterrupted = true), removeAll);
   process.on('uncaughtException', onFault);
   if (values.planted !== undefined) {
-    if (values.place !== 'auto' && values.place !== 'containers') refuse('--planted needs --place containers');
-    const names = values.planted === 'all' ? Object.keys(plantedHunts) : values.planted.split(',');
+    if (values.place !== 'auto' && values.place !== 'containers') exitWithError('--planted needs --place containers');
+    const names = values.planted === 'all' ? Object.keys(mutantScenarios) : values.planted.split(',');
     let missed = 0;
     for (const name of names) if (!isInterrupted && !(await findPlanted(name))) missed++;
     return missed === 0 ? 0 : 1;
   }
-  const members = values.members.split(',').map((count) => wholeOption('members', count, 3));
+  const members = values.members.split(',').map((count) => integerOption('members', count, 3));
   const faults = faultsNamed(values.faults);
   const report = values.report;
   const command = `npm run chaos -- ${process.argv.slice(2).join(' ')}`.trimEnd();
@@ -196,9 +196,10 @@ async function main(): Promise<number> {
   const possible = faults.filter(({ needs }) => needs === undefined || abilities.has(needs));
   const left = faults.filter((fault) => !possible.includes(fault)).map(({ name }) => name);
   if (left.length > 0) say(`cannot be done here, and left out: ${left.join(', ')}`);
-  if (possible.length === 0) refuse(`none of these faults can be done here: ${faults.map(({ name }) => name).join()}`);
+  if (possible.length === 0)
+    exitWithError(`none of these faults can be done here: ${faults.map(({ name }) => name).join()}`);
   if (possible.every(({ membersMin = 3 }) => membersMin > Math.max(...members))) {
-    refuse('these faults need more members: --members 5');
+    exitWithError('these faults need more members: --members 5');
   }
   mkdirSync(report, { recursive: true });
   removeHistories(report);

@@ -7,10 +7,10 @@ import { budgetText, noBudget } from '../../test/kit/simulator/explore/budget.ts
 import { completeBudgets, runJob } from '../../test/kit/simulator/explore/jobs.ts';
 import type { Job, JobResult } from '../../test/kit/simulator/explore/jobs.ts';
 import { hunt, huntMutants, mutantNames } from '../../test/kit/simulator/explore/mutant-hunt.ts';
-import { followText } from '../../test/kit/simulator/explore/path.ts';
+import { replayText } from '../../test/kit/simulator/explore/path.ts';
 import { runInWorkers } from '../../test/kit/simulator/explore/workers.ts';
 import { situations } from '../../test/kit/simulator/explore/situations.ts';
-import { positiveOption, readOptions, refuse, wholeOption } from '../command-line.ts';
+import { positiveOption, readOptions, exitWithError, integerOption } from '../command-line.ts';
 
 const help = `Usage: node --import tsx scripts/test/explore.ts [options]
 
@@ -86,8 +86,8 @@ function list(): void {
 function replay(given: string): number {
   const text = existsSync(given) ? readFileSync(given, 'utf8') : given;
   // The argument is not a file, and a trace would begin with the member count.
-  if (!/^\s*[1-9]\s+\S/.test(text)) refuse(`${given} is neither a file nor a path that a breach has printed`);
-  const { story, breach } = followText(RaftCore, text);
+  if (!/^\s*[1-9]\s+\S/.test(text)) exitWithError(`${given} is neither a file nor a path that a breach has printed`);
+  const { story, breach } = replayText(RaftCore, text);
   for (const line of story) say(line);
   if (breach === undefined) say('No breach.');
   return breach === undefined ? 0 : breachCode;
@@ -101,7 +101,7 @@ async function child(job: Job, untilMs: number): Promise<void> {
 
 async function explore(untilMs: number): Promise<number> {
   const results = await runInWorkers(chosenJobs(), {
-    workers: wholeOption('workers', values.workers, 1),
+    workers: integerOption('workers', values.workers, 1),
     untilMs,
     say,
     nowMs: Date.now,
@@ -121,7 +121,7 @@ function chosenJobs(): Job[] {
       kind: 'complete',
       name,
       budget,
-      statesMax: wholeOption('complete-states', values['complete-states'], 1),
+      statesMax: integerOption('complete-states', values['complete-states'], 1),
     });
   }
   const chosen = namesOf(
@@ -130,17 +130,17 @@ function chosenJobs(): Job[] {
   );
   const budget = values.budget === undefined ? {} : { budget: values.budget };
   for (const name of chosen)
-    jobs.push({ kind: 'situation', name, statesMax: wholeOption('states', values.states, 1), ...budget });
+    jobs.push({ kind: 'situation', name, statesMax: integerOption('states', values.states, 1), ...budget });
   if (all || values.walks) jobs.push(...walkJobs());
   return jobs;
 }
 
 /** As many walks as workers, each with a seed of its own. */
 function walkJobs(): Job[] {
-  const workers = wholeOption('workers', values.workers, 1);
-  const steps = Math.ceil(wholeOption('steps', values.steps, 1) / workers);
+  const workers = integerOption('workers', values.workers, 1);
+  const steps = Math.ceil(integerOption('steps', values.steps, 1) / workers);
   return Array.from({ length: workers }, (_, at): Job => {
-    const seed = wholeOption('seed', values.seed) + at;
+    const seed = integerOption('seed', values.seed) + at;
     return { kind: 'walk', name: `walk of seed ${seed}`, seed, steps };
   });
 }
@@ -148,7 +148,7 @@ function walkJobs(): Job[] {
 function namesOf(text: string, known: readonly string[]): readonly string[] {
   if (text === 'all') return known;
   const names = text.split(',').filter((name) => name !== '');
-  for (const name of names) if (!known.includes(name)) refuse(`${name} is none of ${known.join(', ')}`);
+  for (const name of names) if (!known.includes(name)) exitWithError(`${name} is none of ${known.join(', ')}`);
   return names;
 }
 

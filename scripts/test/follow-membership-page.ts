@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Load } from '../../test/kit/load/load.ts';
 import { RegistryStore } from '../../test/kit/load/registry-store.ts';
-import { readOptions, wholeOption } from '../command-line.ts';
+import { readOptions, integerOption } from '../command-line.ts';
 import { commandsOf } from './membership/operating-page.ts';
 import { Operator } from './membership/operator.ts';
 
@@ -88,11 +88,11 @@ async function main(): Promise<number> {
   const operator = new Operator(directory, root);
   const breaches: string[] = [];
   const load = new Load({
-    clients: wholeOption('clients', values.clients, 1),
+    clients: integerOption('clients', values.clients, 1),
     storeOf: () => new RegistryStore('operator'),
     addresses: () => operator.addresses,
     lanes: 3,
-    pauseMs: wholeOption('pause-ms', values['pause-ms']),
+    pauseMs: integerOption('pause-ms', values['pause-ms']),
     onBreach: (text) => breaches.push(text),
   });
   let isClean = false;

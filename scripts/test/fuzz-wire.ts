@@ -1,5 +1,5 @@
 // Fuzzes an in-process src/frontends/grpc/wire server with one valid or corrupt connection per seed.
-import { readOptions, wholeOption } from '../command-line.ts';
+import { readOptions, integerOption } from '../command-line.ts';
 import { runWireCase } from '../../test/kit/fuzz/wire-case.ts';
 
 const help = `Usage: node --import tsx scripts/test/fuzz-wire.ts [options]
@@ -19,8 +19,8 @@ const { values } = readOptions({
 if (values.help) {
   process.stdout.write(help);
 } else {
-  const first = wholeOption('seed', values.seed);
-  const endMs = performance.now() + wholeOption('minutes', values.minutes) * 60_000;
+  const first = integerOption('seed', values.seed);
+  const endMs = performance.now() + integerOption('minutes', values.minutes) * 60_000;
   let seed = first;
   while (performance.now() < endMs) await runWireCase(seed++);
   const mib = Math.round(process.resourceUsage().maxRSS / 1_024);

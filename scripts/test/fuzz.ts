@@ -12,7 +12,7 @@ import { seedMax } from '../../test/kit/fuzz/draw.ts';
 import { FuzzRun, withoutChecks } from '../../test/kit/fuzz/fuzz-run.ts';
 import { renderReport } from '../../test/kit/fuzz/report.ts';
 import { Probe } from '../../test/kit/fuzz/probe.ts';
-import { Watchman } from '../../test/kit/fuzz/watchman.ts';
+import { ResourceMonitor } from '../../test/kit/fuzz/resource-monitor.ts';
 
 const help = `Usage: node --import tsx scripts/test/fuzz.ts [options]    (after npm run build)
 
@@ -104,7 +104,7 @@ async function fuzz(
     say(`BREACH: ${text}`);
   };
   const probe = new Probe(cluster.clientAddresses, onBreach);
-  const watchman = new Watchman(cluster, run, say);
+  const watchman = new ResourceMonitor(cluster, run, say);
   const timer = setTimeout(() => run.stop(), Number(values.minutes) * 60_000);
   probe.start();
   await run.runCorpus();

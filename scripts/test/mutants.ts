@@ -3,9 +3,9 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { plantedBugs, plantedBugsDirectory } from '../../test/kit/simulator/mutation/planted-bugs.ts';
-import { type PlantedResult, plantedTable, runPlantedBugs } from '../../test/kit/simulator/mutation/planted-run.ts';
-import { positiveOption, readOptions, refuse, wholeOption } from '../command-line.ts';
+import { loadMutants, mutantsDirectory } from '../../test/kit/simulator/mutation/mutants.ts';
+import { type MutantResult, mutantTable, runMutants } from '../../test/kit/simulator/mutation/mutant-run.ts';
+import { positiveOption, readOptions, exitWithError, integerOption } from '../command-line.ts';
 
 const help = `Usage: node --import tsx scripts/test/mutants.ts [options]
 
@@ -35,11 +35,11 @@ const { values } = readOptions({
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
-const seedsFile = join(plantedBugsDirectory, 'seeds.json');
+const seedsFile = join(mutantsDirectory, 'seeds.json');
 const seeds = z.record(z.string(), z.int()).parse(JSON.parse(readFileSync(seedsFile, 'utf8')));
 
 /** Saves after each bug, so that an interrupted run keeps its results. */
-function record({ bug, finding }: PlantedResult): void {
+function record({ bug, finding }: MutantResult): void {
   if (!values.record || finding === undefined) return;
   seeds[bug.name] = Number(finding.seed);
   writeFileSync(seedsFile, `${JSON.stringify(seeds, Object.keys(seeds).sort(), 2)}\n`);
@@ -50,26 +50,26 @@ async function main(): Promise<number> {
     process.stdout.write(help);
     return 0;
   }
-  const all = plantedBugs();
+  const all = loadMutants();
   const unknown = (values.only ?? []).filter((name) => !all.some((bug) => bug.name === name));
-  if (unknown.length > 0) refuse(`no planted bug is called ${unknown.join(', ')}`);
+  if (unknown.length > 0) exitWithError(`no planted bug is called ${unknown.join(', ')}`);
   const bugs = all.filter(({ name }) => (values.only?.includes(name) ?? true) && !(values.unrecorded && name in seeds));
   if (values.list) {
     for (const { name, title, breaks, seenBy } of bugs)
       say(`${name}: ${title}\n  breaks: ${breaks}\n  seen by: ${seenBy}`);
     return 0;
   }
-  const results = await runPlantedBugs({
+  const results = await runMutants({
     bugs,
     minutesEach: positiveOption('minutes-each', values['minutes-each']),
-    firstSeed: wholeOption('first-seed', values['first-seed'] ?? '1'),
+    firstSeed: integerOption('first-seed', values['first-seed'] ?? '1'),
     knownSeeds: values['first-seed'] === undefined ? seeds : {},
     onResult: record,
-    lanes: wholeOption('lanes', values.lanes, 1),
+    lanes: integerOption('lanes', values.lanes, 1),
     simulator: values.simulator,
     say,
   });
-  say(`\n${plantedTable(results)}`);
+  say(`\n${mutantTable(results)}`);
   for (const { bug, trouble } of results) if (trouble !== undefined) say(`\n${bug.name}: ${trouble}`);
   return results.every(({ finding }) => finding !== undefined) ? 0 : 1;
 }

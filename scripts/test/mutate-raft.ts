@@ -12,7 +12,7 @@ import {
 import type { TestResult } from '../../test/kit/simulator/mutation/raft-mutants.ts';
 import { RepositoryCopy, repositoryRoot } from '../../test/kit/simulator/mutation/repository-copy.ts';
 import { simulatorCommand, simulatorFinding } from '../../test/kit/simulator/mutation/simulator-run.ts';
-import { readOptions, wholeOption } from '../command-line.ts';
+import { readOptions, integerOption } from '../command-line.ts';
 
 const help = `Usage: node --import tsx scripts/test/mutate-raft.ts [options]
 
@@ -68,10 +68,10 @@ async function main(): Promise<number> {
     process.stdout.write(help);
     return 0;
   }
-  const count = wholeOption('count', values.count, 1);
-  const limitMs = wholeOption('limit-s', values['limit-s'], 1) * 1000;
-  const deadline = performance.now() + wholeOption('minutes', values.minutes) * 60_000;
-  const drawn = drawnRaftMutations(repositoryRoot, wholeOption('seed', values.seed));
+  const count = integerOption('count', values.count, 1);
+  const limitMs = integerOption('limit-s', values['limit-s'], 1) * 1000;
+  const deadline = performance.now() + integerOption('minutes', values.minutes) * 60_000;
+  const drawn = drawnRaftMutations(repositoryRoot, integerOption('seed', values.seed));
   const rows = readRows(values.resume, drawn);
   const save = (): void => {
     if (values.resume !== undefined) writeFileSync(values.resume, `${JSON.stringify([...rows.values()], null, 1)}\n`);

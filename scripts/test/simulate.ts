@@ -10,8 +10,8 @@ import { SeededRandom } from '../../src/base/random.ts';
 import { regressionSeeds } from '../../test/kit/simulator/run/regression-seeds.ts';
 import { planRun, type ProfileName, profileNames } from '../../test/kit/simulator/run/profiles.ts';
 import { runSeed, type SeedReport, type SeedRun } from '../../test/kit/simulator/run/run-seed.ts';
-import { SeedPool, serveSeeds, workerMark } from '../../test/kit/simulator/run/seed-pool.ts';
-import { samePromise, shrink } from '../../test/kit/simulator/run/shrink.ts';
+import { SeedPool, serveSeeds, workerEnvName } from '../../test/kit/simulator/run/seed-pool.ts';
+import { sameViolation, shrink } from '../../test/kit/simulator/run/shrink.ts';
 import { Story } from '../../test/kit/simulator/run/story.ts';
 import { Summary } from '../../test/kit/simulator/run/summary.ts';
 import { missedSituations } from '../../test/kit/simulator/run/situations.ts';
@@ -170,7 +170,7 @@ async function reduce(run: SeedRun, report: SeedReport): Promise<void> {
     run,
     faults: Array.from({ length: faults.count }, (_, i) => i + 1),
     actions: Array.from({ length: work.actions + consulActions }, (_, i) => i),
-    fails: async (one) => samePromise(await runSeed(one), checker),
+    fails: async (one) => sameViolation(await runSeed(one), checker),
     onProgress: say,
     runsMax: shrinkRunsMax,
   });
@@ -359,7 +359,7 @@ const needing = [
   ['minutes-each', 'minutesEach', 'mutants'],
 ] as const;
 
-if (process.env[workerMark] === '1') {
+if (process.env[workerEnvName] === '1') {
   serveSeeds((run) => runSeed(run));
 } else {
   const options = readOptions();

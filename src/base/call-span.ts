@@ -28,7 +28,7 @@ export const spanKinds = { internal: 0, server: 1, client: 2 } as const;
 const errorStatus = { code: 2 };
 
 /** An incoming call to a member or gateway. */
-export interface TakenCall {
+export interface IncomingCall {
   readonly name: string;
   /** The headers of W3C Trace Context. */
   readonly traceparent: unknown;
@@ -42,7 +42,7 @@ export interface TakenCall {
 /** Decides which calls of a member or gateway are recorded. */
 export interface SpanSource {
   /** Undefined: the call has no span, and its headers stay as they are. */
-  begin(call: TakenCall): CallSpan | undefined;
+  begin(call: IncomingCall): CallSpan | undefined;
 }
 
 const knownMethods: ReadonlySet<string> = new Set(['GET', 'HEAD', 'POST', 'PUT', 'DELETE', 'OPTIONS', 'PATCH']);

@@ -19,7 +19,7 @@ export function packOf(files: readonly (readonly [name: string, content: Buffer]
 }
 
 /** Writes the pack's offset within `file` into its header. */
-export function tellPosition(file: string, pack: Buffer): void {
+export function writePackOffset(file: string, pack: Buffer): void {
   const position = readFileSync(file).indexOf(pack);
   if (position < 0) throw new Error(`${file} does not hold its pack in one piece`);
   const number = Buffer.alloc(numberBytes);

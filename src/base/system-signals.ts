@@ -1,20 +1,20 @@
 import { SystemClock } from './system-clock.ts';
 
 /** A person who repeats a signal on purpose takes longer than this. */
-export const echoMs = 250;
+export const duplicateSignalMs = 250;
 
 /**
  * Drops an immediate duplicate of SIGTERM or SIGINT. `timeout` signals a process and then its group, and npx forwards
  * signals that its group also received. That is one stop request, not the second signal that forces an exit.
  */
-export function withoutEchoes<S extends string>(
+export function withoutDuplicateSignals<S extends string>(
   listener: (signal: S) => void,
   clock: Pick<SystemClock, 'monotonicMs'> = new SystemClock(),
 ): (signal: S) => void {
   const heardMs = new Map<S, number>();
   return (signal) => {
     const nowMs = clock.monotonicMs();
-    const isEcho = nowMs - (heardMs.get(signal) ?? Number.NEGATIVE_INFINITY) < echoMs;
+    const isEcho = nowMs - (heardMs.get(signal) ?? Number.NEGATIVE_INFINITY) < duplicateSignalMs;
     if (signal === 'SIGTERM' || signal === 'SIGINT') heardMs.set(signal, nowMs);
     if (!isEcho) listener(signal);
   };

@@ -11,7 +11,7 @@ import type { ClientError } from '../client/client-error.ts';
 import { readLogin } from './access/stored-login.ts';
 import type { OutputFormat, OutputOptions } from './output/output.ts';
 import { Output } from './output/output.ts';
-import { noAnswerYet } from './output/trouble.ts';
+import { retryNotice } from './output/retry-text.ts';
 import { parseDuration, parseServers } from './values.ts';
 
 /** A command's interface to its process: streams, environment and signals. */
@@ -194,14 +194,14 @@ export async function withClient<R>(
 }
 
 /** Like `withClient`, but prints why a slow request is being retried, unless the output is JSON. */
-export function withAnswers<R>(context: CliContext, use: (client: RollcallClient) => Promise<R>): Promise<R> {
+export function withRetryNotices<R>(context: CliContext, use: (client: RollcallClient) => Promise<R>): Promise<R> {
   const { output } = context;
   if (output.format === 'json') return withClient(context, use);
   let toldMs = Number.NEGATIVE_INFINITY;
   const onRetry = (error: ClientError, elapsedMs: number): void => {
     if (elapsedMs < silentMs || performance.now() - toldMs < tellAgainMs) return;
     toldMs = performance.now();
-    output.message(noAnswerYet(error));
+    output.message(retryNotice(error));
   };
   return withClient(context, use, { onRetry });
 }

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isatty } from 'node:tty';
 import { keepPoolAwake } from '../base/system-pool.ts';
-import { withoutEchoes } from '../base/system-signals.ts';
+import { withoutDuplicateSignals } from '../base/system-signals.ts';
 import type { CliIo, PassedSignal } from './context.ts';
 import { passedSignals } from './context.ts';
 import { watchReader } from './output/output-reader.ts';
@@ -35,7 +35,7 @@ async function outputFailure(): Promise<Error | undefined> {
 }
 
 function onSignal(listener: (signal: PassedSignal) => void): () => void {
-  const heard = withoutEchoes(listener);
+  const heard = withoutDuplicateSignals(listener);
   for (const signal of passedSignals) process.on(signal, heard);
   return () => {
     for (const signal of passedSignals) process.off(signal, heard);

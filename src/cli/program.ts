@@ -9,7 +9,7 @@ import { fileErrorOf } from './file-error.ts';
 import type { OutputFormat } from './output/output.ts';
 import { Output } from './output/output.ts';
 import { packageVersion } from './package-version.ts';
-import { shownWord } from '../format/shell-word.ts';
+import { quoteIfNeeded } from '../format/shell-quote.ts';
 
 const versionFlag = '--version';
 
@@ -33,7 +33,7 @@ export async function runCli(args: readonly string[], started: CliIo): Promise<n
   const { own, command } = split(args);
   const namespace = givenOption(own, '--namespace');
   // Suggested commands must include the namespace, or they would change a key or service in a different one.
-  const programName = `${started.programName}${namespace === undefined ? '' : ` --namespace ${shownWord(namespace)}`}`;
+  const programName = `${started.programName}${namespace === undefined ? '' : ` --namespace ${quoteIfNeeded(namespace)}`}`;
   const io = { ...started, programName };
   const format = wantedFormat(own, io);
   const program = buildProgram(io, {

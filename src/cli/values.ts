@@ -5,7 +5,7 @@ import { durationOf } from '../base/text/duration.ts';
 import { checkedAddresses, splitAddresses } from '../client/connection/addresses.ts';
 import { ClientError } from '../client/client-error.ts';
 import type { Endpoint } from '../client/types.ts';
-import { endpointMistake } from './endpoint-mistake.ts';
+import { endpointProblem } from './endpoint-problem.ts';
 
 // Option parsers. Each function throws commander's InvalidArgumentError, which names the option.
 
@@ -94,7 +94,7 @@ export function parseEndpoint(text: string): Endpoint {
   // Members reject a wildcard too, but `run` has started its command by then.
   const isWildcard = plain === '0.0.0.0' || bracketed === '::';
   if (match === null || !isHost || isWildcard || port < 1 || port > 65_535) {
-    throw new InvalidArgumentError(`"${text}" is not a valid endpoint: ${endpointMistake(text)}.`);
+    throw new InvalidArgumentError(`"${text}" is not a valid endpoint: ${endpointProblem(text)}.`);
   }
   return { name, protocol, address: bracketed ?? plain, port };
 }

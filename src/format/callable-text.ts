@@ -1,6 +1,6 @@
 import { formatAge } from '../base/text/duration.ts';
 import type { Drain, DrainSelector, Instance } from '../client/types.ts';
-import { shownWord } from './shell-word.ts';
+import { quoteIfNeeded } from './shell-quote.ts';
 
 // Describes whether an instance is callable, and why.
 
@@ -38,7 +38,7 @@ export function selectorOption(selector: DrainSelector): string {
   const [[name, value] = ['', '']] = Object.entries(selector);
   if (value === true) return `--${name}`;
   const text = String(value);
-  return `--${name} ${shownWord(text)}`;
+  return `--${name} ${quoteIfNeeded(text)}`;
 }
 
 /** Whether its service has registered no port, so that nobody can call it. Only the first endpoint may lack one. */

@@ -17,7 +17,7 @@ function rounded(value: number): string {
 }
 
 /** Formats the call statistics of an edge. Unknown values are ''. */
-export function figuresOf(arrow: MapArrow): { rate: string; errors: string; mean: string; slowest: string } {
+export function formatCallStats(arrow: MapArrow): { rate: string; errors: string; mean: string; slowest: string } {
   const { callsPerMinute: calls, errorsPerMinute, meanUs, reporting, slowestUs } = arrow;
   const ms = (us: number): string => (calls === 0 ? '' : `${rounded(us / 1_000)} ms`);
   return {

@@ -6,7 +6,7 @@ import type { FallbackReport, RemoteReport } from '../client/traffic/remote-type
 const renewWithinMs = 14 * 86_400_000;
 
 /** The current problem of a remote, and any upcoming expiries. */
-export function remoteTroubles({ caExpiresMs, problem, tokenExpiresMs }: RemoteReport, nowMs: number): string[] {
+export function remoteProblems({ caExpiresMs, problem, tokenExpiresMs }: RemoteReport, nowMs: number): string[] {
   const ends = Object.entries({ token: tokenExpiresMs, authority: caExpiresMs })
     .filter(([, ms]) => ms > 0 && ms - nowMs < renewWithinMs)
     .map(

@@ -113,6 +113,6 @@ export function ageText({ currentMs, problem }: DirectionStatus, isRunning: bool
   return isRunning && problem === '' ? 'current' : `${formatAge(Math.max(0, nowMs - currentMs))} old`;
 }
 
-export function wayText(name: string, direction: Direction): string {
+export function directionText(name: string, direction: Direction): string {
   return direction === 'import' ? `from ${name}` : `to ${name}`;
 }

@@ -2,12 +2,12 @@ import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from '../base/clock.ts';
 import type { ResolvedEndpoint } from '../client/types.ts';
-import type { OpenAnswer, Prepare, Send } from './http/instance-answer.ts';
-import { InstanceProblem, Problem, soon } from './problem.ts';
+import type { StreamingResponse, Prepare, Send } from './http/instance-response.ts';
+import { InstanceProblem, Problem, retrySoonHeaders } from './problem.ts';
 import { readBody } from './http/request-body.ts';
 
 /** Resource limits for dispatches: requests that fan out to all instances of a service. */
-export const dispatchBounds = {
+export const dispatchLimits = {
   /** Concurrent dispatches. */
   dispatchesMax: 16,
   /** Concurrent requests per dispatch. */
@@ -27,12 +27,12 @@ export interface Failure {
 }
 
 /** One instance's response. */
-export interface Answer extends Omit<OpenAnswer, 'body'> {
+export interface BufferedResponse extends Omit<StreamingResponse, 'body'> {
   readonly id: string;
   readonly body: Buffer;
 }
 
-export type InstanceAnswer = Answer | Failure;
+export type DispatchResult = BufferedResponse | Failure;
 
 /** One call to many instances. */
 export interface Dispatch {
@@ -56,10 +56,14 @@ export class Dispatcher {
   }
 
   /** One result for each endpoint, in the same order. Rejects with Problem if nothing was called. */
-  async call(dispatch: Dispatch): Promise<readonly InstanceAnswer[]> {
-    const { dispatchesMax } = dispatchBounds;
+  async call(dispatch: Dispatch): Promise<readonly DispatchResult[]> {
+    const { dispatchesMax } = dispatchLimits;
     if (this.#running === dispatchesMax) {
-      throw new Problem(503, `${dispatchesMax} calls to all instances are in flight, the maximum; try again`, soon);
+      throw new Problem(
+        503,
+        `${dispatchesMax} calls to all instances are in flight, the maximum; try again`,
+        retrySoonHeaders,
+      );
     }
     this.#running += 1;
     try {
@@ -87,18 +91,18 @@ class Round {
     setMaxListeners(0, this.#end.signal);
   }
 
-  async run(): Promise<readonly InstanceAnswer[]> {
+  async run(): Promise<readonly DispatchResult[]> {
     const { endpoints, response, timeoutMs } = this.#dispatch;
     const timer = this.#clock.setTimer(timeoutMs, () => this.#end.abort());
     response.once('close', () => this.#end.abort());
-    const answers: InstanceAnswer[] = [];
+    const answers: DispatchResult[] = [];
     const left = endpoints.entries();
     try {
       const send = await this.#prepare();
       const lane = async (): Promise<void> => {
         for (const [i, endpoint] of left) answers[i] = await this.#call(endpoint, send);
       };
-      await Promise.all(Array.from({ length: dispatchBounds.callsMax }, lane));
+      await Promise.all(Array.from({ length: dispatchLimits.callsMax }, lane));
     } finally {
       timer.cancel();
     }
@@ -117,7 +121,7 @@ class Round {
     }
   }
 
-  async #call(endpoint: ResolvedEndpoint, send: Send): Promise<InstanceAnswer> {
+  async #call(endpoint: ResolvedEndpoint, send: Send): Promise<DispatchResult> {
     const { id } = endpoint;
     const { signal } = this.#end;
     let hasResponded = false;
@@ -137,7 +141,7 @@ class Round {
   }
 
   async #read(body: AsyncIterable<Buffer>): Promise<Buffer> {
-    const { answerBytesMax, answersBytesMax } = dispatchBounds;
+    const { answerBytesMax, answersBytesMax } = dispatchLimits;
     const chunks: Buffer[] = [];
     let bytes = 0;
     for await (const chunk of body) {

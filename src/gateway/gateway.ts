@@ -16,10 +16,10 @@ import { openCallers } from './caller-tokens.ts';
 import { RateLimit } from './known-callers.ts';
 import { type CertificateFiles, openCertificate } from './listener/certificate-files.ts';
 import type { GatewayConfig } from './config.ts';
-import { openDoor } from './listener/door.ts';
+import { multiplexProtocols } from './listener/protocol-multiplexer.ts';
 import type { CallReport } from './telemetry/call-record.ts';
 import { GatewayServer, type ServedService } from './listener/gateway-server.ts';
-import { type FarLegOf, openFarGateways } from './far-gateways.ts';
+import { type RemoteHopOf, openRemoteGateways } from './remote-gateways.ts';
 import { GatewayMetrics } from './telemetry/gateway-metrics.ts';
 import { GrpcCalls } from './grpc/grpc-calls.ts';
 import type { GrpcJson } from './grpc/grpc-json.ts';
@@ -76,7 +76,7 @@ export class Gateway {
   /** Resolves with the ports. Rejects if a token cannot be read, or an address is not available. */
   async start(): Promise<GatewayPorts> {
     const { clock, config, onCall, onFault, onRefused, random } = this.#options;
-    const far = await usable('remotes', openFarGateways(config, { clock, onRefused }));
+    const far = await usable('remotes', openRemoteGateways(config, { clock, onRefused }));
     this.#files.push(far.files);
     const services = this.#services(far.legOf);
     const metrics = new GatewayMetrics(services);
@@ -181,7 +181,7 @@ export class Gateway {
     const http1 = gateway.server;
     const http2 = createHttp2Server({ clock, http1, onGrpc: (...call) => void grpc.answer(...call) });
     hold(http2, 'session', this.#sessions);
-    openDoor({ http1, http2, clock, certificate });
+    multiplexProtocols({ http1, http2, clock, certificate });
     // Must come after the protocol multiplexer, which removes existing listeners.
     hold(http1, 'connection', this.#sockets);
     return new Promise((resolve, reject) => {
@@ -190,7 +190,7 @@ export class Gateway {
     });
   }
 
-  #services(legOf: FarLegOf): ReadonlyMap<string, ServedService & { readonly resolver: ServiceResolver }> {
+  #services(legOf: RemoteHopOf): ReadonlyMap<string, ServedService & { readonly resolver: ServiceResolver }> {
     const { clock, config } = this.#options;
     return new Map(
       Object.entries(config.services).map(([name, settings]) => {

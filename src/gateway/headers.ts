@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { ResolvedEndpoint } from '../client/types.ts';
 import type { Network } from '../daemon/net/targets.ts';
 import { formatHostPort } from '../daemon/config/config-fields.ts';
-import { outsideOf } from './listener/proxies.ts';
+import { externalUrlOf } from './listener/proxies.ts';
 
 /** By lower-case names. */
 export type Headers = Record<string, string | string[] | undefined>;
@@ -80,7 +80,7 @@ export function headersFor(
   const headers = without(notForwarded, request.headers);
   const { via, 'x-forwarded-for': callers } = request.headers;
   const { remoteAddress = '' } = request.socket;
-  const outside = outsideOf(request, isSecure, trustedProxies);
+  const outside = externalUrlOf(request, isSecure, trustedProxies);
   headers['host'] = ownHost || formatHostPort({ host: address, port });
   headers['via'] = via === undefined ? `1.1 ${pseudonym}` : `${via}, 1.1 ${pseudonym}`;
   headers['x-forwarded-for'] = callers === undefined ? remoteAddress : [callers, remoteAddress].flat().join(', ');

@@ -5,8 +5,8 @@ import { connect as connectSecurely } from 'node:tls';
 import { retryBounds } from '../base/balance/retries.ts';
 import type { Clock } from '../base/clock.ts';
 import { formatHostPort } from '../daemon/config/config-fields.ts';
-import { http2Bounds } from './listener/http2-server.ts';
-import type { FarLeg } from './far-gateways.ts';
+import { http2Limits } from './listener/http2-server.ts';
+import type { RemoteHop } from './remote-gateways.ts';
 
 interface Address {
   readonly address: string;
@@ -23,7 +23,7 @@ export class InstanceConnections {
   }
 
   /** Rejects if the instance cannot be reached: nothing was sent then. */
-  async open(instance: Address, tls?: Pick<FarLeg, 'ca'>): Promise<InstanceConnection> {
+  async open(instance: Address, tls?: Pick<RemoteHop, 'ca'>): Promise<InstanceConnection> {
     const address = addressOf(instance);
     const known = this.#byAddress.get(address);
     if (known?.takesCalls === true) return known.ready;
@@ -58,23 +58,23 @@ export class InstanceConnection {
   #calls = 0;
 
   /** @param tls Undefined: it is plaintext. */
-  constructor(instance: Address, clock: Clock, tls?: Pick<FarLeg, 'ca'>) {
+  constructor(instance: Address, clock: Clock, tls?: Pick<RemoteHop, 'ca'>) {
     this.#address = addressOf(instance);
     const { address: host, port } = instance;
     // An instance that is gone does not close its connection.
-    const keepAlive = { keepAlive: true, keepAliveInitialDelay: http2Bounds.pingEveryMs };
+    const keepAlive = { keepAlive: true, keepAliveInitialDelay: http2Limits.pingEveryMs };
     const socket = connect({ host, port, noDelay: true, ...keepAlive });
     const name = isIP(host) === 0 ? { servername: host } : {};
     this.#socket = tls ? connectSecurely({ socket, host, ...name, ca: tls.ca, ALPNProtocols: ['h2'] }) : socket;
     const session = (this.#session = speakHttp2(`${tls ? 'https' : 'http'}://${this.#address}`, {
       createConnection: () => this.#socket,
-      settings: { enablePush: false, initialWindowSize: http2Bounds.streamWindowBytes },
+      settings: { enablePush: false, initialWindowSize: http2Limits.streamWindowBytes },
     }));
     const late = clock.setTimer(retryBounds.connectMsMax, () => session.destroy(new Error('no connection in time')));
     this.ready = new Promise((resolve, reject) => {
       session.once('connect', () => {
         late.cancel();
-        session.setLocalWindowSize(http2Bounds.connectionWindowBytes);
+        session.setLocalWindowSize(http2Limits.connectionWindowBytes);
         resolve(this);
       });
       session.on('error', reject).once('close', () => {

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { Clock } from '../base/clock.ts';
 import { TokenBucket } from '../base/limits/token-bucket.ts';
-import { Problem, soon } from './problem.ts';
+import { Problem, retrySoonHeaders } from './problem.ts';
 
 /** A caller and its rate limit. */
 export interface Caller {
@@ -25,7 +25,7 @@ export class RateLimit {
   /** @throws Problem 429 */
   pass(what: string): void {
     if (this.#perSecond === Infinity || this.#bucket.take()) return;
-    throw new Problem(429, `${what}: more than ${this.#perSecond} calls a second`, soon);
+    throw new Problem(429, `${what}: more than ${this.#perSecond} calls a second`, retrySoonHeaders);
   }
 }
 

@@ -32,12 +32,12 @@ export class InstanceProblem extends Problem {
 }
 
 /** The error for a response timeout. */
-export function lateError(): Error {
+export function timeoutError(): Error {
   return Object.assign(new Error('no answer in time'), { code: 'TIMEOUT' });
 }
 
 /** Headers for transient errors. */
-export const soon = { 'retry-after': '1' } as const;
+export const retrySoonHeaders = { 'retry-after': '1' } as const;
 
 /** Permanent registry errors; all others may be transient. /register reports a failed precondition as a conflict. */
 const lasting: Partial<Record<ClientCode, number>> = {

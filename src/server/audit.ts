@@ -1,7 +1,7 @@
-import type { AccessChange, AccessRefusal } from '../registry/auth/access.ts';
+import type { AccessChange, AccessDenial } from '../registry/auth/access.ts';
 import type { Clock } from '../base/clock.ts';
 import { AuditLog } from './telemetry/audit-log.ts';
-import { RateGate } from './telemetry/rate-gate.ts';
+import { LogThrottle } from './telemetry/log-throttle.ts';
 import type { LogLine } from './replica-log.ts';
 
 export interface AuditOptions {
@@ -18,7 +18,7 @@ const refusalsEveryMs = 10_000;
 export class Audit {
   readonly #log: AuditLog | undefined;
   readonly #clock: Clock;
-  readonly #gate: RateGate;
+  readonly #gate: LogThrottle;
   readonly #tell: (line: LogLine) => void;
 
   constructor({ clock, file, maxBytes, tell }: AuditOptions) {
@@ -26,7 +26,7 @@ export class Audit {
       tell({ level: 'error', message: `the audit log cannot be written: ${error.message}`, fields: { file } });
     this.#log = file === '' ? undefined : new AuditLog({ file, maxBytes, clock, onFailed });
     this.#clock = clock;
-    this.#gate = new RateGate(clock, refusalsEveryMs);
+    this.#gate = new LogThrottle(clock, refusalsEveryMs);
     this.#tell = tell;
   }
 
@@ -39,7 +39,7 @@ export class Audit {
     this.#log?.write({ actor, origin, method, outcome: 'OK', target, revision, reason });
   }
 
-  refused({ actor, error, isEnforced, method, origin, target }: AccessRefusal): void {
+  refused({ actor, error, isEnforced, method, origin, target }: AccessDenial): void {
     const outcome = isEnforced ? error.code : `${error.code} (trial)`;
     this.#log?.write({ actor, origin, method, outcome, target, message: error.message });
     const held = this.#gate.pass(isEnforced ? 'enforced' : 'trial');

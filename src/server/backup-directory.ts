@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { NewFile } from '../base/new-file.ts';
-import { enough } from '../core/replica/serving/full-disk.ts';
+import { recoveryThreshold } from '../core/replica/serving/full-disk.ts';
 import type { BackupPart } from '../core/replica/types.ts';
 import { readBackup } from '../core/storage/snapshots/backup-file.ts';
 import { DiskSpace } from '../core/storage/disk/disk-space.ts';
@@ -98,7 +98,7 @@ export class BackupDirectory {
       [await this.#open(dataDirectory), 0, dataDirectory],
     ] as const) {
       const { freeBytes, limitBytes, reservedBytes } = await new DiskSpace(each).read();
-      if (freeBytes + reservedBytes - needed >= enough(limitBytes)) continue;
+      if (freeBytes + reservedBytes - needed >= recoveryThreshold(limitBytes)) continue;
       throw new Error(`the disk of ${where} is nearly full: free space there, or enlarge it`);
     }
   }

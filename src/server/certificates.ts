@@ -1,4 +1,4 @@
-import { certificateTrouble } from '../base/security/certificate-age.ts';
+import { expiryWarning } from '../base/security/certificate-age.ts';
 import type { Clock } from '../base/clock.ts';
 import type { MemberMetrics } from './telemetry/metrics.ts';
 import type { LogLine } from './replica-log.ts';
@@ -19,7 +19,7 @@ export async function openCertificates(options: CertificateOptions): Promise<Tls
   const { clock, memberId, metrics, paths, tell } = options;
   const expires = (expiresMs: number): void => {
     metrics.certificateExpires.set(expiresMs / 1_000);
-    const trouble = certificateTrouble(expiresMs, clock.wallMs());
+    const trouble = expiryWarning(expiresMs, clock.wallMs());
     if (trouble === undefined) return;
     const message = `the certificate of this member ${trouble.problem}; ${trouble.next}`;
     tell({ level: trouble.hasExpired ? 'error' : 'warn', message, fields: { certificate: paths.certificate } });

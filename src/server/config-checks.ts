@@ -15,7 +15,7 @@ export interface PartialConfig {
 }
 
 /** Problems between keys. Each is reported once, at the later of two conflicting keys. */
-export function checkTogether(config: PartialConfig): ConfigProblem[] {
+export function checkCrossFields(config: PartialConfig): ConfigProblem[] {
   return [
     ...duplicateMembers(config),
     ...ownMember(config),

@@ -4,7 +4,7 @@ import type { FileProblem } from '../base/text/file-text.ts';
 import { FileError } from '../base/text/file-text.ts';
 import type { YamlDocument } from '../base/text/yaml-text.ts';
 import type { PartialConfig } from './config-checks.ts';
-import { checkTogether, warningsOf } from './config-checks.ts';
+import { checkCrossFields, warningsOf } from './config-checks.ts';
 import { problemsOf, readGroup, type ConfigProblem } from '../daemon/config/config-document.ts';
 import type { CheckedConfig } from './config-schema.ts';
 import { configSchema } from './config-schema.ts';
@@ -29,7 +29,7 @@ export function parseConfig(text: string, file: string, hostName: string = hostn
     found.map((each) => document.problem(each.path, each.text)).sort((a, b) => a.line - b.line);
   const parsed = configSchema.safeParse(raw);
   const problems = parsed.success ? [] : problemsOf(parsed.error, document, configSchema);
-  problems.push(...checkTogether(wellFormedParts(raw)));
+  problems.push(...checkCrossFields(wellFormedParts(raw)));
   if (problems.length > 0 || !parsed.success) throw new FileError(placed(problems));
   return { config: parsed.data, warnings: placed(warningsOf(parsed.data)), document };
 }

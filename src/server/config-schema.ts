@@ -4,10 +4,10 @@ import { wireNames } from '../frontends/grpc/client-wire.ts';
 import { grpcLimits } from '../frontends/grpc/limits.ts';
 import { parseNetwork } from '../daemon/net/targets.ts';
 import { authSchema } from './auth-config.ts';
-import { apiBounds } from '../base/limits/bounds.ts';
+import { apiLimits } from '../base/limits/api-limits.ts';
 import { raftDefaults } from '../core/raft/config.ts';
 import { segmentBytesDefault } from '../core/storage/log/segment.ts';
-import { watchBounds } from '../core/watch/watch-bounds.ts';
+import { watchHubLimits } from '../core/watch/watch-limits.ts';
 import {
   byteCount,
   choice,
@@ -149,13 +149,13 @@ export const configSchema = z.strictObject({
     .prefault({}),
   limits: z
     .strictObject({
-      callsInFlightMax: wholeNumber(1, 1_000_000, 'calls').default(apiBounds.callsInFlightMax),
-      callsPerIdentityMax: wholeNumber(1, 1_000_000, 'calls').default(apiBounds.callsPerIdentityMax),
+      callsInFlightMax: wholeNumber(1, 1_000_000, 'calls').default(apiLimits.callsInFlightMax),
+      callsPerIdentityMax: wholeNumber(1, 1_000_000, 'calls').default(apiLimits.callsPerIdentityMax),
       connectionsMax: wholeNumber(1, 1_000_000, 'connections').default(grpcLimits.connectionsMax),
       connectionsPerAddressMax: wholeNumber(1, 1_000_000, 'connections').default(grpcLimits.connectionsPerAddressMax),
       streamsPerConnectionMax: wholeNumber(1, 100_000, 'streams').default(grpcLimits.streamsPerConnectionMax),
-      watchesPerConnectionMax: wholeNumber(1, 100_000, 'watches').default(watchBounds.watchesPerStreamMax),
-      watchBacklogBytesMax: byteCount(64 * kib, gib).default(watchBounds.backlogBytesMax),
+      watchesPerConnectionMax: wholeNumber(1, 100_000, 'watches').default(watchHubLimits.watchesPerStreamMax),
+      watchBacklogBytesMax: byteCount(64 * kib, gib).default(watchHubLimits.backlogBytesMax),
     })
     .prefault({}),
   log: z

@@ -11,7 +11,7 @@ import type { Environment } from '../daemon/config/data-directory.ts';
 import { dataDirectoryOf, expandPath } from '../daemon/config/data-directory.ts';
 import type { ConfiguredIssuer } from './jwt-keys.ts';
 import type { TlsPaths } from './tls-files.ts';
-import { writtenPath } from './written-paths.ts';
+import { outputPath } from './output-paths.ts';
 
 /** One of the initial members of a cluster; addresses as `host:port`. */
 export interface ConfiguredMember {
@@ -118,7 +118,7 @@ export function memberConfigOf(
   // Relative to the configuration file, so that a folder with all of them can be moved.
   const folder = dirname(resolve(workingDirectory, file));
   const absolute = (path: string): string => resolve(folder, expandPath(path, environment));
-  const written = (path: string): string => writtenPath(expandPath(path, environment), folder, directory.path);
+  const written = (path: string): string => outputPath(expandPath(path, environment), folder, directory.path);
   if (directory.problem !== undefined) throw new FileError([toldAt(directory.problem)]);
   return {
     ...config,

@@ -1,8 +1,8 @@
 import type { Clock } from '../base/clock.ts';
 import { SystemRandom } from '../base/system-random.ts';
-import { DnsAnswerer } from '../frontends/dns/answerer.ts';
+import { DnsResponder } from '../frontends/dns/responder.ts';
 import { DnsServer, type DnsServerOptions } from '../frontends/dns/dns-server.ts';
-import { GivenAnswers } from '../frontends/dns/given-answers.ts';
+import { ResolverCacheTracker } from '../frontends/dns/resolver-cache-tracker.ts';
 import type { MemberConfig } from './config.ts';
 import type { Member } from './member.ts';
 
@@ -19,8 +19,8 @@ export function dnsServer(
   clock: Clock,
   onQuery: DnsServerOptions['onQuery'],
 ): DnsServer {
-  const given = new GivenAnswers(() => replica.state, clock, dns.ttlSeconds * 1_000);
+  const given = new ResolverCacheTracker(() => replica.state, clock, dns.ttlSeconds * 1_000);
   traffic.addWatchers(given);
-  const answerer = new DnsAnswerer({ ...dns, given, random: new SystemRandom(), replica, view });
+  const answerer = new DnsResponder({ ...dns, given, random: new SystemRandom(), replica, view });
   return new DnsServer({ ...dns, answerer, clock, onError, onQuery, quotas });
 }

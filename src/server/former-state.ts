@@ -7,16 +7,16 @@ import { baseOf, loadRegistry } from '../core/replica/recovery.ts';
 import type { ReplicaStorage } from '../core/replica/storage.ts';
 import { decodeBatch } from '../core/state-machine/codecs/command-codec.ts';
 import { RegistryState } from '../core/state-machine/registry-state.ts';
-import { type BackupHead, readBackup } from '../core/storage/snapshots/backup-file.ts';
+import { type BackupHeader, readBackup } from '../core/storage/snapshots/backup-file.ts';
 import { membershipAfter } from '../core/storage/log/log-repair.ts';
 import { chunkBytesMax } from '../core/storage/snapshots/snapshot-format.ts';
-import type { StateChange, StateMark } from '../core/storage/state/state-store.ts';
+import type { StateChange, StateCheckpoint } from '../core/storage/state/state-store.ts';
 import type { FormerState } from './new-cluster.ts';
 
 /** @throws BackupFileError for a file that is not a complete backup. */
-export async function readBackupState(path: string): Promise<FormerState & { readonly head: BackupHead }> {
+export async function readBackupState(path: string): Promise<FormerState & { readonly head: BackupHeader }> {
   const registry = new RegistryState();
-  const found: { head?: BackupHead; mark?: StateMark; membership?: Membership } = {};
+  const found: { head?: BackupHeader; mark?: StateCheckpoint; membership?: Membership } = {};
   const read = (onHead?: Parameters<typeof readBackup>[1]): AsyncIterable<readonly StateChange[]> =>
     readBackup(createReadStream(path, { highWaterMark: chunkBytesMax }), onHead);
   const pairs = read((head, { mark, membership }) => {

@@ -10,7 +10,7 @@ import { isLoopback } from '../base/net/loopback.ts';
 import { certificatesIn } from './tls-files.ts';
 
 /** Where the JWK set of an issuer is. */
-export interface JwtKeysPlace {
+export interface JwtKeysLocation {
   /** An https URL, an http URL on loopback, or the absolute path of a file. */
   readonly from: string;
   /** Absolute path of the CA file for verifying the server. Defaults to Node's built-in CAs. */
@@ -19,14 +19,14 @@ export interface JwtKeysPlace {
   readonly tokenFile?: string | undefined;
 }
 
-export interface JwtKeysOptions extends JwtKeysPlace {
+export interface JwtKeysOptions extends JwtKeysLocation {
   readonly clock: Clock;
   /** Called once for each cause, until the keys can be read again. The last good ones stay in use. */
   readonly onFailed: (problem: string) => void;
 }
 
 export interface ConfiguredIssuer extends Omit<JwtIssuer, 'keys'> {
-  readonly keys: JwtKeysPlace;
+  readonly keys: JwtKeysLocation;
 }
 
 const bytesMax = 256 * 1_024;

@@ -4,7 +4,7 @@ import { RollcallError } from '../base/errors.ts';
 const specPath = 'instance';
 
 /** The first problem for which a member would reject an encoded InstanceSpec, if there is one. */
-export function refusalOf(spec: Uint8Array): { readonly field: string; readonly text: string } | undefined {
+export function specRejectionOf(spec: Uint8Array): { readonly field: string; readonly text: string } | undefined {
   try {
     checkSpec(spec, specPath);
     return undefined;

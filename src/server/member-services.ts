@@ -13,7 +13,7 @@ import { RetriedWrites } from '../registry/api/retried-writes.ts';
 import { SessionHub } from '../registry/api/sessions/session-hub.ts';
 import { ServiceView } from '../registry/api/traffic/service-view.ts';
 import { ReplicatedTrafficApi } from '../registry/api/traffic/traffic-api.ts';
-import { Access, type AccessChange, type AccessRefusal } from '../registry/auth/access.ts';
+import { Access, type AccessChange, type AccessDenial } from '../registry/auth/access.ts';
 import type { Clock } from '../base/clock.ts';
 import { RollcallError } from '../base/errors.ts';
 import { certifies } from '../base/member-ids.ts';
@@ -54,7 +54,7 @@ export interface MemberServicesOptions {
   /** Identities that may do everything. Default: none. */
   readonly administrators?: readonly string[];
   /** Called when a call is denied for lack of permission, or would be in trial mode. */
-  readonly onRefused?: (refusal: AccessRefusal) => void;
+  readonly onRefused?: (refusal: AccessDenial) => void;
   /** Called after a client makes a change. */
   readonly onChanged?: (change: AccessChange) => void;
   /** A broken invariant: the owner ends the process. */

@@ -9,7 +9,7 @@ import type { SessionHub } from '../registry/api/sessions/session-hub.ts';
 import type { ServiceView } from '../registry/api/traffic/service-view.ts';
 import type { ReplicatedTrafficApi } from '../registry/api/traffic/traffic-api.ts';
 import type { RegistryApi } from '../registry/api/types.ts';
-import type { Access, AccessChange, AccessRefusal } from '../registry/auth/access.ts';
+import type { Access, AccessChange, AccessDenial } from '../registry/auth/access.ts';
 import type { JwtVerifier } from '../registry/auth/credentials.ts';
 import type { SpanSource } from '../base/call-span.ts';
 import { isLoopback } from '../base/net/loopback.ts';
@@ -32,11 +32,11 @@ import { type ReplicaTimes, replicaTimes } from '../core/replica/times.ts';
 import type { ReplicaStatus } from '../core/replica/types.ts';
 import { Remotes, type RemotesOptions } from '../registry/remote/remotes.ts';
 import { RegistryState } from '../core/state-machine/registry-state.ts';
-import { stateMachineBounds } from '../core/state-machine/types.ts';
+import { stateMachineLimits } from '../core/state-machine/types.ts';
 import { type DirectoryLock, lockDirectory } from '../core/storage/directory/directory-lock.ts';
 import { LevelStateEngine } from '../core/storage/state/level-state-engine.ts';
 import type { Disk } from '../core/storage/disk/disk.ts';
-import { takeNewDirectory } from '../core/storage/directory/new-directory.ts';
+import { activateNewDirectory } from '../core/storage/directory/new-directory.ts';
 import { NodeDisk } from '../core/storage/disk/node-disk.ts';
 import { measuredDisk, type OnDiskWrite } from './telemetry/measured-disk.ts';
 import { GrpcTransport } from '../core/transport/grpc-transport.ts';
@@ -91,7 +91,7 @@ export interface MemberOptions
   /** If undefined, external JWTs are not accepted. */
   readonly jwt?: JwtVerifier | undefined;
   /** Called when a call is denied for lack of permission, or would be in trial mode. */
-  readonly onRefused: (refusal: AccessRefusal) => void;
+  readonly onRefused: (refusal: AccessDenial) => void;
   readonly onChanged: (change: AccessChange) => void;
   readonly checks: {
     /** This member checks instances. */
@@ -240,7 +240,7 @@ export class Member {
     try {
       const disk = measuredDisk(await NodeDisk.open(root, isTemporary), clock, options.onDiskWrite);
       // Completes a restore that was interrupted after it had written all its files.
-      await takeNewDirectory(disk);
+      await activateNewDirectory(disk);
       const engine = new LevelStateEngine({ disk, root, clock, reader: threadReader() });
       const storage = await openServingStorage({ clock, disk, engine });
       const { tickMs, heartbeatTicks, electionTicksMin, electionTicksMax } = options;
@@ -264,7 +264,7 @@ export class Member {
           fatal: (error) => options.replicaObserver.fatal(error),
         },
         times,
-        createState: () => new RegistryState(stateMachineBounds, options.levels),
+        createState: () => new RegistryState(stateMachineLimits, options.levels),
         duties: (parts) => (made.member === undefined ? [] : made.member.#health.duties(parts)),
       });
       made.member = new Member(options, lock, replica);

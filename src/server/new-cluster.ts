@@ -61,7 +61,7 @@ export interface NewCluster {
 }
 
 /**
- * Builds the data for a new cluster's first member from another cluster's state. `takeNewDirectory` then swaps it in,
+ * Builds the data for a new cluster's first member from another cluster's state. `activateNewDirectory` then swaps it in,
  * and keeps the old data in a subfolder. The other members join once this one has started.
  *
  * @throws StorageError, leaving the directory unchanged.

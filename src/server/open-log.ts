@@ -4,12 +4,12 @@ import type { LogOpening, OpenedLog } from '../core/replica/storage.ts';
 import type { Disk } from '../core/storage/disk/disk.ts';
 import { DiskNote } from '../core/storage/disk/disk-note.ts';
 import type { RecoveredLog } from '../core/storage/log/entry-log.ts';
-import { knownMark, type ReadLog } from '../core/storage/log/log-recovery.ts';
+import { requireLogCheckpoint, type ReadLog } from '../core/storage/log/log-recovery.ts';
 import {
   beginLogAt,
   membershipAfter,
   removeSegmentsBefore,
-  restartOfDamagedLog,
+  findLogRestartPoint,
 } from '../core/storage/log/log-repair.ts';
 import type { LogBase } from '../core/storage/log/log-types.ts';
 import { logDirectory } from '../core/storage/log/segment.ts';
@@ -43,7 +43,7 @@ export async function openLog(storage: LogStorage, opening: LogOpening, read?: R
     opened = await open(storage, opening, damage !== undefined, read);
   } catch (error) {
     if (!(error instanceof StorageError) || error.kind !== 'damaged') throw error;
-    const mark = await restartOfDamagedLog(disk, state);
+    const mark = await findLogRestartPoint(disk, state);
     if (!mayRepair(mark.membership)) throw beyondRepair(error.message);
     await note.write((damage = error.message));
     await beginLogAt(disk, mark, storage.segmentBytes);
@@ -58,7 +58,7 @@ export async function openLog(storage: LogStorage, opening: LogOpening, read?: R
     await opened.log.close();
     throw beyondRepair(damage);
   }
-  const { firstSegment } = (await knownMark(disk)).mark;
+  const { firstSegment } = (await requireLogCheckpoint(disk)).mark;
   const endRepair = async (): Promise<void> => {
     await note.clear();
     await removeSegmentsBefore(disk, firstSegment);

@@ -2,9 +2,9 @@
 import { on } from 'node:events';
 import { availableParallelism } from 'node:os';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { unpackRecords } from '../core/storage/state/flat-blocks.ts';
+import { unpackRecords } from '../core/storage/state/cache-blocks.ts';
 import type { ThreadReader } from '../core/storage/state/level-state-store.ts';
-import type { TakePacked } from '../core/storage/state/state-store.ts';
+import type { PackedRecordSink } from '../core/storage/state/state-store.ts';
 import type { FromReader, ToReader } from './reader-worker.ts';
 import { hasThreads, startReaderWorker } from './worker-start.ts';
 
@@ -13,7 +13,7 @@ export function threadReader(): ThreadReader | undefined {
   return hasThreads() && availableParallelism() > 1 ? readInThread : undefined;
 }
 
-async function readInThread(path: string, add: TakePacked): Promise<void> {
+async function readInThread(path: string, add: PackedRecordSink): Promise<void> {
   const worker = startReaderWorker(path);
   const ended = new Promise((resolve) => worker.on('error', () => undefined).once('exit', resolve));
   try {

@@ -2,11 +2,11 @@ import { remoteCounts } from '../registry/api/traffic/fallback-reports.ts';
 import { countOverdueRoutes } from '../registry/api/traffic/policies.ts';
 import { StorageError } from '../base/errors.ts';
 import { supportedLevels } from '../base/feature-levels.ts';
-import { shownProblem } from '../base/text/file-text.ts';
+import { formatFileProblem } from '../base/text/file-text.ts';
 import type { JwtVerifier } from '../registry/auth/credentials.ts';
 import { SystemClock } from '../base/system-clock.ts';
 import { letPoolRest } from '../base/system-pool.ts';
-import { echoMs, withoutEchoes } from '../base/system-signals.ts';
+import { duplicateSignalMs, withoutDuplicateSignals } from '../base/system-signals.ts';
 import { isListenError, listenErrorText } from '../base/net/listen-error.ts';
 import { SystemRandom } from '../base/system-random.ts';
 import type { DnsServer } from '../frontends/dns/dns-server.ts';
@@ -37,7 +37,7 @@ import { OutageLog } from './outage-log.ts';
 import { ownNames } from './own-names.ts';
 import { type LogLine, logLineOf } from './replica-log.ts';
 import { NodeDisk } from '../core/storage/disk/node-disk.ts';
-import { awaitStartRoom } from './start-room.ts';
+import { awaitStartupSpace } from './startup-space.ts';
 import { ScheduledBackups } from './scheduled-backups.ts';
 import { priorityText } from './thread-priority.ts';
 import { configTableName } from '../core/state-machine/tables/config-table.ts';
@@ -146,7 +146,7 @@ class MemberRun {
   }
 
   async run(): Promise<number> {
-    const onSignal = withoutEchoes((signal: NodeJS.Signals) => this.#onSignal(signal));
+    const onSignal = withoutDuplicateSignals((signal: NodeJS.Signals) => this.#onSignal(signal));
     const onException = (error: unknown): void => this.#fatal(error);
     for (const signal of stopSignals) process.on(signal, onSignal);
     process.on('uncaughtException', onException);
@@ -154,7 +154,7 @@ class MemberRun {
     try {
       return await new Promise<number>((resolve) => {
         this.#finish = resolve;
-        for (const warning of this.#config.warnings) this.#log.logger.warn(shownProblem(warning));
+        for (const warning of this.#config.warnings) this.#log.logger.warn(formatFileProblem(warning));
         this.#start().catch((error: unknown) => this.#fatal(error));
       });
     } finally {
@@ -164,7 +164,7 @@ class MemberRun {
       const leave = (): void => {
         for (const signal of stopSignals) if (signal !== 'SIGHUP') process.off(signal, onSignal);
       };
-      this.#clock.setTimer(echoMs, leave, { unref: true });
+      this.#clock.setTimer(duplicateSignalMs, leave, { unref: true });
       process.off('uncaughtException', onException);
     }
   }
@@ -214,7 +214,7 @@ class MemberRun {
   /** Waits for free disk space to avoid a crash loop. The health endpoints respond meanwhile. */
   async #awaitRoom(): Promise<void> {
     const { dataDirectory } = this.#config;
-    await awaitStartRoom({
+    await awaitStartupSpace({
       disk: await NodeDisk.open(dataDirectory),
       clock: this.#clock,
       onWait: async (facts) => {

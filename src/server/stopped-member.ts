@@ -3,7 +3,7 @@ import { SystemRandom } from '../base/system-random.ts';
 import type { ReplicaStorage } from '../core/replica/storage.ts';
 import { lockDirectory } from '../core/storage/directory/directory-lock.ts';
 import { LevelStateEngine } from '../core/storage/state/level-state-engine.ts';
-import { takeNewDirectory } from '../core/storage/directory/new-directory.ts';
+import { activateNewDirectory } from '../core/storage/directory/new-directory.ts';
 import { NodeDisk } from '../core/storage/disk/node-disk.ts';
 import type { MemberConfig } from './config.ts';
 import { withDirectoryCopy } from './directory-copy.ts';
@@ -49,7 +49,7 @@ async function lend<R>(config: MemberConfig, use: (member: StoppedMember) => Pro
   const { segmentBytes } = config.storage;
   const clock = new SystemClock();
   const disk = await NodeDisk.open(dataDirectory);
-  await takeNewDirectory(disk);
+  await activateNewDirectory(disk);
   const engine = new LevelStateEngine({ disk, root: dataDirectory, clock });
   const storage = await openMemberStorage({ clock, disk, engine, segmentBytes });
   const result = await use({
@@ -66,6 +66,6 @@ async function lend<R>(config: MemberConfig, use: (member: StoppedMember) => Pro
         random: new SystemRandom(),
       }),
   });
-  await takeNewDirectory(disk);
+  await activateNewDirectory(disk);
   return result;
 }

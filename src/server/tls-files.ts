@@ -95,13 +95,13 @@ export class TlsFiles implements TlsSource {
 /** When the certificate expires, Unix ms. Rejects with StorageError where a member could not use the files. */
 export async function expiryOf(paths: TlsPaths, memberId: string): Promise<number> {
   const { expiresMs, material } = checked(await read(paths), { paths, memberId });
-  refuseLooseEnd(material.memberAuthorities, paths.memberCa);
-  if (paths.clientCa !== undefined) refuseLooseEnd(material.clientAuthorities, paths.clientCa);
+  rejectIncompleteChain(material.memberAuthorities, paths.memberCa);
+  if (paths.clientCa !== undefined) rejectIncompleteChain(material.clientAuthorities, paths.clientCa);
   return expiresMs;
 }
 
 /** OpenSSL trusts a CA only with its full chain up to a self-signed root. */
-function refuseLooseEnd(authorities: readonly string[], path: string): void {
+function rejectIncompleteChain(authorities: readonly string[], path: string): void {
   const all = authorities.map((pem) => new X509Certificate(pem));
   const loose = all.find((one) => !all.some((other) => one.checkIssued(other)));
   if (loose === undefined) return;

@@ -8,15 +8,15 @@ import { Credentials, type JwtVerifier } from '../registry/auth/credentials.ts';
 import type { Clock } from '../base/clock.ts';
 import { quotaKeyOf } from '../base/limits/shared-quota.ts';
 import { TimeSlices } from '../base/time-slices.ts';
-import type { ConsulFront, ConsulOptions } from '../frontends/consul/consul-front.ts';
-import { givenToken } from '../frontends/consul/given-token.ts';
+import type { ConsulFrontEnd, ConsulOptions } from '../frontends/consul/consul-front-end.ts';
+import { consulToken } from '../frontends/consul/consul-token.ts';
 import { fileDescriptors } from '../frontends/grpc/file-descriptors.ts';
 import { callerOf } from '../frontends/http/caller-of.ts';
 import { eventPaths } from '../frontends/http/event-paths.ts';
-import { ForeignPages, type ForeignPagesOptions } from '../frontends/http/foreign-pages.ts';
+import { CrossSiteGuard, type CrossSiteGuardOptions } from '../frontends/http/cross-site-guard.ts';
 import { httpLimits, HttpServer } from '../daemon/http/http-server.ts';
 import type { JsonApiOptions } from '../frontends/http/json-api.ts';
-import type { JsonFront, JsonFrontOptions } from '../frontends/http/json-front.ts';
+import type { JsonFrontEnd, JsonFrontEndOptions } from '../frontends/http/json-front-end.ts';
 import { pageRoutes } from '../frontends/http/page-route.ts';
 import { problemPage } from '../frontends/http/problems.ts';
 import { prometheusTargetsRoute } from '../frontends/http/prometheus-targets.ts';
@@ -47,7 +47,7 @@ export interface WebServerOptions {
   readonly tls: ClientTlsOptions | undefined;
   /** If undefined, external JWTs are not accepted. */
   readonly jwt: JwtVerifier | undefined;
-  readonly isOwnName: ForeignPagesOptions['isOwnName'];
+  readonly isOwnName: CrossSiteGuardOptions['isOwnName'];
   /** Called when a request fails with an internal error. */
   readonly onError: (error: unknown) => void;
 }
@@ -76,7 +76,7 @@ export function webServer(options: WebServerOptions): HttpServer {
     callerOf: (request: IncomingMessage) => callerOf(request, credentials),
     assertServing: () => replica.assertServing(),
   };
-  const pages = new ForeignPages({ credentials, isOwnName });
+  const pages = new CrossSiteGuard({ credentials, isOwnName });
   return new HttpServer({
     admit: (request, route) => pages.refuse(request, route),
     routes: [
@@ -133,25 +133,27 @@ function localCalls({ clock, member }: WebServerOptions, credentials: Credential
 
 /** The Consul API is loaded on its first request. */
 function consulRoute(options: ConsulOptions): Route {
-  let loaded: Promise<ConsulFront> | undefined;
+  let loaded: Promise<ConsulFrontEnd> | undefined;
   return {
     path: '/v1/',
     text: "Consul's HTTP API: docs/consul.md says what works",
     isPrefix: true,
     methods: ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'],
-    tokenOf: givenToken,
+    tokenOf: consulToken,
     answer: async (request) => {
-      loaded ??= import('../frontends/consul/consul-front.ts').then(({ ConsulFront: Front }) => new Front(options));
+      loaded ??= import('../frontends/consul/consul-front-end.ts').then(
+        ({ ConsulFrontEnd }) => new ConsulFrontEnd(options),
+      );
       return (await loaded).answer(request);
     },
   };
 }
 
 /** The JSON API is loaded on its first request, since its dependencies would slow down startup. */
-function jsonRoutes(options: JsonFrontOptions): readonly Route[] {
-  let loaded: Promise<JsonFront> | undefined;
-  const front = (): Promise<JsonFront> => {
-    loaded ??= import('../frontends/http/json-front.ts').then(({ JsonFront: Front }) => new Front(options));
+function jsonRoutes(options: JsonFrontEndOptions): readonly Route[] {
+  let loaded: Promise<JsonFrontEnd> | undefined;
+  const front = (): Promise<JsonFrontEnd> => {
+    loaded ??= import('../frontends/http/json-front-end.ts').then(({ JsonFrontEnd }) => new JsonFrontEnd(options));
     return loaded;
   };
   const methods = ['GET', 'HEAD', 'POST'];

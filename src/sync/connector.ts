@@ -27,12 +27,12 @@ export interface Unusable {
   readonly reason: string;
 }
 
-export type Found = Original | Unusable;
+export type SourceRecord = Original | Unusable;
 
 /** An update from a source. */
-export interface News {
+export interface SourceUpdate {
   /** Each service with all its instances. The same array as before means that nothing has changed. */
-  readonly services: ReadonlyMap<string, readonly Found[]>;
+  readonly services: ReadonlyMap<string, readonly SourceRecord[]>;
   /**
    * - `list`: all services. Missing entries may be due to a source failure.
    * - `list-after-restart`: like `list`, after the source lost or rolled back its state.
@@ -41,14 +41,14 @@ export interface News {
   readonly kind: 'list' | 'list-after-restart' | 'events';
 }
 
-export const noNews: News = { kind: 'events', services: new Map() };
+export const emptyUpdate: SourceUpdate = { kind: 'events', services: new Map() };
 
 export interface Source {
   /**
    * Yields a complete list, then each change, until the signal is aborted. Throws if the source fails, times out, or
    * may have truncated a list. May omit services that are not selected.
    */
-  follow(signal: AbortSignal): AsyncIterable<News>;
+  follow(signal: AbortSignal): AsyncIterable<SourceUpdate>;
 }
 
 /** A copied instance, named as in the target registry. */
@@ -64,7 +64,7 @@ export interface Copy {
   readonly cluster?: string;
 }
 
-export interface RefusedCopy {
+export interface RejectedCopy {
   readonly copy: Copy;
   readonly reason: string;
 }
@@ -76,7 +76,7 @@ export interface Target {
   /** @param from The name of the service in the source. */
   copyOf(service: string, original: Original, from: string): Copy | Unusable;
   /** Creates or changes copies, and nothing else. */
-  write(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RefusedCopy[]>;
+  write(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]>;
   remove(copies: readonly Copy[], signal: AbortSignal): Promise<void>;
   /** Whether the service has instances to call besides these copies. Absent: the target cannot say. */
   hasOthers?(service: string, signal: AbortSignal): Promise<boolean>;
@@ -94,8 +94,10 @@ export function isUnusable<T extends object>(found: T | Unusable): found is Unus
 }
 
 /** Groups source records by service name. */
-export function byService(found: Iterable<readonly [service: string, found: Found]>): Map<string, Found[]> {
-  const services = new Map<string, Found[]>();
+export function byService(
+  found: Iterable<readonly [service: string, found: SourceRecord]>,
+): Map<string, SourceRecord[]> {
+  const services = new Map<string, SourceRecord[]>();
   for (const [service, each] of found) {
     const known = services.get(service);
     if (known === undefined) services.set(service, [each]);

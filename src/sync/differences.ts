@@ -1,10 +1,10 @@
 import { originOf } from '../base/instances/copy-marks.ts';
 import {
   type Copy,
-  type Found,
+  type SourceRecord,
   isUnusable,
-  type News,
-  type RefusedCopy,
+  type SourceUpdate,
+  type RejectedCopy,
   type Target,
   type Unusable,
 } from './connector.ts';
@@ -27,12 +27,12 @@ export interface Orphans {
 /** One service of the target. */
 interface Mirrored {
   /** By the name in the source: two names may become one. */
-  readonly found: Map<string, readonly Found[]>;
+  readonly found: Map<string, readonly SourceRecord[]>;
   wanted: Map<string, Copy>;
   unusable: readonly Unusable[];
   readonly present: Map<string, Copy>;
   /** Not tried again until the original changes, or the target is read again. */
-  readonly refused: Map<string, RefusedCopy>;
+  readonly refused: Map<string, RejectedCopy>;
   /** Ids of existing copies that can be removed immediately. */
   readonly removed: Set<string>;
   created: number;
@@ -75,7 +75,7 @@ export class Differences {
   }
 
   /** Applies an update from the source. */
-  take({ kind, services }: News): void {
+  take({ kind, services }: SourceUpdate): void {
     const changed = new Set<string>();
     for (const [name, { found }] of kind === 'events' ? [] : this.#services) {
       for (const from of found.keys()) if (!services.has(from) && found.delete(from)) changed.add(name);
@@ -113,7 +113,7 @@ export class Differences {
     });
   }
 
-  written(copies: readonly Copy[], refusals: readonly RefusedCopy[]): void {
+  written(copies: readonly Copy[], refusals: readonly RejectedCopy[]): void {
     for (const refusal of refusals) this.#service(refusal.copy.service).refused.set(refusal.copy.id, refusal);
     for (const copy of copies) {
       const service = this.#service(copy.service);
@@ -191,7 +191,7 @@ export class Differences {
   }
 
   /** Skips records that are themselves copies, which prevents loops. */
-  #copiesOf(name: string, from: string, all: readonly Found[]): readonly (Copy | Unusable)[] {
+  #copiesOf(name: string, from: string, all: readonly SourceRecord[]): readonly (Copy | Unusable)[] {
     return all.flatMap((each) => {
       if (isUnusable(each)) return each;
       if (originOf(each.metadata ?? {}) !== undefined) return [];

@@ -18,7 +18,7 @@ import {
   type SyncStatus,
   waitingText,
 } from '../format/sync-status.ts';
-import { type Ways, waysOf } from './ways.ts';
+import { type SyncDirections, syncDirectionsOf } from './directions.ts';
 
 export interface LinkOptions {
   readonly config: RegistryConfig;
@@ -109,7 +109,7 @@ export class Link {
     const { client, clock, config, logger } = this.#options;
     const { entry, header } = await client.config.get(this.name, { namespace: syncNamespace, signal });
     const before = statusIn(this.name, entry?.text ?? '')?.directions ?? [];
-    const ways = waysOf({ client, clock, config, cluster: header.clusterId, isPersistent: false });
+    const ways = syncDirectionsOf({ client, clock, config, cluster: header.clusterId, isPersistent: false });
     const owner = new Owner(header.clusterId, this.#takesOver);
     this.#mirrors = directions.flatMap((direction) => {
       const way = ways[direction];
@@ -137,7 +137,7 @@ export class Link {
   }
 
   /** Writes the status, and renews the lease of the copies. */
-  async #report(ways: Ways, signal: AbortSignal): Promise<void> {
+  async #report(ways: SyncDirections, signal: AbortSignal): Promise<void> {
     const { client, clock, config } = this.#options;
     const { kind, name, namespace, url } = config;
     let logged: readonly DirectionStatus[] = [];

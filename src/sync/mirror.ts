@@ -1,21 +1,21 @@
 import type { Clock } from '../base/clock.ts';
 import { pause } from '../client/connection/backoff.ts';
-import { type Copy, type News, type Source, SyncError, type Target } from './connector.ts';
+import { type Copy, type SourceUpdate, type Source, SyncError, type Target } from './connector.ts';
 import { Differences, type Orphans } from './differences.ts';
-import { HeldRemovals } from './held-removals.ts';
-import { inLanes } from './lanes.ts';
+import { DelayedRemovals } from './delayed-removals.ts';
+import { mapConcurrently } from './map-concurrently.ts';
 import type { ServiceNames } from './names.ts';
 import type { Direction, DirectionStatus } from '../format/sync-status.ts';
 
 /** One direction between Rollcall and another registry. */
-export interface Way {
+export interface SyncDirection {
   readonly direction: Direction;
   readonly source: Source;
   readonly target: Target;
   readonly names: ServiceNames;
 }
 
-export interface MirrorOptions extends Way {
+export interface MirrorOptions extends SyncDirection {
   readonly clock: Clock;
   /** The delay for suspicious removals. */
   readonly waitMs: number;
@@ -76,7 +76,7 @@ export class Owner {
 export class Mirror {
   readonly #options: MirrorOptions;
   readonly #differences: Differences;
-  readonly #held: HeldRemovals;
+  readonly #held: DelayedRemovals;
   #isAfterRestart = false;
   #hasRead = false;
   #currentMs: number;
@@ -85,7 +85,7 @@ export class Mirror {
   constructor(options: MirrorOptions) {
     this.#options = options;
     this.#differences = new Differences(options.names, options.target);
-    this.#held = new HeldRemovals(options.waitMs);
+    this.#held = new DelayedRemovals(options.waitMs);
     this.#currentMs = options.before?.currentMs ?? 0;
   }
 
@@ -134,7 +134,7 @@ export class Mirror {
   async #follow(signal: AbortSignal): Promise<void> {
     const { clock, source } = this.#options;
     const stream = source.follow(signal)[Symbol.asyncIterator]();
-    const hear = (): Promise<News> => {
+    const hear = (): Promise<SourceUpdate> => {
       const heard = this.#next(stream, signal);
       // Avoids an unhandled rejection if the target fails first.
       heard.catch(() => undefined);
@@ -144,7 +144,7 @@ export class Mirror {
     let rereadMs = 0;
     let next = hear();
     // Nothing changes before the first complete list.
-    let news: News | undefined = await next;
+    let news: SourceUpdate | undefined = await next;
     for (;;) {
       if (news !== undefined) this.#differences.take(news);
       this.#isAfterRestart ||= news?.kind === 'list-after-restart';
@@ -164,7 +164,7 @@ export class Mirror {
     }
   }
 
-  async #next(stream: AsyncIterator<News>, signal: AbortSignal): Promise<News> {
+  async #next(stream: AsyncIterator<SourceUpdate>, signal: AbortSignal): Promise<SourceUpdate> {
     try {
       const result = await stream.next();
       if (result.done === true) throw new SyncError('the source has ended its answer');
@@ -175,7 +175,7 @@ export class Mirror {
     }
   }
 
-  #newsOrTick(next: Promise<News>): Promise<News | undefined> {
+  #newsOrTick(next: Promise<SourceUpdate>): Promise<SourceUpdate | undefined> {
     return new Promise((resolve, reject) => {
       const timer = this.#options.clock.setTimer(mirrorTimes.tickMs, () => resolve(undefined));
       void next.then(resolve, reject).finally(() => timer.cancel());
@@ -216,7 +216,7 @@ export class Mirror {
   async #servedByOthers(orphans: readonly Orphans[], signal: AbortSignal): Promise<ReadonlySet<string>> {
     const { target } = this.#options;
     const asked = orphans.filter(({ areLast, missing }) => areLast && missing.length > 0).slice(0, askedMax);
-    const answers = await inLanes(asked, async ({ service }) =>
+    const answers = await mapConcurrently(asked, async ({ service }) =>
       (await target.hasOthers?.(service, signal)) === true ? [service] : [],
     );
     return new Set(answers.flat());

@@ -7,7 +7,7 @@ import { Differences } from './differences.ts';
 import { lockRegistry } from './link.ts';
 import { Owner } from './mirror.ts';
 import { type Direction, directions, type LeftOut, syncNamespace } from '../format/sync-status.ts';
-import { type Ways, waysOf } from './ways.ts';
+import { type SyncDirections, syncDirectionsOf } from './directions.ts';
 
 export interface OnceOptions {
   readonly config: RegistryConfig;
@@ -28,7 +28,7 @@ export interface Copied {
 
 /** The copies stay until somebody removes them. @param prunes Remove the orphans. */
 export function copyOnce(options: OnceOptions, direction: Direction, prunes: boolean): Promise<Copied> {
-  return withWays(options, async (ways, owner, signal) => {
+  return withDirections(options, async (ways, owner, signal) => {
     const way = ways[direction];
     if (way === undefined) throw new SyncError(`Rollcall cannot write to ${options.config.kind}`);
     const { names, source, target } = way;
@@ -58,7 +58,7 @@ export function copyOnce(options: OnceOptions, direction: Direction, prunes: boo
 /** Removes all that a sync has made, on both sides. Returns the copies. */
 export function removeCopies(options: OnceOptions): Promise<Readonly<Record<Direction, readonly Copy[]>>> {
   const { client, config, isDryRun } = options;
-  return withWays(options, async (ways, owner, signal) => {
+  return withDirections(options, async (ways, owner, signal) => {
     const found = {
       import: await ways.import.target.read(signal),
       export: (await ways.export?.target.read(signal)) ?? [],
@@ -74,15 +74,15 @@ export function removeCopies(options: OnceOptions): Promise<Readonly<Record<Dire
   });
 }
 
-async function withWays<Result>(
+async function withDirections<Result>(
   { client, config, isDryRun, signal, takesOver }: OnceOptions,
-  use: (ways: Ways, owner: Owner, signal: AbortSignal) => Promise<Result>,
+  use: (ways: SyncDirections, owner: Owner, signal: AbortSignal) => Promise<Result>,
 ): Promise<Result> {
   const lock = isDryRun ? undefined : await lockRegistry(client, config.name, signal, 0);
-  let ways: Ways | undefined;
+  let ways: SyncDirections | undefined;
   try {
     const { clusterId: cluster } = await client.status({ signal });
-    ways = waysOf({ client, clock: new SystemClock(), config, cluster, isPersistent: true });
+    ways = syncDirectionsOf({ client, clock: new SystemClock(), config, cluster, isPersistent: true });
     const ended = AbortSignal.any([signal, ...(lock === undefined ? [] : [lock.lost])]);
     return await use(ways, new Owner(cluster, takesOver), ended);
   } finally {

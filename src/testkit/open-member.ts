@@ -1,4 +1,4 @@
-import { apiBounds } from '../base/limits/bounds.ts';
+import { apiLimits } from '../base/limits/api-limits.ts';
 import type { Clock } from '../base/clock.ts';
 import { supportedLevels } from '../base/feature-levels.ts';
 import { SystemRandom } from '../base/system-random.ts';
@@ -7,7 +7,7 @@ import { grpcLimits } from '../frontends/grpc/limits.ts';
 import { raftDefaults } from '../core/raft/config.ts';
 import { Member } from '../server/member.ts';
 import { segmentBytesDefault } from '../core/storage/log/segment.ts';
-import { watchBounds } from '../core/watch/watch-bounds.ts';
+import { watchHubLimits } from '../core/watch/watch-limits.ts';
 
 const host = '127.0.0.1';
 const memberId = 'test';
@@ -63,10 +63,10 @@ export function openMember({ onLeading, onFatal, ...options }: OpenMemberOptions
     checks: { enabled: true, networks: [] },
     furtherListeners: () => [],
     limits: {
-      ...apiBounds,
+      ...apiLimits,
       ...grpcLimits,
-      watchesPerConnectionMax: watchBounds.watchesPerStreamMax,
-      watchBacklogBytesMax: watchBounds.backlogBytesMax,
+      watchesPerConnectionMax: watchHubLimits.watchesPerStreamMax,
+      watchBacklogBytesMax: watchHubLimits.backlogBytesMax,
     },
     random: new SystemRandom(),
     replicaObserver: {

@@ -1,7 +1,7 @@
 // Calls and streams of the member that serves the page.
 
 /** The member rejected a request. */
-export class Refused extends Error {
+export class RejectedError extends Error {
   readonly status: number;
   /** The invalid field of the request; '': none. */
   readonly field: string;
@@ -24,7 +24,7 @@ interface Problem {
 }
 
 /** The member did not respond. */
-export class Silent extends Error {}
+export class NoResponseError extends Error {}
 
 const root = '/api/v1/';
 const answerMsMax = 10_000;
@@ -51,14 +51,14 @@ async function answered(path: string, init: RequestInit): Promise<Response> {
   try {
     response = await fetch(root + path, { ...init, headers });
   } catch {
-    throw new Silent('This member does not answer.');
+    throw new NoResponseError('This member does not answer.');
   }
   if (response.ok) return response;
   const text = await response.text();
   if (!(response.headers.get('content-type') ?? '').includes('json')) {
-    throw new Refused({ status: response.status, detail: text });
+    throw new RejectedError({ status: response.status, detail: text });
   }
-  throw new Refused(JSON.parse(text) as Problem);
+  throw new RejectedError(JSON.parse(text) as Problem);
 }
 
 export interface Follower<Event> {
@@ -103,16 +103,16 @@ async function followOnce<Event>(path: string, follower: Follower<Event>, stoppe
     if (begun === undefined) follower.onStart();
     for await (const { data, name } of eventsOf(response)) {
       if (signal.aborted) return true;
-      if (name === 'end') throw new Refused(JSON.parse(data) as Problem);
+      if (name === 'end') throw new RejectedError(JSON.parse(data) as Problem);
       follower.onTrouble(undefined);
       follower.onEvent(JSON.parse(data) as Event);
     }
-    throw new Silent('This member has ended the stream.');
+    throw new NoResponseError('This member has ended the stream.');
   } catch (error) {
     if (signal.aborted) return true;
-    const trouble = error instanceof Refused ? error : new Silent('This member does not answer.');
+    const trouble = error instanceof RejectedError ? error : new NoResponseError('This member does not answer.');
     follower.onTrouble(trouble);
-    return !(trouble instanceof Refused) || ![400, 401, 403].includes(trouble.status);
+    return !(trouble instanceof RejectedError) || ![400, 401, 403].includes(trouble.status);
   } finally {
     document.removeEventListener('visibilitychange', onChange);
   }

@@ -1,5 +1,5 @@
 import { readSchema, schemaFaults } from '../client/config/schema-check.ts';
-import { call, Refused, Silent } from './api.ts';
+import { call, RejectedError, NoResponseError } from './api.ts';
 import { bytesOf, type ConfigJson } from './model.ts';
 
 /** Validates a value against its key's schemas, which members do not do. Rejects like `call`. */
@@ -13,9 +13,9 @@ export async function checkValue(namespace: string, key: string, value: string):
   try {
     faults = await schemaFaults([{ key, value: new TextEncoder().encode(value) }], schemaAt);
   } catch (error) {
-    if (error instanceof Refused || error instanceof Silent) throw error;
+    if (error instanceof RejectedError || error instanceof NoResponseError) throw error;
     // The member was upgraded since the page was opened, and has other files.
     faults = 'cannot be checked: a part of this page is missing; copy the value, and reload the page';
   }
-  if (faults !== undefined) throw new Refused({ status: 400, field: 'value', detail: faults });
+  if (faults !== undefined) throw new RejectedError({ status: 400, field: 'value', detail: faults });
 }

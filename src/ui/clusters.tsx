@@ -1,9 +1,9 @@
 import { useState } from 'preact/hooks';
-import { fallbackLines, remoteTroubles } from '../format/remote-text.ts';
+import { fallbackLines, remoteProblems } from '../format/remote-text.ts';
 import type { FallbackReport, RemoteReport } from '../client/traffic/remote-types.ts';
 import { type Live, nameOf, useInstances } from './hooks.ts';
 import { commandOf, countText, reasonsOf } from './model.ts';
-import { Mark, Terminal, Title, Trouble } from './parts.tsx';
+import { StatusIcon, Terminal, Title, ErrorNote } from './parts.tsx';
 import { linkTo, linkToCluster } from './route.ts';
 
 export interface RemotesJson {
@@ -81,7 +81,7 @@ export function Cluster({ cluster, live }: { readonly cluster: string; readonly 
     caExpiresMs: Number(json.caExpiresMs),
     tokenExpiresMs: Number(json.tokenExpiresMs),
   };
-  const troubles = remote === undefined ? [] : remoteTroubles(remote, Date.now());
+  const troubles = remote === undefined ? [] : remoteProblems(remote, Date.now());
   const linkOf = (text: string): string => {
     const [service = '', namespace = 'default'] = text.trim().split('/').reverse();
     return linkToCluster(cluster, { namespace, service });
@@ -93,7 +93,7 @@ export function Cluster({ cluster, live }: { readonly cluster: string; readonly 
   return (
     <main>
       <Title>{`Cluster ${cluster}`}</Title>
-      {live.trouble !== undefined && <Trouble error={live.trouble} />}
+      {live.trouble !== undefined && <ErrorNote error={live.trouble} />}
       {live.value !== undefined && remote === undefined && (
         <p class="note">There is no remote cluster with this name.</p>
       )}
@@ -144,7 +144,7 @@ export function RemoteService({ cluster, namespace, service }: Names & { readonl
         <a href={linkToCluster(cluster)}>Cluster {cluster}</a>
       </nav>
       <Title>{`${nameOf({ namespace, service })} in ${cluster}`}</Title>
-      {trouble !== undefined && <Trouble error={trouble} />}
+      {trouble !== undefined && <ErrorNote error={trouble} />}
       {instances !== undefined && (
         <div class="columns">
           <section aria-label="Instances">
@@ -154,7 +154,7 @@ export function RemoteService({ cluster, namespace, service }: Names & { readonl
             </p>
             {shown.map((each) => (
               <p key={each.id}>
-                <Mark level={each.isCallable ? 0 : 3} /> <strong>{each.id}</strong>{' '}
+                <StatusIcon level={each.isCallable ? 0 : 3} /> <strong>{each.id}</strong>{' '}
                 {[each.address, each.version, each.zone, whyNot(each)].filter(Boolean).join(' · ')}
               </p>
             ))}

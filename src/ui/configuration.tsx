@@ -5,7 +5,7 @@ import { Key } from './key.tsx';
 import { KeyForm } from './key-form.tsx';
 import { useKeys } from './key-hooks.ts';
 import { commandOf, type ConfigJson, valueOf } from './model.ts';
-import { Filter, Fold, Rows, Terminal, Title, Trouble } from './parts.tsx';
+import { Filter, Fold, Rows, Terminal, Title, ErrorNote } from './parts.tsx';
 import { linkToKey } from './route.ts';
 
 interface ConfigurationProps {
@@ -33,7 +33,7 @@ function Keys({ namespace }: Omit<ConfigurationProps, 'name'>) {
   return (
     <>
       <Title>Configuration</Title>
-      {trouble !== undefined && <Trouble error={trouble} />}
+      {trouble !== undefined && <ErrorNote error={trouble} />}
       <div class="columns">
         <section aria-label="Keys">
           <div class="fields">

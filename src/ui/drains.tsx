@@ -3,7 +3,7 @@ import { coveredText, drainText } from '../format/callable-text.ts';
 import type { DrainSelector } from '../client/traffic/traffic-types.ts';
 import { call } from './api.ts';
 import { commandOf, drainOf, type ExplainJson, type Instance, selectorWords } from './model.ts';
-import { Command, Trouble } from './parts.tsx';
+import { Command, ErrorNote } from './parts.tsx';
 
 interface Names {
   readonly namespace: string;
@@ -122,7 +122,7 @@ export function Change({ isUndo = false, names, onDone, selector }: ChangeProps)
         </button>
         <Command text={commandOf(['drain', service, ...words], namespace)} />
       </form>
-      {error !== undefined && <Trouble error={error} />}
+      {error !== undefined && <ErrorNote error={error} />}
     </>
   );
 }

@@ -1,6 +1,6 @@
 import { useCallback, useEffect, useState } from 'preact/hooks';
 import { call, follow, type Follower } from './api.ts';
-import { type Instance, type InstanceJson, instanceOf, type ServiceCount, troubleOf } from './model.ts';
+import { type Instance, type InstanceJson, instanceOf, type ServiceCount, severityOf } from './model.ts';
 
 /** After the first render, changes within this window are rendered together. */
 const drawMs = 100;
@@ -106,7 +106,7 @@ interface ServicesEvent extends Batch {
 /** Watches all services, unhealthy ones first. */
 export function useServices(): Live<readonly ServiceCount[]> {
   return useTable<ServiceCount, ServicesEvent>('traffic/watch-services', addServices, (a, b) => {
-    return troubleOf(b) - troubleOf(a) || compare(nameOf(a), nameOf(b));
+    return severityOf(b) - severityOf(a) || compare(nameOf(a), nameOf(b));
   });
 }
 

@@ -6,7 +6,7 @@ import { History } from './history.tsx';
 import { useCall } from './hooks.ts';
 import {
   addressOf,
-  checkTrouble,
+  checkFailureText,
   commandOf,
   type ExplainJson,
   type Instance,
@@ -15,7 +15,7 @@ import {
   type ReportJson,
   selectorOf,
 } from './model.ts';
-import { Mark, Terminal, Title } from './parts.tsx';
+import { StatusIcon, Terminal, Title } from './parts.tsx';
 
 interface InstanceViewProps {
   readonly names: { readonly namespace: string; readonly service: string; readonly id: string };
@@ -84,7 +84,7 @@ function Verdict({ instance }: { readonly instance: Instance }) {
   return (
     <div class={`note ${instance.isCallable ? 'good' : 'bad'}`} role="status">
       <p>
-        <Mark level={instance.isCallable ? 0 : 3} />
+        <StatusIcon level={instance.isCallable ? 0 : 3} />
         <strong>{instance.isCallable ? 'It can be called.' : 'It cannot be called:'}</strong>
       </p>
       {reasons.length > 0 && (
@@ -114,7 +114,7 @@ function Evidence({ json, report }: { readonly json: InstanceJson; readonly repo
       {checks.map(({ ageMs, failure, member, refused }) => (
         <dd key={member}>
           {refused === ''
-            ? `${checkTrouble(failure) ?? 'passes'}, ${formatAge(Number(ageMs))} ago by member ${member}`
+            ? `${checkFailureText(failure) ?? 'passes'}, ${formatAge(Number(ageMs))} ago by member ${member}`
             : `member ${member} does not check it: ${refused}`}
         </dd>
       ))}

@@ -1,8 +1,8 @@
 import { useState } from 'preact/hooks';
-import { call, Refused } from './api.ts';
+import { call, RejectedError } from './api.ts';
 import { checkValue } from './check-value.ts';
 import { base64Of, commandOf, type ConfigJson, valueOf } from './model.ts';
-import { Command, Field, Trouble } from './parts.tsx';
+import { Command, Field, ErrorNote } from './parts.tsx';
 
 interface KeyFormProps {
   readonly namespace: string;
@@ -39,7 +39,7 @@ export function KeyForm({ isHidden = false, name, namespace, onDone, present }: 
       .finally(() => setBusy(false));
   };
   const faultOf = (...fields: readonly string[]): string | undefined =>
-    error instanceof Refused && fields.includes(error.field)
+    error instanceof RejectedError && fields.includes(error.field)
       ? error.message.replace(`${error.field}: `, '')
       : undefined;
   const faults = {
@@ -86,7 +86,7 @@ export function KeyForm({ isHidden = false, name, namespace, onDone, present }: 
         </button>
         <Command text={commandOf(wordsOf({ key, value, secret, reason, seen }), namespace)} />
       </form>
-      {isElsewhere && <Trouble error={error} />}
+      {isElsewhere && <ErrorNote error={error} />}
     </>
   );
 }

@@ -1,13 +1,13 @@
 import { useRef, useState } from 'preact/hooks';
 import { nextKeyOf } from '../client/config/next-key.ts';
-import { call, Refused } from './api.ts';
+import { call, RejectedError } from './api.ts';
 import { Time } from './history.tsx';
 import { useCall } from './hooks.ts';
 import { KeyForm } from './key-form.tsx';
 import { useKey } from './key-hooks.ts';
 import { changedLines } from './line-diff.ts';
 import { commandOf, type ConfigJson, valueOf } from './model.ts';
-import { Command, Fold, Terminal, Title, Trouble } from './parts.tsx';
+import { Command, Fold, Terminal, Title, ErrorNote } from './parts.tsx';
 import { linkToKey } from './route.ts';
 
 interface KeyProps {
@@ -26,7 +26,7 @@ export function Key({ name, namespace }: KeyProps) {
   const next = live.value?.find(({ key }) => key === nextKeyOf(name));
   const { again, value, ...called } = useCall<{ entries: readonly ConfigJson[] }>('config/history', request, entry);
   // The watch covers a prefix, so it is denied to a user who may read only this key.
-  const mayNotFollow = live.trouble instanceof Refused && live.trouble.status === 403;
+  const mayNotFollow = live.trouble instanceof RejectedError && live.trouble.status === 403;
   const trouble = called.trouble ?? (mayNotFollow ? undefined : live.trouble);
   const [isRevealed, setRevealed] = useState(false);
   const versions = value?.entries ?? [];
@@ -38,7 +38,7 @@ export function Key({ name, namespace }: KeyProps) {
         <a href={`#/configuration/${encodeURIComponent(namespace)}`}>Configuration</a>
       </nav>
       <Title>{name}</Title>
-      {trouble !== undefined && <Trouble error={trouble} />}
+      {trouble !== undefined && <ErrorNote error={trouble} />}
       {value !== undefined && present === undefined && (
         <p class="note">This key does not exist and has no history. See the list of all keys.</p>
       )}
@@ -184,7 +184,7 @@ function Rollback({ names, onDone, present, to }: RollbackProps) {
         <button type="submit">Roll back</button>
         <Command text={commandOf(['config', 'rollback', names.key, '--to', to], names.namespace)} />
       </form>
-      {error !== undefined && <Trouble error={error} />}
+      {error !== undefined && <ErrorNote error={error} />}
     </>
   );
 }

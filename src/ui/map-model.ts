@@ -1,8 +1,8 @@
 // Selects the edges and services that the map shows.
-import { callerText, figuresOf, shortName } from '../format/map-text.ts';
+import { callerText, formatCallStats, shortName } from '../format/map-text.ts';
 import type { MapArrow } from '../client/traffic/map-types.ts';
 import type { Link } from './map-layout.ts';
-import { type ServiceCount, troubleOf } from './model.ts';
+import { type ServiceCount, severityOf } from './model.ts';
 
 /** `rollcall.v1.GetMapResponse`. */
 export interface MapJson {
@@ -13,7 +13,7 @@ export interface MapJson {
 
 type Figure = 'callsPerMinute' | 'errorsPerMinute' | 'meanUs' | 'slowestUs';
 
-export interface Arrow extends MapArrow, Link {}
+export interface Edge extends MapArrow, Link {}
 
 export interface MapNode {
   readonly label: string;
@@ -25,11 +25,11 @@ export interface MapNode {
 
 export interface Chosen {
   /** All edges that match the filter, most important first. */
-  readonly listed: readonly Arrow[];
+  readonly listed: readonly Edge[];
   readonly nodes: ReadonlyMap<string, MapNode>;
   /** The nodes and edges to draw, in an order independent of the statistics. */
   readonly names: readonly string[];
-  readonly links: readonly Arrow[];
+  readonly links: readonly Edge[];
 }
 
 const nodesMax = 24;
@@ -49,10 +49,10 @@ export function choose(json: MapJson, services: readonly ServiceCount[], focus: 
   const add = (name: string, isCalled: boolean, label = shortName(name)): void => {
     const [namespace = '', service = ''] = name.split('/');
     const count = counts.get(name) ?? { namespace, service, registered: 0, callable: 0, degraded: false };
-    const level = isCalled || counts.has(name) ? troubleOf(count) : -1;
+    const level = isCalled || counts.has(name) ? severityOf(count) : -1;
     if (isCalled || !nodes.has(name)) nodes.set(name, { label, count: name[0] === '~' ? undefined : count, level });
   };
-  const arrows = json.arrows.map((each): Arrow => {
+  const arrows = json.arrows.map((each): Edge => {
     const arrow = {
       ...each,
       from: each.caller || `~${each.identity}`,
@@ -72,7 +72,7 @@ export function choose(json: MapJson, services: readonly ServiceCount[], focus: 
   const sickFirst = (a: string, b: string): number => levelOf(b) - levelOf(a);
   const isFound = (name: string): boolean => !!nodes.get(name)?.label.toLowerCase().includes(text.toLowerCase());
   // Rank by powers of two, so that the layout is stable while the statistics fluctuate.
-  const rankOf = ({ callsPerMinute, errorsPerMinute, to }: Arrow): number =>
+  const rankOf = ({ callsPerMinute, errorsPerMinute, to }: Edge): number =>
     Math.clz32(errorsPerMinute) * 200 - levelOf(to) * 40 + Math.clz32(callsPerMinute);
   const listed = arrows.filter(({ from, to }) => isFound(from) || isFound(to)).sort((a, b) => rankOf(a) - rankOf(b));
   const seeds = [...nodes.keys()].filter(text ? isFound : levelOf).sort(sickFirst);
@@ -84,7 +84,7 @@ export function choose(json: MapJson, services: readonly ServiceCount[], focus: 
   };
   // Add each seed's most important edge first, so that none is isolated.
   const firsts = [...drawn].flatMap((name) => listed.find(({ from, to }) => from === name || to === name) ?? []);
-  const taken: Arrow[] = [];
+  const taken: Edge[] = [];
   for (const arrow of new Set([...firsts, ...listed])) {
     if (drawn.size === nodesMax) break;
     const isFull = (end: keyof Link): boolean => taken.filter((each) => each[end] === arrow[end]).length >= fanMax;
@@ -102,11 +102,11 @@ export function choose(json: MapJson, services: readonly ServiceCount[], focus: 
   };
 }
 
-export function arrowText(arrow: Arrow): string {
+export function edgeText(arrow: Edge): string {
   return `${callerText(arrow)} → ${shortName(arrow.to)}`;
 }
 
-export function figuresText(arrow: Arrow): string {
-  const { errors, mean, rate } = figuresOf(arrow);
+export function statisticsText(arrow: Edge): string {
+  const { errors, mean, rate } = formatCallStats(arrow);
   return errors ? `${rate} · ${errors} errors · mean ${mean}` : rate || 'follows it; nothing is known about calls';
 }

@@ -1,9 +1,9 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { nameOf, useCall, useServices, useTicks } from './hooks.ts';
 import { boxHeight, boxWidth, layOut } from './map-layout.ts';
-import { arrowText, type Chosen, choose, figuresText, type MapJson, type MapNode } from './map-model.ts';
+import { edgeText, type Chosen, choose, statisticsText, type MapJson, type MapNode } from './map-model.ts';
 import { commandOf, countText } from './model.ts';
-import { Filter, looks, Mark, Rows, Terminal, Title, Trouble } from './parts.tsx';
+import { Filter, looks, StatusIcon, Rows, Terminal, Title, ErrorNote } from './parts.tsx';
 import { linkOf } from './route.ts';
 import { counted } from './services.tsx';
 
@@ -34,7 +34,7 @@ export function CallMap(names: { readonly namespace: string; readonly service: s
         </nav>
       )}
       <Title>{focus ? `Map of ${nameOf(names)}` : 'Map'}</Title>
-      {trouble && <Trouble error={trouble} />}
+      {trouble && <ErrorNote error={trouble} />}
       {!chosen && !trouble && <p class="quiet">Loading…</p>}
       {value?.silentMembers.map((member) => (
         <p key={member} class="note fair">
@@ -62,9 +62,9 @@ export function CallMap(names: { readonly namespace: string; readonly service: s
               keyOf={({ from, to }) => `${from} ${to}`}
               draw={(arrow) => (
                 <a href={linkOf('service', ...arrow.to.split('/'))}>
-                  {arrow.reporting > 0 && <Mark level={arrow.errorsPerMinute ? 3 : 0} />}
-                  <span class="name">{arrowText(arrow)}</span>
-                  <span class="why">{figuresText(arrow)}</span>
+                  {arrow.reporting > 0 && <StatusIcon level={arrow.errorsPerMinute ? 3 : 0} />}
+                  <span class="name">{edgeText(arrow)}</span>
+                  <span class="why">{statisticsText(arrow)}</span>
                 </a>
               )}
             />
@@ -97,7 +97,7 @@ function Graph({ chosen, focus }: { readonly chosen: Chosen; readonly focus: str
               key={i}
               class={`${arrow.errorsPerMinute ? 'failing' : ''} ${names.includes(lit) && lit !== arrow.from && lit !== arrow.to ? 'faint' : ''}`}
             >
-              <title>{`${arrowText(arrow)}: ${figuresText(arrow)}`}</title>
+              <title>{`${edgeText(arrow)}: ${statisticsText(arrow)}`}</title>
               <path
                 class="line"
                 d={paths[i]?.line}
@@ -134,7 +134,7 @@ function Box({ count, isFocus, label, level }: MapNode & { readonly isFocus: boo
       {count ? (
         <>
           <a class="name" href={linkOf('map', count.namespace, count.service)}>
-            {level >= 0 && <Mark level={level} />}
+            {level >= 0 && <StatusIcon level={level} />}
             {label}
           </a>
           <a href={linkOf('service', count.namespace, count.service)}>{countText(count)}</a>

@@ -1,6 +1,6 @@
 import { formatAge } from '../base/text/duration.ts';
 import type { Live } from './hooks.ts';
-import { Mark, Terminal, Title, Trouble } from './parts.tsx';
+import { StatusIcon, Terminal, Title, ErrorNote } from './parts.tsx';
 
 export interface StatusJson {
   readonly memberId: string;
@@ -54,7 +54,7 @@ export function MembersLine({ trouble, value }: Live<StatusJson>) {
     return (
       <footer class="bad">
         <a href="#/members">
-          <Mark level={3} /> {trouble.message}
+          <StatusIcon level={3} /> {trouble.message}
         </a>
       </footer>
     );
@@ -66,7 +66,7 @@ export function MembersLine({ trouble, value }: Live<StatusJson>) {
   return (
     <footer class={first === undefined ? '' : 'bad'}>
       <a href="#/members">
-        <Mark level={first === undefined ? 0 : 3} />{' '}
+        <StatusIcon level={first === undefined ? 0 : 3} />{' '}
         {first === undefined ? well : `${first.text}${more.length === 0 ? '' : ` And ${more.length} more.`}`}
       </a>
     </footer>
@@ -79,7 +79,7 @@ export function Members({ trouble, value }: Live<StatusJson>) {
   return (
     <main>
       <Title>Members</Title>
-      {trouble !== undefined && <Trouble error={trouble} />}
+      {trouble !== undefined && <ErrorNote error={trouble} />}
       {problems.map(({ next, text }) => (
         <div key={text} class="note bad">
           <strong>{text}</strong>
@@ -93,7 +93,7 @@ export function Members({ trouble, value }: Live<StatusJson>) {
               {value.members.map(({ clientAddress, kind, lastContactMs, memberId, peerAddress, reachable }) => (
                 <li key={memberId} class="note">
                   <h2>
-                    <Mark level={reachable ? 0 : 3} /> {memberId}
+                    <StatusIcon level={reachable ? 0 : 3} /> {memberId}
                   </h2>
                   <p>
                     {memberId === value.leaderId ? 'leads' : kind.replace('MEMBER_KIND_', '').toLowerCase()}

@@ -2,7 +2,7 @@
 import type { Choosable } from '../base/instances/choose-instances.ts';
 import { formatAge } from '../base/text/duration.ts';
 import { drainText } from '../format/callable-text.ts';
-import { shownWord } from '../format/shell-word.ts';
+import { quoteIfNeeded } from '../format/shell-quote.ts';
 import { failureText } from '../client/traffic/failure-text.ts';
 import type { FallbackReport } from '../client/traffic/remote-types.ts';
 import type { CheckFailure, Drain, DrainSelector } from '../client/traffic/traffic-types.ts';
@@ -156,7 +156,7 @@ export function reasonsOf({ condition = {}, spec = {} }: InstanceJson, nowMs: nu
 }
 
 /** Describes a check's failure; undefined if it passes. */
-export function checkTrouble(failure: string): string | undefined {
+export function checkFailureText(failure: string): string | undefined {
   const word = wordOf(failure, 'CHECK_FAILURE_');
   return word === '' ? undefined : failureOf(word);
 }
@@ -186,7 +186,7 @@ function textOf(...parts: readonly string[]): string {
 }
 
 /** Returns a service's severity level; 0 is healthy. */
-export function troubleOf({ callable, registered }: ServiceCount): number {
+export function severityOf({ callable, registered }: ServiceCount): number {
   if (registered === 0) return 2;
   if (callable === 0) return 3;
   return callable < registered ? 1 : 0;
@@ -201,7 +201,7 @@ export function countText({ callable, registered }: ServiceCount): string {
 /** Builds the equivalent CLI command, quoted for a shell. */
 export function commandOf(words: readonly string[], namespace: string): string {
   const all = ['rollcall', ...words, ...(namespace === 'default' ? [] : ['--namespace', namespace])];
-  return all.map(shownWord).join(' ');
+  return all.map(quoteIfNeeded).join(' ');
 }
 
 export function selectorWords(selector: DrainSelector): readonly string[] {

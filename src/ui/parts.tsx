@@ -1,14 +1,14 @@
 import { cloneElement, type ComponentChildren, type VNode } from 'preact';
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
-import { Refused, signIn } from './api.ts';
+import { RejectedError, signIn } from './api.ts';
 
 /** The window event dispatched when the token changes. */
 export const signedIn = 'rollcall-signed-in';
 
 /** Shows an error with advice. */
-export function Trouble({ error }: { readonly error: Error }) {
-  if (error instanceof Refused && [401, 403].includes(error.status)) return <SignIn problem={error.message} />;
-  const isSilent = !(error instanceof Refused);
+export function ErrorNote({ error }: { readonly error: Error }) {
+  if (error instanceof RejectedError && [401, 403].includes(error.status)) return <SignIn problem={error.message} />;
+  const isSilent = !(error instanceof RejectedError);
   return (
     <div class="note bad" role="alert">
       <strong>{isSilent ? 'This member does not answer.' : error.message}</strong>
@@ -214,7 +214,7 @@ const marks = ['✓', '!', '–', '✕'];
 export const looks = ['good', 'fair', 'bad', 'bad'];
 
 /** A decorative status icon; the adjacent text conveys the same status. */
-export function Mark({ level }: { readonly level: number }) {
+export function StatusIcon({ level }: { readonly level: number }) {
   return (
     <span class={`mark ${looks[level]}`} aria-hidden="true">
       {marks[level]}

@@ -5,7 +5,7 @@ import { History } from './history.tsx';
 import { nameOf, useCall, useInstances, useTicks } from './hooks.ts';
 import { InstanceView } from './instance.tsx';
 import { commandOf, countText, type ExplainJson, type Instance, reasonsOf } from './model.ts';
-import { Command, Filter, Mark, Rows, Terminal, Title, Trouble } from './parts.tsx';
+import { Command, Filter, StatusIcon, Rows, Terminal, Title, ErrorNote } from './parts.tsx';
 import { linkTo } from './route.ts';
 import { RouteForm, RouteNote, useRoute } from './shares.tsx';
 
@@ -32,7 +32,7 @@ export function Service({ id, namespace, service }: ServiceProps) {
         <nav aria-label="Path">
           <a href="#/">Services</a> / <a href={linkTo(namespace, service)}>{name}</a>
         </nav>
-        {trouble !== undefined && <Trouble error={trouble} />}
+        {trouble !== undefined && <ErrorNote error={trouble} />}
         <InstanceView key={id} instances={instances} names={{ namespace, service, id }} />
       </main>
     );
@@ -45,7 +45,7 @@ export function Service({ id, namespace, service }: ServiceProps) {
         <a href="#/">Services</a>
       </nav>
       <Title>{name}</Title>
-      {trouble !== undefined && <Trouble error={trouble} />}
+      {trouble !== undefined && <ErrorNote error={trouble} />}
       {instances === undefined && trouble === undefined && <p class="quiet">Loading…</p>}
       {instances !== undefined && (
         <>
@@ -111,7 +111,7 @@ function Instances({ instances, names: { namespace, service } }: InstancesProps)
           keyOf={({ id }) => id}
           draw={(each) => (
             <a href={linkTo(namespace, service, each.id)}>
-              <Mark level={each.isCallable ? 0 : 3} />
+              <StatusIcon level={each.isCallable ? 0 : 3} />
               <span class="name">{each.id}</span>
               <span class="why">{each.isCallable ? 'can be called' : reasonsOf(each.json, nowMs).join('; ')}</span>
               <span class="facts">

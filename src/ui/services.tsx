@@ -2,8 +2,8 @@ import { useState } from 'preact/hooks';
 import type { FallbackReport } from '../client/traffic/remote-types.ts';
 import { FallbackNote } from './clusters.tsx';
 import { nameOf, useServices } from './hooks.ts';
-import { countText, type ServiceCount, troubleOf } from './model.ts';
-import { Command, Filter, Mark, Rows, Terminal, Title, Trouble } from './parts.tsx';
+import { countText, type ServiceCount, severityOf } from './model.ts';
+import { Command, Filter, StatusIcon, Rows, Terminal, Title, ErrorNote } from './parts.tsx';
 import { linkTo } from './route.ts';
 
 /** All services, those with a problem first. */
@@ -11,14 +11,14 @@ export function Services({ active }: { readonly active: readonly FallbackReport[
   const { trouble, value } = useServices();
   const [text, setText] = useState('');
   const found = (value ?? []).filter((each) => nameOf(each).includes(text.toLowerCase()));
-  const troubled = (value ?? []).filter((each) => troubleOf(each) > 0).length;
+  const troubled = (value ?? []).filter((each) => severityOf(each) > 0).length;
   return (
     <main>
       <Title>Services</Title>
       {active.map((report) => (
         <FallbackNote key={nameOf(report)} report={report} isLinked />
       ))}
-      {trouble !== undefined && <Trouble error={trouble} />}
+      {trouble !== undefined && <ErrorNote error={trouble} />}
       {value === undefined && trouble === undefined && <p class="quiet">Loading…</p>}
       {value?.length === 0 && <NoService />}
       {value !== undefined && value.length > 0 && (
@@ -49,7 +49,7 @@ function ServiceRow({ count }: { readonly count: ServiceCount }) {
   const { degraded, namespace, service } = count;
   return (
     <a href={linkTo(namespace, service)}>
-      <Mark level={troubleOf(count)} />
+      <StatusIcon level={severityOf(count)} />
       <span class="name">{nameOf(count)}</span>
       <span class="why">
         {countText(count)}

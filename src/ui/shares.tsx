@@ -1,10 +1,10 @@
 import { useState } from 'preact/hooks';
-import { isOverdue, orderedText, reviewText, shareText, shareWords, versionCalls } from '../format/route-text.ts';
+import { isOverdue, changedByText, reviewText, shareText, shareWords, versionCalls } from '../format/route-text.ts';
 import type { Route, TrafficPolicy } from '../client/traffic/policy-types.ts';
 import { call } from './api.ts';
 import { useCall } from './hooks.ts';
 import { choosableOf, commandOf, type Instance } from './model.ts';
-import { Command, Trouble } from './parts.tsx';
+import { Command, ErrorNote } from './parts.tsx';
 
 interface Names {
   readonly namespace: string;
@@ -45,7 +45,7 @@ export function RouteNote({ instances, policy }: Pick<RouteProps, 'instances' | 
   return (
     <section class={isOverdue(policy, nowMs) ? 'note fair' : 'note'} aria-label="Route">
       <p>
-        <strong>Routed</strong> {orderedText(policy, nowMs)}; {reviewText(policy, nowMs)}.
+        <strong>Routed</strong> {changedByText(policy, nowMs)}; {reviewText(policy, nowMs)}.
       </p>
       <ul class="shares">
         {versionCalls(policy.route.shares, instances.map(choosableOf)).map(({ callable, percent, share, version }) => (
@@ -123,7 +123,7 @@ export function RouteForm({ instances, names, onDone, policy }: RouteProps) {
           <Command text={commandOf(['route', names.service, ...words], names.namespace)} />
         </div>
       </form>
-      {error !== undefined && <Trouble error={error} />}
+      {error !== undefined && <ErrorNote error={error} />}
     </details>
   );
 }

@@ -5,11 +5,11 @@ import {
   syncNamespace,
   type SyncStatus,
   waitingText,
-  wayText,
+  directionText,
 } from '../format/sync-status.ts';
 import { useCall, useTicks } from './hooks.ts';
 import { type ConfigJson, valueOf } from './model.ts';
-import { Command, Mark, Terminal, Title, Trouble } from './parts.tsx';
+import { Command, StatusIcon, Terminal, Title, ErrorNote } from './parts.tsx';
 import { linkTo } from './route.ts';
 import { counted } from './services.tsx';
 
@@ -32,7 +32,7 @@ export function Syncs() {
   return (
     <main>
       <Title>Sync</Title>
-      {trouble !== undefined && <Trouble error={trouble} />}
+      {trouble !== undefined && <ErrorNote error={trouble} />}
       {syncs === undefined && trouble === undefined && <p class="quiet">Loading…</p>}
       {syncs?.length === 0 && (
         <div class="note">
@@ -63,7 +63,7 @@ function Sync({ lock, sync }: { readonly sync: SyncStatus; readonly lock: LockJs
   return (
     <section class="note sync" aria-label={name}>
       <h2>
-        <Mark level={isOld ? 3 : Number(hasNotes)} /> {name}
+        <StatusIcon level={isOld ? 3 : Number(hasNotes)} /> {name}
       </h2>
       <p class="quiet">
         {kind} at {url}
@@ -88,7 +88,7 @@ function Way({ isRunning, status, sync }: WayProps) {
   return (
     <>
       <h3>
-        Copies {wayText(sync.name, direction)}: {ageText(status, isRunning, nowMs)}
+        Copies {directionText(sync.name, direction)}: {ageText(status, isRunning, nowMs)}
       </h3>
       {problem !== '' && <p class="note bad">Nothing is copied or removed: {problem}</p>}
       {isRunning &&

@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { must } from '../../../src/base/assert.ts';
-import { endsWithUs } from '../../../test/kit/processes/process-cluster.ts';
+import { killOnExit } from '../../../test/kit/processes/process-cluster.ts';
 import { usageOf } from './member-figures.ts';
 
 /** A job for the load generator in `load/`. The kinds are defined in `load/kinds.go`. */
@@ -57,7 +57,7 @@ export async function runJob(
 ): Promise<JobResult> {
   const timeout = Math.ceil((job.warmMs ?? 0) + (job.measuredMs ?? 0) + spareMs);
   const child = spawn(program, [JSON.stringify(job)], { stdio: ['pipe', 'pipe', 'inherit'], timeout });
-  endsWithUs(child);
+  killOnExit(child);
   const gone = once(child, 'exit');
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   const nextLine = async (): Promise<{ line: string; servers: number; client: number }> => {

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { freePorts } from '../../../test/kit/processes/free-ports.ts';
-import { endsWithUs, planMembers, ProcessCluster } from '../../../test/kit/processes/process-cluster.ts';
+import { killOnExit, planMembers, ProcessCluster } from '../../../test/kit/processes/process-cluster.ts';
 
 /** Three servers that serve the Consul API. */
 export interface Servers {
@@ -60,7 +60,7 @@ export async function startConsul(program: string, directory: string): Promise<S
       stdio: 'ignore',
       env: { ...process.env, CHECKPOINT_DISABLE: '1' },
     });
-    endsWithUs(child);
+    killOnExit(child);
     return child;
   });
   const urls = servers.map(({ http }) => `http://127.0.0.1:${http}`);

@@ -4,8 +4,8 @@ import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 import { GrpcCalls } from '../../../test/kit/processes/grpc-calls.ts';
 import type { LoadStore } from '../../../test/kit/load/load-store.ts';
-import { endsWithUs, type MemberPlan, waitFor } from '../../../test/kit/processes/process-cluster.ts';
-import { askEtcd, etcdCommand } from './etcd-member.ts';
+import { killOnExit, type MemberPlan, waitFor } from '../../../test/kit/processes/process-cluster.ts';
+import { fetchEtcdStatus, etcdCommand } from './etcd-member.ts';
 import { EtcdStore } from './etcd-store.ts';
 import type { Leader, MeasuredCluster } from './measured-cluster.ts';
 
@@ -41,7 +41,7 @@ export class EtcdCluster implements MeasuredCluster {
     );
     const process = spawn(command, flags, { stdio: ['ignore', log, log] });
     closeSync(log);
-    endsWithUs(process);
+    killOnExit(process);
     this.#processes.set(id, process);
     process.once('exit', () => {
       if (this.#processes.get(id) === process) this.#processes.delete(id);
@@ -67,7 +67,9 @@ export class EtcdCluster implements MeasuredCluster {
   whole(timeoutMs: number): Promise<Leader> {
     let applied: number | undefined;
     return waitFor('all members of etcd to be caught up', timeoutMs, async () => {
-      const statuses = await Promise.all([...this.addresses.values()].map((address) => askEtcd(this.#calls, address)));
+      const statuses = await Promise.all(
+        [...this.addresses.values()].map((address) => fetchEtcdStatus(this.#calls, address)),
+      );
       const at = statuses.findIndex((status) => status !== undefined && status.member === status.leader);
       const leader = statuses[at];
       if (leader === undefined || statuses.some((status) => status?.leader !== leader.member)) return undefined;

@@ -34,7 +34,7 @@ export interface EtcdStatus {
 }
 
 /** Returns undefined if the member does not respond or has no leader. */
-export async function askEtcd(
+export async function fetchEtcdStatus(
   calls: GrpcCalls,
   address: string,
   timeoutMs: number = 1_000,

@@ -4,7 +4,7 @@ import { closeSync, mkdirSync, openSync, readFileSync, symlinkSync, writeFileSyn
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { isConverged, type Status, StatusAsker } from '../../../test/kit/processes/cluster-status.ts';
+import { isConverged, type Status, StatusClient } from '../../../test/kit/processes/cluster-status.ts';
 import { launcher, waitFor } from '../../../test/kit/processes/process-cluster.ts';
 
 const { MemberKind } = rollcall.v1;
@@ -27,7 +27,7 @@ interface Member {
 export class Operator {
   readonly #directory: string;
   readonly #members: Member[] = [];
-  readonly #status = new StatusAsker();
+  readonly #status = new StatusClient();
   #exports = '';
 
   /** @param root The repository root, which contains the configurations. */

@@ -70,7 +70,7 @@ export function bool(number: number): ProtoField<boolean> {
 }
 
 /** A property that is there only if it is true. */
-export function mark(number: number): ProtoField<true | undefined> {
+export function trueFlag(number: number): ProtoField<true | undefined> {
   return {
     number,
     absent: undefined,

@@ -36,7 +36,7 @@ export interface CallableSet<Instance extends Choosable> {
   readonly replaced: ReadonlySet<string>;
 }
 
-export interface Wish {
+export interface ChoiceOptions {
   /** The caller's zone; '' if unknown. */
   readonly zone: string;
   /** Equal seeds give equal orders: the name of the caller, or a random text for another order each time. */
@@ -101,7 +101,7 @@ function replacedIn(all: readonly Choosable[]): ReadonlySet<string> {
  */
 export function chooseInstances<Instance extends Choosable>(
   { parts }: Pick<CallableSet<Instance>, 'parts'>,
-  wish: Wish,
+  wish: ChoiceOptions,
 ): Instance[] {
   if (parts.length < 2) return chooseFrom(parts[0]?.instances ?? [], wish);
   let left = parts.map(({ instances: own, share }) => ({ share, queue: chooseFrom(own, wish).reverse() }));
@@ -136,7 +136,7 @@ export function subsetWeights(
  */
 export function chooseFrom<Instance extends Pick<Choosable, 'id' | 'idHash' | 'weight' | 'zone'>>(
   instances: readonly Instance[],
-  { zone, seed, countMax }: Wish,
+  { zone, seed, countMax }: ChoiceOptions,
 ): Instance[] {
   const seedHash = idHashOf(seed);
   const scores = new Float64Array(instances.length);

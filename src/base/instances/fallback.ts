@@ -2,7 +2,7 @@ import { type CallableSet, type Choosable, isCallable } from './choose-instances
 import type { RoutePart } from '../route-parts.ts';
 
 /** A service's instances in one remote cluster. */
-export interface Place<Instance extends Choosable> {
+export interface RemoteSet<Instance extends Choosable> {
   readonly cluster: string;
   readonly set: CallableSet<Instance>;
   /** How many instances can be called there. */
@@ -28,7 +28,7 @@ export function countCallable({ degraded, instances }: CallableSet<Choosable>): 
  */
 export function withFallback<Instance extends Choosable>(
   own: CallableSet<Instance>,
-  places: readonly Place<Instance>[],
+  places: readonly RemoteSet<Instance>[],
   { atLeast, counted }: { readonly atLeast: number; readonly counted: number },
 ): CallableSet<Instance> {
   let missing = atLeast - counted;

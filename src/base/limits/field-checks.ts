@@ -1,6 +1,6 @@
 import { BlockList, isIPv4, isIPv6 } from 'node:net';
 import { invalidField } from '../errors.ts';
-import { apiBounds } from './bounds.ts';
+import { apiLimits } from './api-limits.ts';
 
 // Checks of single fields. Each throws INVALID_FIELD with the path, the value and the rule.
 
@@ -66,7 +66,7 @@ function checkName(field: string, name: string, bytesMax: number): void {
 
 /** Empty means `default`. */
 export function checkedNamespace(field: string, namespace: string): string {
-  checkName(field, namespace, apiBounds.namespaceBytesMax);
+  checkName(field, namespace, apiLimits.namespaceBytesMax);
   return namespace === '' ? 'default' : namespace;
 }
 
@@ -77,31 +77,31 @@ export function checkService(field: string, service: string): void {
 
 /** A service's name or a prefix of it; may be empty. */
 export function checkServicePrefix(field: string, prefix: string): void {
-  checkBytesMax(field, prefix, apiBounds.serviceBytesMax);
+  checkBytesMax(field, prefix, apiLimits.serviceBytesMax);
   checkPattern(field, prefix, serviceAlphabet, 'a-z, 0-9, "-", "." and "_"');
 }
 
 /** A remote cluster's name must be a single DNS label. */
 export function checkClusterName(field: string, name: string): void {
   checkPresent(field, name);
-  checkBytesMax(field, name, apiBounds.hostLabelBytesMax);
+  checkBytesMax(field, name, apiLimits.hostLabelBytesMax);
   checkPattern(field, name, /^[a-z0-9_-]*$/, 'a-z, 0-9, "_" and "-"');
 }
 
 export function checkInstanceId(field: string, id: string): void {
   checkPresent(field, id);
-  checkBytesMax(field, id, apiBounds.idBytesMax);
+  checkBytesMax(field, id, apiLimits.idBytesMax);
   checkPattern(field, id, idAlphabet, 'printable ASCII characters except space, "/" and \'"\'');
 }
 
 export function checkEndpointName(field: string, name: string): void {
   checkPresent(field, name);
-  checkName(field, name, apiBounds.endpointNameBytesMax);
+  checkName(field, name, apiLimits.endpointNameBytesMax);
 }
 
 export function checkProtocol(field: string, protocol: string): void {
   checkPresent(field, protocol);
-  checkBytesMax(field, protocol, apiBounds.protocolBytesMax);
+  checkBytesMax(field, protocol, apiLimits.protocolBytesMax);
   checkPattern(field, protocol, protocolAlphabet, 'a-z, 0-9, "+", "-" and "."');
 }
 
@@ -123,7 +123,7 @@ export function checkAddress(field: string, address: string): void {
 /** May be empty if `required` is false. */
 export function checkMemberId(field: string, id: string, required = true): void {
   if (required) checkPresent(field, id);
-  checkVisible(field, id, apiBounds.memberIdBytesMax);
+  checkVisible(field, id, apiLimits.memberIdBytesMax);
 }
 
 /** May be empty. */
@@ -135,16 +135,16 @@ export function checkVisible(field: string, text: string, bytesMax: number): voi
 /** `host:port` at which a member is reached: a host as above, an IPv6 address in brackets, and a port of 1 to 65535. */
 export function checkHostPort(field: string, address: string): void {
   checkPresent(field, address);
-  checkBytesMax(field, address, apiBounds.memberAddressBytesMax);
+  checkBytesMax(field, address, apiLimits.memberAddressBytesMax);
   const [, inBrackets, plain = '', portText = ''] = /^(?:\[([^\]]*)\]|([^:[\]]*)):(\d{1,5})$/.exec(address) ?? [];
   const port = Number(portText);
   const isHost = inBrackets === undefined ? isIPv4(plain) || isHostName(plain) : isPlainIPv6(inBrackets);
-  if (isHost && port >= 1 && port <= apiBounds.portMax) {
+  if (isHost && port >= 1 && port <= apiLimits.portMax) {
     const host = inBrackets ?? plain;
     if (!isHostName(host)) checkCallable(field, host);
     return;
   }
-  const allowed = `host:port with a port of 1 to ${apiBounds.portMax}, such as 10.0.0.7:7401 or [::1]:7401`;
+  const allowed = `host:port with a port of 1 to ${apiLimits.portMax}, such as 10.0.0.7:7401 or [::1]:7401`;
   throw invalidField(field, `is ${quoted(address)}, must be ${allowed}`);
 }
 
@@ -167,15 +167,15 @@ function isPlainIPv6(text: string): boolean {
 
 function isHostName(text: string): boolean {
   const name = text.replace(/\.$/, '');
-  if (name.length > apiBounds.hostNameBytesMax) return false;
+  if (name.length > apiLimits.hostNameBytesMax) return false;
   const labels = name.split('.');
   // A name that ends in a number is a mistyped IPv4 address: by RFC 1123 section 2.1 no domain ends in one.
   if (/^[0-9]+$/.test(labels.at(-1) ?? '')) return false;
-  return labels.every((label) => label.length <= apiBounds.hostLabelBytesMax && hostLabel.test(label));
+  return labels.every((label) => label.length <= apiLimits.hostLabelBytesMax && hostLabel.test(label));
 }
 
 export function checkRequestId(field: string, requestId: string): void {
-  checkVisible(field, requestId, apiBounds.requestIdBytesMax);
+  checkVisible(field, requestId, apiLimits.requestIdBytesMax);
 }
 
 export function checkClusterId(field: string, clusterId: string): void {
@@ -183,11 +183,11 @@ export function checkClusterId(field: string, clusterId: string): void {
 }
 
 export function checkReason(field: string, reason: string): void {
-  checkBytesMax(field, reason, apiBounds.reasonBytesMax);
+  checkBytesMax(field, reason, apiLimits.reasonBytesMax);
 }
 
 export function checkTtl(field: string, ttlMs: number): void {
-  checkRange(field, ttlMs, apiBounds.ttlMsMin, apiBounds.ttlMsMax);
+  checkRange(field, ttlMs, apiLimits.ttlMsMin, apiLimits.ttlMsMax);
 }
 
 /** Quotes client input for a message: truncated, and without control characters. */

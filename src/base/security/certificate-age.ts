@@ -2,14 +2,14 @@
 const renewWithinMs = 30 * 86_400_000;
 
 /** An expiry warning, as in "its certificate expires on 2027-01-31", and what to do about it. */
-export interface CertificateTrouble {
+export interface ExpiryWarning {
   readonly hasExpired: boolean;
   readonly problem: string;
   readonly next: string;
 }
 
 /** Returns undefined if the certificate is not due for renewal. */
-export function certificateTrouble(expiresMs: number, nowMs: number): CertificateTrouble | undefined {
+export function expiryWarning(expiresMs: number, nowMs: number): ExpiryWarning | undefined {
   const leftMs = expiresMs - nowMs;
   if (leftMs > renewWithinMs) return undefined;
   const hasExpired = leftMs <= 0;

@@ -16,12 +16,12 @@ export class FileError extends Error {
   readonly problems: readonly FileProblem[];
 
   constructor(problems: readonly FileProblem[]) {
-    super(problems.map(shownProblem).join('\n'));
+    super(problems.map(formatFileProblem).join('\n'));
     this.problems = problems;
   }
 }
 
-export function shownProblem({ file, line, field, text }: FileProblem): string {
+export function formatFileProblem({ file, line, field, text }: FileProblem): string {
   const place = line === 0 ? file : `${file}:${line}`;
   return field === '' ? `${place}: ${text}` : `${place}: ${field}: ${text}`;
 }

@@ -11,7 +11,7 @@ export function misspelt(name: string, known: readonly string[]): string | undef
 }
 
 /** A hint for an unknown key: the closest allowed key, or else all of them. */
-export function insteadOf(key: string, allowed: readonly string[]): string {
+export function unknownKeyHint(key: string, allowed: readonly string[]): string {
   const nearest = allowed
     .map((name) => ({ name, distance: editDistance(key.toLowerCase(), name.toLowerCase()) }))
     .sort((a, b) => a.distance - b.distance)[0];

@@ -8,7 +8,7 @@ import { keyOf, YamlValues } from './yaml-values.ts';
 export type Path = readonly (string | number)[];
 
 /** `initialMembers[1].peer` */
-export function shownPath(path: Path): string {
+export function formatYamlPath(path: Path): string {
   return path.map((part, i) => (typeof part === 'number' ? `[${part}]` : `${i === 0 ? '' : '.'}${part}`)).join('');
 }
 
@@ -27,7 +27,7 @@ export class YamlDocument {
   }
 
   problem(path: Path, text: string): FileProblem {
-    return { file: this.#file, line: this.lineOf(path), field: shownPath(path), text };
+    return { file: this.#file, line: this.lineOf(path), field: formatYamlPath(path), text };
   }
 
   /** The line of the key or item at `path`, or of its nearest existing ancestor. */

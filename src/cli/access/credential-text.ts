@@ -6,7 +6,7 @@ export function dateOf(unixMs: number): string {
 }
 
 /** `2027-03-21 14:05 UTC`: some tokens are valid for minutes. */
-export function momentOf(unixMs: number): string {
+export function formatDateTime(unixMs: number): string {
   return `${new Date(unixMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
 }
 

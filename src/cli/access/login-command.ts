@@ -5,8 +5,8 @@ import { RollcallClient } from '../../client/client.ts';
 import type { ClientTls } from '../../client/connection/client-tls.ts';
 import { type CliContext, type CliIo, contextOf } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { bytesOf } from '../given-file.ts';
-import { forgetLogin, storeLogin } from './stored-login.ts';
+import { bytesOf } from '../input-file.ts';
+import { removeLogin, storeLogin } from './stored-login.ts';
 
 const tokenBytesMax = 16 * 1_024;
 
@@ -55,7 +55,7 @@ export function addLoginCommands(program: Command, io: CliIo): void {
     .addHelpText('after', '\nExamples:\n  rollcall logout')
     .action((_flags: object, command: Command) => {
       const { output } = contextOf(command, io);
-      output.message(forgetLogin(io.environment) ? 'logged out' : 'you were not logged in');
+      output.message(removeLogin(io.environment) ? 'logged out' : 'you were not logged in');
     });
 }
 

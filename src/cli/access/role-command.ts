@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import type { Role, Rule, Verb } from '../../client/types.ts';
-import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
+import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { enforcementText } from './credential-text.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { collecting, parsePair } from '../values.ts';
@@ -41,7 +41,7 @@ export function addRoleCommand(program: Command, io: CliIo): void {
     .addHelpText('after', '\nExamples:\n  rollcall role delete web')
     .action(async (name: string, _flags: object, command: Command) => {
       const context = contextOf(command, io);
-      const existed = await withAnswers(context, (client) => client.access.deleteRole(name));
+      const existed = await withRetryNotices(context, (client) => client.access.deleteRole(name));
       if (!existed) throw unknownName(`role ${name}`, 'see all roles: `rollcall role list`');
       context.output.message(`deleted role ${name}`);
     });
@@ -61,7 +61,7 @@ export function addRoleCommand(program: Command, io: CliIo): void {
           field: 'mode',
         });
       }
-      await withAnswers(context, (client) => client.access.enforce(mode));
+      await withRetryNotices(context, (client) => client.access.enforce(mode));
       context.output.message(enforcementText(mode));
     });
 }
@@ -93,7 +93,7 @@ Examples:
     .action(async (name: string, flags: SetFlags, command: Command) => {
       const context = contextOf(command, io);
       const value: Role = { name, rules: flags.allow ?? [], identities: flags.for ?? [] };
-      const changed = await withAnswers(context, (client) => client.access.putRole(value));
+      const changed = await withRetryNotices(context, (client) => client.access.putRole(value));
       context.output.message(changed ? `role ${name} is set` : `role ${name} is unchanged`);
       for (const { key, lock } of value.rules) noteNamespace(key ?? lock, context);
       if (value.rules.length === 0) context.output.message('warning: it allows nothing; add permissions with --allow');
@@ -110,7 +110,7 @@ function noteNamespace(name: string | undefined, { namespace, output }: CliConte
 
 async function showRoles(context: CliContext): Promise<void> {
   const { output } = context;
-  const { enforcement, roles } = await withAnswers(context, (client) => client.access.roles());
+  const { enforcement, roles } = await withRetryNotices(context, (client) => client.access.roles());
   if (output.format === 'json') return output.json('rollcall.roles.v1', { enforcement, roles: [...roles] });
   const rows = roles.map(({ identities, name, rules }) => [name, rules.map(ruleText).join(' '), identities.join(' ')]);
   await output.table(['ROLE', 'ALLOWS', 'FOR'], rows);

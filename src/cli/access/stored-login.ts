@@ -51,7 +51,7 @@ export function storeLogin(environment: Environment, token: string, login: Omit<
 }
 
 /** Returns false if there was no login. */
-export function forgetLogin(environment: Environment): boolean {
+export function removeLogin(environment: Environment): boolean {
   const folder = folderOf(environment);
   const existed = readLogin(environment) !== undefined;
   for (const name of ['login.json', 'token']) rmSync(join(folder, name), { force: true });

@@ -3,11 +3,11 @@ import { hashOfToken, tokenProblem } from '../../base/security/token-text.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { CreateTokenOptions } from '../../client/admin/access-types.ts';
-import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
+import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { dateOf } from './credential-text.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
-import { bytesOf } from '../given-file.ts';
-import { withHint } from '../cluster/order-errors.ts';
+import { bytesOf } from '../input-file.ts';
+import { withHint } from '../cluster/operation-errors.ts';
 import { unknownName } from './role-command.ts';
 import { parseInteger } from '../values.ts';
 
@@ -44,7 +44,7 @@ export function addTokenCommand(program: Command, io: CliIo): void {
     .action(async (_flags: object, command: Command) => {
       const context = contextOf(command, io);
       const { output } = context;
-      const tokens = await withAnswers(context, (client) => client.access.tokens());
+      const tokens = await withRetryNotices(context, (client) => client.access.tokens());
       if (output.format === 'json') await output.json('rollcall.tokens.v1', { tokens: [...tokens] });
       else {
         const rows = tokens.map(({ createdBy, createdMs, expiresMs, id, name }) => {
@@ -71,7 +71,7 @@ function addRevocation(token: Command, io: CliIo): void {
       if ((name === undefined) === (id === undefined)) {
         throw new CliError(exitCodes.usage, 'exactly one of a name and --id is required', 'write a name, or --id');
       }
-      const existed = await withAnswers(context, (client) =>
+      const existed = await withRetryNotices(context, (client) =>
         client.access.revokeToken(id === undefined ? (name ?? '') : { id }),
       );
       const what = `token ${name ?? id}`;
@@ -128,7 +128,7 @@ async function create(context: CliContext, options: CreateTokenOptions, file: st
   const { output } = context;
   const { name, renew } = options;
   const token = file === undefined ? undefined : await tokenIn(file, context.io);
-  const created = await withAnswers(context, async (client) => {
+  const created = await withRetryNotices(context, async (client) => {
     if (token !== undefined) await refuseKnown(token, client);
     return client.access.createToken({ ...options, token });
   }).catch((error: unknown) => {

@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
 import type { WhoAmIOptions } from '../../client/types.ts';
-import { type CliIo, contextOf, withAnswers } from '../context.ts';
-import { enforcementText, momentOf } from './credential-text.ts';
+import { type CliIo, contextOf, withRetryNotices } from '../context.ts';
+import { enforcementText, formatDateTime } from './credential-text.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { parseRecords, parseVerb } from './role-command.ts';
-import { shownWord } from '../../format/shell-word.ts';
+import { quoteIfNeeded } from '../../format/shell-quote.ts';
 
 const examples = `
 Examples:
@@ -35,7 +35,7 @@ export function addWhoAmICommand(program: Command, io: CliIo): void {
       const context = contextOf(command, io);
       const { namespace, output } = context;
       const question = can === undefined ? undefined : asked(can, namespace);
-      const answer = await withAnswers(context, (client) =>
+      const answer = await withRetryNotices(context, (client) =>
         client.access.whoAmI(question === undefined ? {} : { can: question.right }),
       );
       const { allowed, enforcement, expiresMs, identity, problem } = answer;
@@ -43,7 +43,7 @@ export function addWhoAmICommand(program: Command, io: CliIo): void {
         const isAllowed = question === undefined ? null : allowed && problem === '';
         await output.json('rollcall.whoami.v1', { identity, expiresMs, enforcement, problem, allowed: isAllowed });
       } else {
-        const until = expiresMs === 0 ? '' : `  valid until ${momentOf(expiresMs)}`;
+        const until = expiresMs === 0 ? '' : `  valid until ${formatDateTime(expiresMs)}`;
         await output.lines([`${identity}${until}`]);
         if (problem !== '') output.message(`Your token is not valid: ${problem}`);
         output.message(enforcementText(enforcement));
@@ -57,7 +57,7 @@ export function addWhoAmICommand(program: Command, io: CliIo): void {
         throw new CliError(exitCodes.denied, `you may not ${right} with this token`, hint, denied);
       }
       if (!allowed) {
-        const rule = `--allow ${question.right.verb}=${shownWord(question.name)} --for ${identity}`;
+        const rule = `--allow ${question.right.verb}=${quoteIfNeeded(question.name)} --for ${identity}`;
         const hint = `an administrator can allow it: \`rollcall role set ROLE ${rule}\``;
         throw new CliError(exitCodes.denied, `${identity} has no right to ${right}`, hint, denied);
       }

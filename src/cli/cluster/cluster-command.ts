@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { CliIo } from '../context.ts';
-import { addMemberOrders } from './member-orders.ts';
+import { addMembershipCommands } from './membership-commands.ts';
 import { addRecoverCommand } from './recover-command.ts';
 import { addReplaceCommand } from './replace-command.ts';
 import { addStatusCommand } from './status-command.ts';
@@ -18,7 +18,7 @@ export function addClusterCommand(program: Command, io: CliIo): void {
     .description('Shows and changes the members of the cluster.')
     .addHelpText('after', examples);
   addStatusCommand(cluster, io);
-  addMemberOrders(cluster, io);
+  addMembershipCommands(cluster, io);
   addReplaceCommand(cluster, io);
   addRecoverCommand(cluster, io);
 }

@@ -1,7 +1,7 @@
-import { certificateTrouble } from '../../base/security/certificate-age.ts';
+import { expiryWarning } from '../../base/security/certificate-age.ts';
 import type { MemberReport } from '../../client/types.ts';
-import type { Asked, ClusterView, FoundCluster } from './cluster-status.ts';
-import { furthest, kindOf, lagOf, peerOf, reportsOf } from './cluster-status.ts';
+import type { SurveyedMember, ClusterView, FoundCluster } from './cluster-status.ts';
+import { mostUpToDate, kindOf, lagOf, peerOf, reportsOf } from './cluster-status.ts';
 import { startHint } from '../exit-codes.ts';
 import type { JsonFields } from '../output/json-documents.ts';
 import { evenVotersText } from './membership-table.ts';
@@ -32,7 +32,7 @@ const splitPage = '"If both clusters run" in docs/operating/disaster.md';
 export function healthOf(view: ClusterView, servers: readonly string[], nowMs: number): ClusterHealth {
   const { asked, leader } = view;
   const reports = reportsOf(asked);
-  const best = leader ?? furthest(reports);
+  const best = leader ?? mostUpToDate(reports);
   const problems =
     best === undefined
       ? nobodyAnswers(asked, servers)
@@ -72,7 +72,7 @@ function problem(kind: Problem['kind'], memberId: string | null, message: string
 }
 
 /** Reports why each given address failed, such as a wrong port. */
-function nobodyAnswers(asked: readonly Asked[], servers: readonly string[]): Problem[] {
+function nobodyAnswers(asked: readonly SurveyedMember[], servers: readonly string[]): Problem[] {
   if (asked.length === 0) return [problem('no-answer', null, `no member answers at ${servers.join(', ')}`, startHint)];
   return asked.flatMap(silence).map((each) => ({ ...each, kind: 'no-answer' }));
 }
@@ -152,7 +152,7 @@ const nextOfJoining =
   'wait; if there is no leader, start the silent members; if more than half of the voters have lost their disks, ' +
   'recover the cluster: see docs/operating/disaster.md';
 
-function problemsOf(asked: Asked, nowMs: number): Problem[] {
+function problemsOf(asked: SurveyedMember, nowMs: number): Problem[] {
   const { report, memberId = null, cluster } = asked;
   if (report === undefined) return silence(asked);
   const who = `member ${memberId}`;
@@ -200,13 +200,12 @@ function problemsOf(asked: Asked, nowMs: number): Problem[] {
     const next = 'check the free space and permissions of its backup.directory; it retries within 5 minutes';
     add('backup-failed', `failed to write its scheduled backup: ${report.backupError}`, next);
   }
-  const trouble =
-    report.certificateExpiresMs === 0 ? undefined : certificateTrouble(report.certificateExpiresMs, nowMs);
+  const trouble = report.certificateExpiresMs === 0 ? undefined : expiryWarning(report.certificateExpiresMs, nowMs);
   if (trouble !== undefined) add('certificate-expires', `has a certificate that ${trouble.problem}`, trouble.next);
   return found;
 }
 
-function silence(asked: Asked): Problem[] {
+function silence(asked: SurveyedMember): Problem[] {
   const { memberId, address, cluster, error = '' } = asked;
   const why = error.startsWith(`${address}: `) ? error.slice(address.length + 2) : error;
   if (memberId === undefined) {

@@ -4,7 +4,7 @@ import { clientLimits } from '../../client/limits.ts';
 import type { MemberKind, MemberReport, PeerReport } from '../../client/types.ts';
 
 /** The result of a status request to one address. */
-export interface Answer {
+export interface StatusResult {
   readonly address: string;
   /** Named by the user or by a member. */
   readonly expected: boolean;
@@ -15,7 +15,7 @@ export interface Answer {
 }
 
 /** A member, or an address that did not respond. */
-export interface Asked extends Answer {
+export interface SurveyedMember extends StatusResult {
   /** '' if other members report no client address for it. */
   readonly address: string;
   /** The member that answered, or that others report there; undefined if unknown. */
@@ -36,7 +36,7 @@ export interface FoundCluster {
 }
 
 export interface ClusterView {
-  readonly asked: readonly Asked[];
+  readonly asked: readonly SurveyedMember[];
   /** More than one: the addresses belong to different clusters. */
   readonly clusters: readonly FoundCluster[];
   /** The leader of the first cluster that has one. */
@@ -55,7 +55,7 @@ export async function surveyCluster(
   given: boolean,
   timeoutMs: number,
 ): Promise<ClusterView> {
-  const asked = new Map<string, Answer>();
+  const asked = new Map<string, StatusResult>();
   let next = addresses.map((address) => ({ address, expected: given }));
   while (next.length > 0) {
     for (const each of await Promise.all(next.map((one) => ask(client, one, timeoutMs)))) asked.set(each.address, each);
@@ -76,7 +76,7 @@ export async function surveyCluster(
 }
 
 /** Pure: combines the responses of all addresses. */
-export function viewOf(all: readonly Answer[]): ClusterView {
+export function viewOf(all: readonly StatusResult[]): ClusterView {
   const answers = onceEach(all);
   const clusters = clustersOf(reportsOf(answers));
   return {
@@ -86,17 +86,17 @@ export function viewOf(all: readonly Answer[]): ClusterView {
   };
 }
 
-export function reportsOf(asked: readonly Answer[]): MemberReport[] {
+export function reportsOf(asked: readonly StatusResult[]): MemberReport[] {
   return asked.flatMap(({ report }) => (report === undefined ? [] : [report]));
 }
 
 /** The member with the highest applied index. */
-export function furthest(reports: readonly MemberReport[]): MemberReport | undefined {
+export function mostUpToDate(reports: readonly MemberReport[]): MemberReport | undefined {
   return reports.toSorted((a, b) => b.appliedIndex - a.appliedIndex)[0];
 }
 
 /** Whether a member votes, according to the leader or else any member. */
-export function kindOf(asked: Asked): MemberKind {
+export function kindOf(asked: SurveyedMember): MemberKind {
   const own = asked.report?.members.find((member) => member.memberId === asked.memberId);
   return (peerOf(asked) ?? own)?.kind ?? 'unknown';
 }
@@ -104,7 +104,7 @@ export function kindOf(asked: Asked): MemberKind {
 /**
  * How many committed entries are missing in the state of a member, or in the log of a silent one; undefined if unknown.
  */
-export function lagOf({ memberId, report, cluster }: Asked): number | undefined {
+export function lagOf({ memberId, report, cluster }: SurveyedMember): number | undefined {
   if (cluster === undefined || report?.role === 'forming' || report?.role === 'starting') return undefined;
   const committed = Math.max(0, ...cluster.reports.map(({ commitIndex }) => commitIndex));
   if (report !== undefined) return Math.max(0, committed - report.appliedIndex);
@@ -114,7 +114,7 @@ export function lagOf({ memberId, report, cluster }: Asked): number | undefined 
 }
 
 /** What the leader, or else any member, knows about this one. */
-export function peerOf({ cluster, memberId }: Asked): PeerReport | undefined {
+export function peerOf({ cluster, memberId }: SurveyedMember): PeerReport | undefined {
   if (cluster === undefined) return undefined;
   const { leader, reports } = cluster;
   for (const report of leader === undefined ? reports : [leader]) {
@@ -128,7 +128,7 @@ async function ask(
   client: RollcallClient,
   { address, expected }: { readonly address: string; readonly expected: boolean },
   timeoutMs: number,
-): Promise<Answer> {
+): Promise<StatusResult> {
   try {
     const report = await client.statusOf(address, { timeoutMs });
     return { address, expected, report, error: undefined };
@@ -148,7 +148,7 @@ function clustersOf(reports: readonly MemberReport[]): FoundCluster[] {
       : [{ clusterId: ids[0] ?? '', reports }];
   return groups.flatMap((group) => {
     const leader = leaderOf(group.reports);
-    const witness = leader ?? furthest(group.reports);
+    const witness = leader ?? mostUpToDate(group.reports);
     return witness === undefined ? [] : [{ ...group, leader, witness }];
   });
 }
@@ -157,7 +157,7 @@ function clustersOf(reports: readonly MemberReport[]): FoundCluster[] {
  * Identifies unresponsive members from their cluster's membership. A member that responded at another address is not
  * silent: its advertised address may not work from here, as with published container ports.
  */
-function named(answers: readonly Answer[], clusters: readonly FoundCluster[]): Asked[] {
+function named(answers: readonly StatusResult[], clusters: readonly FoundCluster[]): SurveyedMember[] {
   return answers.flatMap((answer) => {
     const { report, address } = answer;
     if (report !== undefined) {
@@ -174,7 +174,7 @@ function named(answers: readonly Answer[], clusters: readonly FoundCluster[]): A
 }
 
 /** Members whose client address is unknown. */
-function unasked(clusters: readonly FoundCluster[]): Asked[] {
+function unasked(clusters: readonly FoundCluster[]): SurveyedMember[] {
   const error = 'no other member knows its address for clients';
   return clusters.flatMap((cluster) =>
     cluster.witness.members
@@ -187,14 +187,14 @@ function hasAnswered({ reports }: FoundCluster, id: string): boolean {
   return reports.some(({ memberId }) => memberId === id);
 }
 
-function namedBy(asked: readonly Answer[]): string[] {
+function namedBy(asked: readonly StatusResult[]): string[] {
   const addresses = asked.flatMap(({ report }) => report?.members.map(({ clientAddress }) => clientAddress) ?? []);
   return [...new Set(addresses)].filter((address) => address !== '');
 }
 
 /** One row per member, even if it responded at several addresses, and one per expected address that failed. */
-function onceEach(asked: readonly Answer[]): Answer[] {
-  const rows = new Map<string, Answer>();
+function onceEach(asked: readonly StatusResult[]): StatusResult[] {
+  const rows = new Map<string, StatusResult>();
   for (const each of asked) {
     const { report, address, expected } = each;
     if (report === undefined && !expected) continue;
@@ -205,7 +205,7 @@ function onceEach(asked: readonly Answer[]): Answer[] {
 }
 
 /** Sorts by cluster and id, with unknown members last. A silent member stays with the cluster that names it. */
-function rowOrder({ cluster, memberId, address }: Asked): string {
+function rowOrder({ cluster, memberId, address }: SurveyedMember): string {
   return memberId === undefined ? `~ ${address}` : `${cluster?.clusterId ?? ''} ${memberId} ${address}`;
 }
 

@@ -20,11 +20,11 @@ export function withForce(command: Command, description: string): Command {
  *
  * @throws CliError 1 if the answer is not yes: nothing was sent.
  */
-export async function agreedToForce(context: CliContext, { force, yes }: ForceFlags, risk: string): Promise<boolean> {
+export async function confirmForce(context: CliContext, { force, yes }: ForceFlags, risk: string): Promise<boolean> {
   if (force !== true) return false;
   const { output, io } = context;
   output.message(`warning: --force ${risk}`);
-  await agree(io, yes);
+  await confirmOrThrow(io, yes);
   return true;
 }
 
@@ -33,7 +33,7 @@ export async function agreedToForce(context: CliContext, { force, yes }: ForceFl
  *
  * @throws CliError 1 if the answer is not yes: nothing was changed.
  */
-export async function agree({ ask }: CliIo, yes: boolean | undefined): Promise<void> {
+export async function confirmOrThrow({ ask }: CliIo, yes: boolean | undefined): Promise<void> {
   if (yes === true || ask === undefined) return;
   const answer = await ask('continue? [y/N] ');
   if (/^y(?:es)?$/i.test(answer.trim())) return;

@@ -3,13 +3,13 @@ import { printable } from '../../base/text/printable.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import type { ClusterHealth, Verdict } from './cluster-health.ts';
 import { awaitsMembers, healthOf, verdictText } from './cluster-health.ts';
-import { type Asked, type ClusterView, reportsOf, surveyCluster } from './cluster-status.ts';
+import { type SurveyedMember, type ClusterView, reportsOf, surveyCluster } from './cluster-status.ts';
 import type { CliIo } from '../context.ts';
 import { contextOf, withClient } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
 import type { Output } from '../output/output.ts';
 import { counted } from '../output/render.ts';
-import { judge } from './status-command.ts';
+import { requireLeader } from './status-command.ts';
 import { type Note, notesOf } from './status-notes.ts';
 
 const examples = `
@@ -61,7 +61,7 @@ export function addHealthCommand(program: Command, io: CliIo, done: (exitCode: n
         const problems = health.problems.map(advised);
         const leads = { leader: leader?.memberId ?? null, term: leader?.term ?? null };
         await output.json('rollcall.status.v1', { ...health, ...leads, problems, notes: notes.map(advised) });
-        judge(context, view);
+        requireLeader(context, view);
       } else await output.lines(linesOf(output, health, notes, leader?.memberId ?? ''));
       done(exitCodeOf[health.verdict]);
     });
@@ -69,7 +69,7 @@ export function addHealthCommand(program: Command, io: CliIo, done: (exitCode: n
 
 /** ROLLCALL_SERVER may still list a member that was replaced long ago. That is not a cluster problem. */
 function withoutStrays(view: ClusterView, output: Output): ClusterView {
-  const isStray = ({ memberId }: Asked): boolean => memberId === undefined;
+  const isStray = ({ memberId }: SurveyedMember): boolean => memberId === undefined;
   const strays = view.leader === undefined ? [] : view.asked.filter(isStray);
   if (strays.length === 0) return view;
   const addresses = strays.map(({ address }) => address).join(', ');

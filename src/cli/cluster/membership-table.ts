@@ -32,7 +32,7 @@ function kindText({ kind, autoPromote }: ClusterMember): string {
 }
 
 /** Counts the voters that there will be when all changes in progress are done. */
-export function warnOfEven({ output }: CliContext, { members }: Membership): void {
+export function warnIfEvenVoters({ output }: CliContext, { members }: Membership): void {
   const voters = members.filter(({ kind }) => kind === 'voter').length;
   const coming = members.filter(({ kind, autoPromote }) => kind === 'learner' && autoPromote).length;
   const count = voters + coming;

@@ -5,7 +5,7 @@ import type { MemberConfig } from '../../server/config.ts';
 import type { StoppedMember } from '../../server/stopped-member.ts';
 import { RollcallClient } from '../../client/client.ts';
 import type { MemberReport } from '../../client/types.ts';
-import { momentOf } from '../access/credential-text.ts';
+import { formatDateTime } from '../access/credential-text.ts';
 import { type CliContext, type CliIo, contextOf } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { memberConfigFrom } from '../serve/member-config.ts';
@@ -13,7 +13,7 @@ import { withMemberDirectory } from '../snapshot/member-directory.ts';
 import { showRestored, sizeOf } from '../snapshot/restored-cluster.ts';
 import { collecting } from '../values.ts';
 import { reportsOf, surveyCluster } from './cluster-status.ts';
-import { agree } from './force.ts';
+import { confirmOrThrow } from './force.ts';
 import { surveyTimeoutMs } from './status-command.ts';
 
 const examples = `
@@ -64,7 +64,7 @@ async function recover(
     await checkUsable(config, storage);
     return withOwnState(storage, config.storage.skipEntries, async (own) => {
       const { base, lastWriteMs, registry } = own;
-      const last = lastWriteMs === 0 ? '' : `, and its last write was at ${momentOf(lastWriteMs)}`;
+      const last = lastWriteMs === 0 ? '' : `, and its last write was at ${formatDateTime(lastWriteMs)}`;
       output.message(`${memberId} has ${sizeOf(registry)}: all up to entry ${base.index} of term ${base.term}${last}.`);
       output.message('Any writes that the cluster acknowledged after that are lost.');
       check(own);
@@ -72,7 +72,7 @@ async function recover(
       if (!hasServerFlag) await checkAllAsked(context, config, own, reports);
       checkAlone(own, reports, gone.flat());
       if (dryRun === true) return undefined;
-      await agree(io, yes);
+      await confirmOrThrow(io, yes);
       return begin(own, false);
     });
   });

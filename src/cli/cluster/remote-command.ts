@@ -7,11 +7,11 @@ import { SystemClock } from '../../base/system-clock.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { RemoteReport } from '../../client/traffic/remote-types.ts';
 import type { PolicySet } from '../../client/types.ts';
-import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
+import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { unreadFile } from '../given-file.ts';
+import { fileReadError } from '../input-file.ts';
 import { tableLines } from '../output/output.ts';
-import { fallbackLines, remoteTroubles } from '../../format/remote-text.ts';
+import { fallbackLines, remoteProblems } from '../../format/remote-text.ts';
 import { writtenBy } from '../output/written-by.ts';
 import { serviceText } from '../registry/policy-list.ts';
 import { parseServers, single } from '../values.ts';
@@ -51,7 +51,7 @@ export function addRemoteCommand(program: Command, io: CliIo): void {
     .action(async (name: string, { gateway, reason, remoteCa, servers }: AddFlags, command: Command) => {
       const context = contextOf(command, io);
       const ca = remoteCa === undefined ? undefined : await textOf(remoteCa, io);
-      await withAnswers(context, async (client) => {
+      await withRetryNotices(context, async (client) => {
         const set = await client.setRemote(name, { servers, ca, gateway }, { reason });
         const contact = await firstContact(client, name);
         if (contact?.clusterId === set.header.clusterId) await rejectOwnCluster(client, name, set);
@@ -71,7 +71,7 @@ export function addRemoteCommand(program: Command, io: CliIo): void {
         context,
         name,
         'removed',
-        await withAnswers(context, (client) => client.setRemote(name, null, { reason })),
+        await withRetryNotices(context, (client) => client.setRemote(name, null, { reason })),
       );
     });
   remote
@@ -81,7 +81,7 @@ export function addRemoteCommand(program: Command, io: CliIo): void {
     .addHelpText('after', '\nExamples:\n  rollcall remote list')
     .action(async (_flags: object, command: Command) => {
       const context = contextOf(command, io);
-      await withAnswers(context, (client) => list(client, context));
+      await withRetryNotices(context, (client) => list(client, context));
     });
 }
 
@@ -89,7 +89,7 @@ async function textOf(file: string, { workingDirectory }: CliIo): Promise<string
   try {
     return await readFile(resolve(workingDirectory, file), 'utf8');
   } catch (error) {
-    throw unreadFile(file, error);
+    throw fileReadError(file, error);
   }
 }
 
@@ -137,7 +137,7 @@ async function list(client: RollcallClient, { output }: CliContext): Promise<voi
     return output.message('there are no remote clusters; see `rollcall remote add --help`');
   const nowMs = new SystemClock().wallMs();
   const rows = listed.remotes.map((each) => {
-    const state = remoteTroubles(each, nowMs).join('; ') || `answers; knows this cluster as ${each.identity}`;
+    const state = remoteProblems(each, nowMs).join('; ') || `answers; knows this cluster as ${each.identity}`;
     return [each.name, each.servers.join(), each.gateway, `${each.services.length}`, state];
   });
   const active = listed.active.flatMap((report) => {

@@ -4,12 +4,12 @@ import type { RollcallClient } from '../../client/client.ts';
 import type { Membership } from '../../client/types.ts';
 import { surveyCluster } from './cluster-status.ts';
 import type { CliContext, CliIo } from '../context.ts';
-import { contextOf, withAnswers } from '../context.ts';
+import { contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import type { ForceFlags } from './force.ts';
-import { agreedToForce, withForce } from './force.ts';
-import { showMembership, warnOfEven } from './membership-table.ts';
-import { isLagging, orderErrorOf } from './order-errors.ts';
+import { confirmForce, withForce } from './force.ts';
+import { showMembership, warnIfEvenVoters } from './membership-table.ts';
+import { isLagging, operationErrorOf } from './operation-errors.ts';
 import type { ReasonFlags } from './reason-option.ts';
 import { withReason } from './reason-option.ts';
 import { counted } from '../output/render.ts';
@@ -45,12 +45,12 @@ export function addReplaceCommand(cluster: Command, io: CliIo): void {
     .addHelpText('after', examples)
     .action(async (memberId: string, byMemberId: string, flags: ForceFlags & ReasonFlags) => {
       const context = contextOf(replace, io);
-      const force = await agreedToForce(context, flags, risk);
+      const force = await confirmForce(context, flags, risk);
       const { reason = '' } = flags;
       const wanted = { memberId, byMemberId, force, reason };
-      const membership = await withAnswers(context, (client) => new Replacement(context, client, wanted).run());
+      const membership = await withRetryNotices(context, (client) => new Replacement(context, client, wanted).run());
       await showMembership(context, membership, `${byMemberId} has taken the place of ${memberId}`);
-      warnOfEven(context, membership);
+      warnIfEvenVoters(context, membership);
     });
 }
 
@@ -86,7 +86,7 @@ class Replacement {
         if (membership === undefined) throw this.#interruptedWhileAsking();
         return membership;
       } catch (error) {
-        if (!isLagging(error)) throw orderErrorOf(error);
+        if (!isLagging(error)) throw operationErrorOf(error);
       }
       await unlessAborted(signal, () => this.#reportProgress());
       const leftMs = endMs - performance.now();

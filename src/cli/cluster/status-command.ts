@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { clientLimits } from '../../client/limits.ts';
 import type { MemberReport } from '../../client/types.ts';
-import type { Asked, ClusterView } from './cluster-status.ts';
+import type { SurveyedMember, ClusterView } from './cluster-status.ts';
 import { kindOf, lagOf, peerOf, surveyCluster } from './cluster-status.ts';
 import type { CliContext, CliIo } from '../context.ts';
 import { contextOf, withClient } from '../context.ts';
@@ -19,7 +19,7 @@ Examples:
 /** Enough of the 32 digits to tell two hashes apart. */
 const hashDigitsShown = 12;
 
-const columns: readonly Column<Asked>[] = [
+const columns: readonly Column<SurveyedMember>[] = [
   { title: 'ID', cell: ({ memberId }) => memberId ?? '?' },
   { title: 'ROLE', cell: roleText },
   { title: 'TERM', cell: said(({ term }) => String(term)), wide: true },
@@ -28,7 +28,7 @@ const columns: readonly Column<Asked>[] = [
   { title: 'LAG', cell: (asked) => String(lagOf(asked) ?? '') },
   { title: 'REVISION', cell: said(({ revision }) => String(revision)), wide: true },
   { title: 'STATE HASH', cell: said(({ stateHash }) => stateHash.slice(0, hashDigitsShown)), wide: true },
-  { title: 'HEARD', cell: heardText },
+  { title: 'HEARD', cell: lastContactText },
   { title: 'DISK FREE', cell: said(({ diskFreeBytes }) => formatBytes(diskFreeBytes)) },
   { title: 'VERSION', cell: said(({ version }) => version) },
   { title: 'LEVEL', cell: said(levelText), wide: true },
@@ -36,7 +36,7 @@ const columns: readonly Column<Asked>[] = [
 ];
 
 /** Builds a cell that is empty for an unresponsive member. */
-function said(text: (report: MemberReport) => string): (asked: Asked) => string {
+function said(text: (report: MemberReport) => string): (asked: SurveyedMember) => string {
   return ({ report }) => (report === undefined ? '' : text(report));
 }
 
@@ -57,7 +57,7 @@ export function addStatusCommand(cluster: Command, io: CliIo): void {
       const timeoutMs = surveyTimeoutMs(context);
       const view = await withClient(context, (client) => surveyCluster(client, servers, serversGiven, timeoutMs));
       await show(context, view, wide === true);
-      judge(context, view);
+      requireLeader(context, view);
     });
 }
 
@@ -100,7 +100,7 @@ function levelText({ featureLevel, featureLevelMax }: MemberReport): string {
 }
 
 /** `leader`, `follower`, `learner`, `follower (leaving)`, `leader (fenced)`, `silent`. */
-export function roleText(asked: Asked): string {
+export function roleText(asked: SurveyedMember): string {
   const { report } = asked;
   if (report === undefined) return 'silent';
   const kind = kindOf(asked);
@@ -110,7 +110,7 @@ export function roleText(asked: Asked): string {
 }
 
 /** Time since the leader last heard from it; `never` if not since the leader started. */
-export function heardText(asked: Asked): string {
+export function lastContactText(asked: SurveyedMember): string {
   const leader = asked.cluster?.leader;
   const peer = peerOf(asked);
   if (leader === undefined || peer === undefined || peer.memberId === leader.memberId) return '';
@@ -122,7 +122,7 @@ export function clusterIdsOf({ clusters }: ClusterView): string[] {
 }
 
 /** @throws CliError 5 if no leader with a majority answers. */
-export function judge({ output, servers }: CliContext, view: ClusterView): void {
+export function requireLeader({ output, servers }: CliContext, view: ClusterView): void {
   const { asked, leader } = view;
   const clusterIds = clusterIdsOf(view);
   if (clusterIds.length > 1)
@@ -136,7 +136,7 @@ export function judge({ output, servers }: CliContext, view: ClusterView): void 
   throw new CliError(exitCodes.unavailable, message, leaderlessHint(asked), { reason: 'NO_LEADER' });
 }
 
-export function leaderlessHint(asked: readonly Asked[]): string {
+export function leaderlessHint(asked: readonly SurveyedMember[]): string {
   const roles = asked.map(({ report }) => report?.role);
   if (roles.includes('forming')) return 'start the members that it waits for';
   if (roles.includes(undefined)) return 'start the silent members; a majority of them must hear each other';

@@ -2,7 +2,7 @@ import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { TrafficPolicy } from '../../client/types.ts';
 import type { JsonFields } from '../output/json-documents.ts';
-import { fallbackLines, remoteTroubles } from '../../format/remote-text.ts';
+import { fallbackLines, remoteProblems } from '../../format/remote-text.ts';
 import { isOverdue, reviewText } from '../../format/route-text.ts';
 import { serviceText } from '../registry/policy-list.ts';
 
@@ -25,7 +25,7 @@ export async function notesOf(client: RollcallClient, signal: AbortSignal, nowMs
         };
       }),
       ...remotes.flatMap((remote) =>
-        remoteTroubles(remote, nowMs).map((trouble): Note => {
+        remoteProblems(remote, nowMs).map((trouble): Note => {
           const next = 'this cluster keeps working; see "When something is lost" in docs/operating/several-clusters.md';
           return {
             kind: 'remote',

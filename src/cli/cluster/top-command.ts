@@ -6,9 +6,9 @@ import { kindOf, lagOf, surveyCluster } from './cluster-status.ts';
 import type { CliContext, CliIo, Screen } from '../context.ts';
 import { contextOf, withClient } from '../context.ts';
 import { tableLines } from '../output/output.ts';
-import { judge, surveyTimeoutMs } from './status-command.ts';
-import type { TopFigures, TopSample } from './top-figures.ts';
-import { topFigures, topHeader, topLines, topRow } from './top-figures.ts';
+import { requireLeader, surveyTimeoutMs } from './status-command.ts';
+import type { TopStats, TopSample } from './top-stats.ts';
+import { topStats, topHeader, topLines, topRow } from './top-stats.ts';
 import { unlessAborted } from '../unless-aborted.ts';
 import { durationOption } from '../values.ts';
 
@@ -74,10 +74,10 @@ class TopRun {
     await this.#pause(signal);
     const now = await this.#sampleUnless(signal);
     if (before === undefined || now === undefined) return;
-    const figures = topFigures(before, now);
+    const figures = topStats(before, now);
     if (output.format === 'json') await this.#printJson(figures);
     else await output.lines(linesOf(figures));
-    judge(this.#context, figures.view);
+    requireLeader(this.#context, figures.view);
   }
 
   /** Draws until the user quits. */
@@ -94,7 +94,7 @@ class TopRun {
       // The first frame has no rates yet.
       let now = before;
       while (before !== undefined && now !== undefined) {
-        stdout.write(frame(linesOf(topFigures(before, now)), screen));
+        stdout.write(frame(linesOf(topStats(before, now)), screen));
         before = now;
         await this.#pause(signal);
         now = await this.#sampleUnless(signal);
@@ -120,7 +120,7 @@ class TopRun {
     await sleep(this.#intervalMs, undefined, { signal }).catch(() => undefined);
   }
 
-  async #printJson(figures: TopFigures): Promise<void> {
+  async #printJson(figures: TopStats): Promise<void> {
     const { view, best, intervalMs, writesPerSecond, watches, sessionStreams, members } = figures;
     await this.#context.output.json('rollcall.top.v1', {
       leader: view.leader?.memberId ?? null,
@@ -154,7 +154,7 @@ class TopRun {
   }
 }
 
-function linesOf(figures: TopFigures): string[] {
+function linesOf(figures: TopStats): string[] {
   const table = tableLines(
     topHeader,
     figures.members.map((member) => topRow(member)),

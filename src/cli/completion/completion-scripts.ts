@@ -1,6 +1,6 @@
 import type { CommandModel, OptionModel, OptionValue } from './completion-model.ts';
 import { allCommands } from './completion-model.ts';
-import { shellWord } from '../../format/shell-word.ts';
+import { shellQuote } from '../../format/shell-quote.ts';
 
 // Completion scripts. bash and zsh share lookup tables, written as POSIX sh functions; fish gets one line per name.
 // Service and key names come from the registry through hidden commands, which print nothing on failure.
@@ -143,7 +143,7 @@ _rollcall_words() {
 function ownFunction(launcherPath: string | undefined): string {
   if (launcherPath === undefined) return '';
   return `if ! command -v rollcall >/dev/null 2>&1; then
-  rollcall() { node ${shellWord(launcherPath)} "$@"; }
+  rollcall() { node ${shellQuote(launcherPath)} "$@"; }
 fi
 `;
 }
@@ -161,11 +161,11 @@ end
 /** The lookup tables, as sh functions. Entries have the form `name:description`. */
 function tables(model: CommandModel): string {
   const commands = allCommands(model);
-  const named = (lines: readonly string[]): string => lines.map((line) => ` ${shellWord(line)}`).join('');
+  const named = (lines: readonly string[]): string => lines.map((line) => ` ${shellQuote(line)}`).join('');
   const cases = (lines: (command: CommandModel) => readonly string[]): string =>
     commands
       .filter((command) => lines(command).length > 0)
-      .map((command) => `    ${shellWord(command.path)}) printf '%s\\n'${named(lines(command))} ;;`)
+      .map((command) => `    ${shellQuote(command.path)}) printf '%s\\n'${named(lines(command))} ;;`)
       .join('\n');
   return `_rollcall_commands() {
   case $1 in
@@ -201,8 +201,8 @@ ${reading}`;
 function valueCases({ path, options }: CommandModel): string[] {
   return options.flatMap(({ names, value }) => {
     if (value === 'none') return [];
-    const patterns = names.map((name) => shellWord(`${path} ${name}`)).join(' | ');
-    return [`    ${patterns}) echo ${shellWord(wordsOf(value))} ;;`];
+    const patterns = names.map((name) => shellQuote(`${path} ${name}`)).join(' | ');
+    return [`    ${patterns}) echo ${shellQuote(wordsOf(value))} ;;`];
   });
 }
 
@@ -214,10 +214,10 @@ function wordsOf(value: OptionValue): string {
 export function fishScript(model: CommandModel, launcherPath?: string): string {
   const commands = allCommands(model);
   const valued = commands.flatMap(({ path, options }) =>
-    options.flatMap(({ names, value }) => (value === 'none' ? [] : names.map((name) => shellWord(`${path} ${name}`)))),
+    options.flatMap(({ names, value }) => (value === 'none' ? [] : names.map((name) => shellQuote(`${path} ${name}`)))),
   );
-  const paths = commands.map(({ path }) => shellWord(path)).slice(1);
-  const starts = commands.filter(({ startsCommand }) => startsCommand).map(({ path }) => shellWord(path));
+  const paths = commands.map(({ path }) => shellQuote(path)).slice(1);
+  const starts = commands.filter(({ startsCommand }) => startsCommand).map(({ path }) => shellQuote(path));
   return `# Completion of rollcall for fish: rollcall completion fish | source
 ${fishFunction(launcherPath)}# Prints the command that is being written, the number of its arguments, and options
 # for the registry lookup.
@@ -283,14 +283,14 @@ ${commands.flatMap(fishLines).join('\n')}
 }
 
 function fishNames({ namesFrom, path }: CommandModel): string[] {
-  return namesFrom === undefined ? [] : [`        case ${shellWord(path)}\n            echo ${namesFrom}`];
+  return namesFrom === undefined ? [] : [`        case ${shellQuote(path)}\n            echo ${namesFrom}`];
 }
 
 function fishLines({ path, commands, options, words }: CommandModel): string[] {
-  const at = `complete -c rollcall -n "__rollcall_at ${shellWord(path)}"`;
+  const at = `complete -c rollcall -n "__rollcall_at ${shellQuote(path)}"`;
   return [
     ...commands.map((each) => `${at} -a ${lastWord(each.path)} -d ${fishQuoted(each.summary)}`),
-    ...words.map((word) => `complete -c rollcall -n "__rollcall_begins ${shellWord(path)}" -a ${word}`),
+    ...words.map((word) => `complete -c rollcall -n "__rollcall_begins ${shellQuote(path)}" -a ${word}`),
     ...options.map((option) => `${at}${fishOption(option)}`),
   ];
 }

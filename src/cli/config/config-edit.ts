@@ -5,13 +5,13 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import type { Command } from 'commander';
 import { withKeyAdvice } from './config-errors.ts';
-import { keepingPut } from './config-put.ts';
+import { putPreserving } from './config-put.ts';
 import { noteRelease } from './config-shares.ts';
 import { isText } from './config-text.ts';
-import { tellWritten, withChangeOptions } from './config-writes.ts';
-import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
+import { printWritten, withChangeOptions } from './config-writes.ts';
+import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { shownWord } from '../../format/shell-word.ts';
+import { quoteIfNeeded } from '../../format/shell-quote.ts';
 
 interface EditFlags {
   readonly reason?: string;
@@ -36,9 +36,9 @@ export function addEdit(config: Command, io: CliIo): void {
 
 async function editKey(context: CliContext, key: string, reason: string | undefined): Promise<void> {
   const { namespace, output } = context;
-  const { entry } = await withAnswers(context, (client) => client.config.get(key, { namespace }));
+  const { entry } = await withRetryNotices(context, (client) => client.config.get(key, { namespace }));
   if (entry !== undefined && !isText(entry.value)) {
-    const hint = `use a file: \`rollcall config set ${shownWord(key)} --file FILE\``;
+    const hint = `use a file: \`rollcall config set ${quoteIfNeeded(key)} --file FILE\``;
     throw new CliError(exitCodes.usage, `the value of ${key} is binary and cannot be edited`, hint, { field: 'key' });
   }
   // Only this user can read the directory: the value may be secret.
@@ -57,9 +57,9 @@ async function editKey(context: CliContext, key: string, reason: string | undefi
     isKept = true;
     const condition = entry === undefined ? { ifAbsent: true } : { ifVersion: entry.version };
     await withKeyAdvice(context, key, async (client) => {
-      const written = await keepingPut(client, namespace, key, after, { ...condition, reason });
+      const written = await putPreserving(client, namespace, key, after, { ...condition, reason });
       isKept = false;
-      await tellWritten(context, key, written);
+      await printWritten(context, key, written);
       await noteRelease(client, context, key);
     });
   } finally {

@@ -1,8 +1,8 @@
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
-import { type CliContext, withAnswers } from '../context.ts';
+import { type CliContext, withRetryNotices } from '../context.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
-import { shownWord } from '../../format/shell-word.ts';
+import { quoteIfNeeded } from '../../format/shell-quote.ts';
 
 /** Runs a key operation, and replaces the default error hints, which are about instances. */
 export async function withKeyAdvice<R>(
@@ -11,7 +11,7 @@ export async function withKeyAdvice<R>(
   use: (client: RollcallClient) => Promise<R>,
 ): Promise<R> {
   try {
-    return await withAnswers(context, use);
+    return await withRetryNotices(context, use);
   } catch (error) {
     throw error instanceof ClientError ? keyError(error, key) : error;
   }
@@ -19,7 +19,7 @@ export async function withKeyAdvice<R>(
 
 export function keyError(error: ClientError, key: string): CliError {
   const told = cliErrorOf(error);
-  const hint = hintOf(error, shownWord(key)) ?? told.hint;
+  const hint = hintOf(error, quoteIfNeeded(key)) ?? told.hint;
   return new CliError(told.exitCode, told.message, hint, told);
 }
 

@@ -2,13 +2,13 @@ import { type Command, Option } from 'commander';
 import { FileError, textOf } from '../../base/text/file-text.ts';
 import { valuesFor } from '../../client/config/config-release.ts';
 import { isSchemaKey } from '../../client/config/schema-check.ts';
-import { applyBounds } from '../registry/apply-bounds.ts';
-import { refusedFile } from '../registry/apply-command.ts';
+import { applyLimits } from '../registry/apply-limits.ts';
+import { invalidFileError } from '../registry/apply-command.ts';
 import { importKeys, type ImportFlags } from './config-import.ts';
 import { isHidden, printableLine, revealText } from './config-text.ts';
 import { noSchemaText, withChangeOptions } from './config-writes.ts';
-import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
-import { bytesOf } from '../given-file.ts';
+import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
+import { bytesOf } from '../input-file.ts';
 import type { KeyFile, KeyFormat } from './key-file.ts';
 import { counted } from '../output/render.ts';
 
@@ -79,20 +79,20 @@ Examples:
 }
 
 async function readKeys(file: string, { format, prefix = '' }: ImportFlags, { io }: CliContext): Promise<KeyFile> {
-  const bytes = await bytesOf(file, io, applyBounds.bytesMax);
+  const bytes = await bytesOf(file, io, applyLimits.bytesMax);
   // Loaded only here: no other command needs it.
   const { formatOf, parseKeys } = await import('./key-file.ts');
   try {
     return parseKeys(textOf(bytes, file), file, format ?? formatOf(file), prefix);
   } catch (error) {
     if (!(error instanceof FileError)) throw error;
-    throw refusedFile(error, 'correct the file; `rollcall config import --help` has an example');
+    throw invalidFileError(error, 'correct the file; `rollcall config import --help` has an example');
   }
 }
 
 async function exportKeys(context: CliContext, { format, prefix = '', reveal }: ExportFlags): Promise<void> {
   const { namespace, output } = context;
-  const listed = await withAnswers(context, (client) => client.config.list({ namespace, prefix }));
+  const listed = await withRetryNotices(context, (client) => client.config.list({ namespace, prefix }));
   const entries = listed.entries.filter(({ lock }) => lock !== true);
   const chosen = format ?? (output.format === 'json' ? 'json' : 'yaml');
   const isForVariables = chosen === 'env' || chosen === 'docker';

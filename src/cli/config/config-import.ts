@@ -4,7 +4,7 @@ import type { ConfigEntry, ConfigOperation } from '../../client/config/config-ty
 import { nextKeyOf } from '../../client/config/next-key.ts';
 import { keyError } from './config-errors.ts';
 import { printableLine, valueText } from './config-text.ts';
-import { type CliContext, withAnswers } from '../context.ts';
+import { type CliContext, withRetryNotices } from '../context.ts';
 import { exactFlagsOf, keptFlagsOf } from './entry-flags.ts';
 import { CliError } from '../exit-codes.ts';
 import type { JsonFields } from '../output/json-documents.ts';
@@ -53,8 +53,8 @@ const limits = {
 export async function importKeys(context: CliContext, { keys, notes }: KeyFile, flags: ImportFlags): Promise<void> {
   const { output } = context;
   for (const note of notes) output.message(`note: ${note}`);
-  await withAnswers(context, async (client) => {
-    const present = await presentOf(client, context.namespace, keys);
+  await withRetryNotices(context, async (client) => {
+    const present = await readCurrentEntries(client, context.namespace, keys);
     const steps = keys.map((key) => stepOf(key, present.get(key.key), flags.secret));
     const changes = steps.filter(({ outcome }) => outcome !== 'unchanged');
     if (flags.schema) {
@@ -82,7 +82,7 @@ export async function importKeys(context: CliContext, { keys, notes }: KeyFile, 
 }
 
 /** Reads the current entries of these keys. */
-export async function presentOf(
+export async function readCurrentEntries(
   client: RollcallClient,
   namespace: string,
   keys: readonly Pick<FileKey, 'key'>[],
@@ -155,7 +155,7 @@ async function noteReleases(client: RollcallClient, context: CliContext, written
   const { namespace, output } = context;
   if (written.length === 0) return;
   try {
-    const next = await presentOf(
+    const next = await readCurrentEntries(
       client,
       namespace,
       written.map(({ after }) => ({ key: nextKeyOf(after.put) })),

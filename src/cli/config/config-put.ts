@@ -20,7 +20,7 @@ export interface PutFlags {
 const attemptsMax = 5;
 
 /** Sets a value and preserves unspecified attributes, so that omitting --secret never reveals a secret. */
-export async function keepingPut(
+export async function putPreserving(
   client: RollcallClient,
   namespace: string,
   key: string,

@@ -6,11 +6,11 @@ import type { ConfigEntry, ConfigFound } from '../../client/config/config-types.
 import { nextKeyOf } from '../../client/config/next-key.ts';
 import { unknownKey } from './config-errors.ts';
 import { entryFields, isHidden, isText, printableLine, revealText, shareText, valueText } from './config-text.ts';
-import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
+import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { type Column, wideText } from '../output/output.ts';
 import { counted } from '../output/render.ts';
-import { shownWord } from '../../format/shell-word.ts';
+import { quoteIfNeeded } from '../../format/shell-quote.ts';
 import { formatBytes, parseInteger } from '../values.ts';
 
 interface ReadFlags {
@@ -101,7 +101,7 @@ function reading({ namespace }: CliContext, { stale }: ReadFlags = {}) {
 
 async function get(context: CliContext, key: string, flags: GetFlags): Promise<void> {
   const { namespace, output } = context;
-  const { entry, header } = await withAnswers(context, (client) => find(client, context, key, flags));
+  const { entry, header } = await withRetryNotices(context, (client) => find(client, context, key, flags));
   if (entry === undefined) throw unknownKey(context, key);
   // Fail in JSON mode too: a script would mistake the placeholder for the value.
   if (isHidden(entry, flags.reveal)) throw secretError(key);
@@ -117,7 +117,7 @@ async function get(context: CliContext, key: string, flags: GetFlags): Promise<v
     await output.lines(entry.text.replace(/\n$/, '').split('\n').map(printableLine));
   } else {
     const message = `the value of ${key} is binary (${formatBytes(entry.value.length)})`;
-    const hint = `write it to a file: \`rollcall config get ${shownWord(key)}\` > FILE`;
+    const hint = `write it to a file: \`rollcall config get ${quoteIfNeeded(key)}\` > FILE`;
     throw new CliError(exitCodes.usage, message, hint, { field: 'key' });
   }
 }
@@ -141,7 +141,7 @@ function secretError(key: string): CliError {
 async function list(context: CliContext, prefix: string, flags: ListFlags): Promise<void> {
   const { namespace, output } = context;
   const keysOnly = flags.keys === true;
-  const { entries, header } = await withAnswers(context, (client) =>
+  const { entries, header } = await withRetryNotices(context, (client) =>
     client.config.list({ ...reading(context, flags), prefix, keysOnly: keysOnly && output.format === 'table' }),
   );
   if (output.format === 'json') {
@@ -166,7 +166,7 @@ function listColumns({ reveal, wide }: ListFlags, nowMs: number): readonly Colum
 }
 
 async function versionsOf(context: CliContext, key: string) {
-  const found = await withAnswers(context, (client) => client.config.history(key, reading(context)));
+  const found = await withRetryNotices(context, (client) => client.config.history(key, reading(context)));
   if (found.entries.length === 0) throw unknownKey(context, key);
   return found;
 }
@@ -205,7 +205,7 @@ async function diff(context: CliContext, key: string, { from, reveal, to }: Diff
   };
   const after = find(to ?? entries[0]?.version ?? 0, 'to');
   if (from === undefined && after === entries.at(-1)) {
-    const hint = `see all versions: \`rollcall config history ${shownWord(key)}\``;
+    const hint = `see all versions: \`rollcall config history ${quoteIfNeeded(key)}\``;
     throw new CliError(exitCodes.notFound, `${key} has no older version than ${after.version}`, hint, {
       reason: 'UNKNOWN_KEY',
       field: 'from',

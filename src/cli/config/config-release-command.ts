@@ -4,15 +4,15 @@ import type { ConfigEntry, ConfigWritten } from '../../client/config/config-type
 import { nextKeyOf, releasedKeyOf } from '../../client/config/next-key.ts';
 import { isSchemaKey } from '../../client/config/schema-check.ts';
 import { withKeyAdvice } from './config-errors.ts';
-import { keepingPut } from './config-put.ts';
+import { putPreserving } from './config-put.ts';
 import { reachedText } from './config-reach.ts';
 import { nextOf } from './config-shares.ts';
 import { givenValue, type ValueFlags } from './config-value.ts';
-import { noSchemaText, tellWritten, withChangeOptions } from './config-writes.ts';
+import { noSchemaText, printWritten, withChangeOptions } from './config-writes.ts';
 import { type CliContext, type CliIo, contextOf } from '../context.ts';
 import { keptFlagsOf } from './entry-flags.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { shownWord } from '../../format/shell-word.ts';
+import { quoteIfNeeded } from '../../format/shell-quote.ts';
 import { parseInteger } from '../values.ts';
 import { writtenBy } from '../output/written-by.ts';
 
@@ -76,7 +76,7 @@ function addEnds(config: Command, io: CliIo): void {
       const context = contextOf(promote, io);
       checkReleasable(key);
       const written = await withKeyAdvice(context, key, (client) => promoted(client, context, key, reason));
-      await tellWritten(context, key, written);
+      await printWritten(context, key, written);
     });
   const abort = config
     .command('abort <key>')
@@ -127,7 +127,7 @@ async function start(
     });
   }
   const grown = value === undefined ? next : undefined;
-  return keepingPut(client, namespace, nextKeyOf(key), after, {
+  return putPreserving(client, namespace, nextKeyOf(key), after, {
     flags: share,
     secret: secret ?? next?.secret ?? present?.secret ?? false,
     schema: schema && grown === undefined,
@@ -158,7 +158,7 @@ async function promoted(
     });
     if (succeeded) return { header, version: versions[0] ?? 0, changed: true };
   }
-  const hint = `see who changes it: \`rollcall config history ${shownWord(key)}\``;
+  const hint = `see who changes it: \`rollcall config history ${quoteIfNeeded(key)}\``;
   throw new CliError(exitCodes.conflict, `too many concurrent changes to ${key}`, hint, {
     reason: 'CHANGED_MEANWHILE',
   });
@@ -174,7 +174,7 @@ async function tellStarted(
   if (output.format === 'json') {
     return output.json('rollcall.config-release.v1', { namespace, key, share, version, ...writtenBy(header) });
   }
-  const word = shownWord(key);
+  const word = quoteIfNeeded(key);
   const reached = await reachedText(client, namespace, service, { key, share });
   output.message(reached ?? `each instance gets the new value of ${key} with a chance of ${share} %`);
   if (reached === undefined) output.message('to see which instances of a service get it, add --service NAME');
@@ -186,7 +186,7 @@ async function tellStarted(
 /** @throws CliError for keys that no instance gets: schemas, and `web/timeout/.next`, which is part of a release. */
 function checkReleasable(key: string): void {
   if (isSchemaKey(key)) {
-    const hint = `set it for all: \`rollcall config set ${shownWord(key)}\``;
+    const hint = `set it for all: \`rollcall config set ${quoteIfNeeded(key)}\``;
     throw new CliError(exitCodes.usage, 'no instance gets a schema, so it cannot be released', hint, { field: 'key' });
   }
   const released = releasedKeyOf(key);
@@ -196,7 +196,7 @@ function checkReleasable(key: string): void {
 }
 
 function noRelease(key: string): CliError {
-  const hint = `begin one: \`rollcall config release ${shownWord(key)} VALUE --share 10\``;
+  const hint = `begin one: \`rollcall config release ${quoteIfNeeded(key)} VALUE --share 10\``;
   return new CliError(exitCodes.notFound, `there is no release of ${key}`, hint, {
     reason: 'UNKNOWN_KEY',
     field: 'key',

@@ -4,7 +4,7 @@ import type { ConfigEntry } from '../../client/config/config-types.ts';
 import { nextKeyOf, releasedKeyOf } from '../../client/config/next-key.ts';
 import type { CliContext } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { shownWord } from '../../format/shell-word.ts';
+import { quoteIfNeeded } from '../../format/shell-quote.ts';
 
 // During a release, a share of the instances gets a different value. Commands that change the key warn about that.
 
@@ -21,7 +21,7 @@ export async function noteRelease(client: RollcallClient, context: CliContext, k
 }
 
 /** @throws CliError during a release: the user may mean to abort it, but a rollback would undo the current value. */
-export async function refuseDuringRelease(client: RollcallClient, context: CliContext, key: string): Promise<void> {
+export async function rejectDuringRelease(client: RollcallClient, context: CliContext, key: string): Promise<void> {
   const state = await stateOf(client, context, key);
   // A deleted key has no present value.
   if (state === undefined || (await isDeleted(client, context, key))) return;
@@ -46,5 +46,5 @@ async function stateOf(client: RollcallClient, { namespace }: CliContext, key: s
 }
 
 function abort(key: string): string {
-  return `\`rollcall config abort ${shownWord(key)}\``;
+  return `\`rollcall config abort ${quoteIfNeeded(key)}\``;
 }

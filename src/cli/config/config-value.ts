@@ -1,6 +1,6 @@
 import type { CliContext } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { bytesOf } from '../given-file.ts';
+import { bytesOf } from '../input-file.ts';
 
 export interface ValueFlags {
   readonly file?: string;

@@ -3,7 +3,7 @@ import { printable } from '../../base/text/printable.ts';
 import type { ConfigEntry } from '../../client/config/config-types.ts';
 import { entryFields, revealText, shareText, valueText } from './config-text.ts';
 import { type CliIo, contextOf, silentMs, withClient } from '../context.ts';
-import { noAnswerYet, troubleOf } from '../output/trouble.ts';
+import { retryNotice, failureSummary } from '../output/retry-text.ts';
 import { unlessAborted } from '../unless-aborted.ts';
 
 interface WatchFlags {
@@ -36,11 +36,11 @@ Examples:
       await withClient(
         context,
         async (client) => {
-          const onInterrupted = (error: Parameters<typeof troubleOf>[0]): void => {
+          const onInterrupted = (error: Parameters<typeof failureSummary>[0]): void => {
             // Report once per disconnection, not once per attempt.
             if (isTold || (!isBegun && performance.now() - startedMs < silentMs)) return;
             isTold = true;
-            output.message(isBegun ? `${troubleOf(error)}; continuing on another member` : noAnswerYet(error));
+            output.message(isBegun ? `${failureSummary(error)}; continuing on another member` : retryNotice(error));
           };
           const changes = client.config.watch({ namespace, prefix: prefix ?? '', signal, onInterrupted });
           for await (const { changed, header, revision } of changes) {

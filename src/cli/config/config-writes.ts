@@ -2,12 +2,12 @@ import type { Command } from 'commander';
 import type { ConfigWritten } from '../../client/config/config-types.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { unknownKey, withKeyAdvice } from './config-errors.ts';
-import { keepingPut } from './config-put.ts';
-import { noteRelease, refuseDuringRelease } from './config-shares.ts';
+import { putPreserving } from './config-put.ts';
+import { noteRelease, rejectDuringRelease } from './config-shares.ts';
 import { type CliContext, type CliIo, contextOf } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { givenValue, type ValueFlags } from './config-value.ts';
-import { shownWord } from '../../format/shell-word.ts';
+import { quoteIfNeeded } from '../../format/shell-quote.ts';
 import { parseInteger } from '../values.ts';
 import { writtenBy } from '../output/written-by.ts';
 
@@ -74,7 +74,7 @@ Examples:
         });
       }
       await withKeyAdvice(context, key, async (client) => {
-        await tellWritten(context, key, await keepingPut(client, context.namespace, key, bytes, flags));
+        await printWritten(context, key, await putPreserving(client, context.namespace, key, bytes, flags));
         await noteRelease(client, context, key);
       });
     });
@@ -100,7 +100,7 @@ function addDelete(config: Command, io: CliIo): void {
         if (!existed) throw unknownKey(context, key);
         if (output.format === 'json') {
           await output.json('rollcall.config-delete.v1', { namespace, key, ...writtenBy(header) });
-        } else output.message(`deleted ${key}; to undo: \`rollcall config rollback ${shownWord(key)}\``);
+        } else output.message(`deleted ${key}; to undo: \`rollcall config rollback ${quoteIfNeeded(key)}\``);
         await noteRelease(client, context, key);
       });
     });
@@ -121,7 +121,7 @@ function addRollback(config: Command, io: CliIo): void {
       const context = contextOf(rollback, io);
       const options = { namespace: context.namespace, toVersion: to, ifVersion, reason };
       const written = await withKeyAdvice(context, key, async (client) => {
-        if (to === undefined) await refuseDuringRelease(client, context, key);
+        if (to === undefined) await rejectDuringRelease(client, context, key);
         const { namespace } = context;
         return client.config.rollback(key, options).catch(async (error: unknown) => {
           if (!(error instanceof ClientError) || error.field !== 'key') throw error;
@@ -129,11 +129,11 @@ function addRollback(config: Command, io: CliIo): void {
           throw entries.length === 0 ? unknownKey(context, key) : error;
         });
       });
-      await tellWritten(context, key, { ...written, changed: true });
+      await printWritten(context, key, { ...written, changed: true });
     });
 }
 
-export async function tellWritten(
+export async function printWritten(
   { namespace, output }: CliContext,
   key: string,
   { changed, header, version }: ConfigWritten,

@@ -4,7 +4,7 @@ import { isText } from './config-text.ts';
 import { envValue } from './env-text.ts';
 import { exactFlagsOf } from './entry-flags.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { type KeyFormat, valueMarks } from './key-file.ts';
+import { type KeyFormat, valueFields } from './key-file.ts';
 
 /** Docker's line length limit, including the newline. */
 const dockerLineBytesMax = 65_536;
@@ -33,7 +33,7 @@ function needsMarks({ flags, secret, value }: ConfigEntry): boolean {
 }
 
 function marked(entry: ConfigEntry): Readonly<Record<string, string | number | boolean>> {
-  const { base64, flags, secret, value } = valueMarks;
+  const { base64, flags, secret, value } = valueFields;
   const exact = exactFlagsOf(entry);
   return {
     ...(isText(entry.value) ? { [value]: entry.text } : { [base64]: Buffer.from(entry.value).toString('base64') }),

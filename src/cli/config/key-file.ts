@@ -16,7 +16,7 @@ export interface KeyFile {
 export type KeyFormat = 'yaml' | 'json' | 'env' | 'docker';
 
 /** Field names for values that are binary or have attributes. */
-export const valueMarks = { value: '$value', base64: '$base64', secret: '$secret', flags: '$flags' } as const;
+export const valueFields = { value: '$value', base64: '$base64', secret: '$secret', flags: '$flags' } as const;
 
 const keyMax = 512;
 const valueBytesMax = 512 * 1024;
@@ -115,8 +115,8 @@ function markedValue(
   path: Path,
   tell: Tell,
 ): Omit<FileKey, 'key'> | undefined {
-  const { base64, flags, secret, value } = valueMarks;
-  const known: readonly string[] = Object.values(valueMarks);
+  const { base64, flags, secret, value } = valueFields;
+  const known: readonly string[] = Object.values(valueFields);
   const foreign = Object.keys(marked).find((name) => !known.includes(name));
   if (foreign !== undefined) {
     tell(

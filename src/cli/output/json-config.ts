@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { answered, count, document, flag, list, part, text, written } from './json-parts.ts';
+import { responseFields, count, document, flag, list, part, text, written } from './json-parts.ts';
 
 // What `rollcall config` prints with `--output json`.
 
@@ -37,18 +37,18 @@ const key = text('as requested');
 const namespace = text('as requested');
 
 export const configDocuments = {
-  'rollcall.config-get.v1': document('rollcall.config-get.v1', { namespace, entry: keyVersion, ...answered }),
+  'rollcall.config-get.v1': document('rollcall.config-get.v1', { namespace, entry: keyVersion, ...responseFields }),
   'rollcall.config-list.v1': document('rollcall.config-list.v1', {
     namespace,
     prefix: text('as requested; empty: all keys'),
     entries: list(keyVersion, 'by name'),
-    ...answered,
+    ...responseFields,
   }),
   'rollcall.config-history.v1': document('rollcall.config-history.v1', {
     namespace,
     key,
     entries: list(keyVersion, 'the last versions, the newest first'),
-    ...answered,
+    ...responseFields,
   }),
   'rollcall.config-diff.v1': document('rollcall.config-diff.v1', {
     namespace,

@@ -18,7 +18,7 @@ import {
   key,
   cause,
   event,
-  answered,
+  responseFields,
   drain,
   instanceReport,
   known,
@@ -275,7 +275,7 @@ export const jsonDocuments = {
     namespace: text('as requested'),
     service: text('as requested'),
     known: flag('false: the registry knows nothing of the service; the command exits with 3'),
-    ...answered,
+    ...responseFields,
     endpoints: list(
       part('resolved-endpoint', {
         id: text('id of the instance'),
@@ -299,7 +299,7 @@ export const jsonDocuments = {
     namespace: text('as requested'),
     service: text('as requested'),
     known: flag('false: the registry knows nothing of the service; the command exits with 3'),
-    ...answered,
+    ...responseFields,
     degraded: flag('no instance is callable, and callers get those excluded only by a failing check'),
     instances: list(instanceReport, 'in byte order of their ids'),
     drains: list(drain, 'all drains of the service, also those that cover no instance now'),

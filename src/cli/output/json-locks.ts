@@ -1,4 +1,4 @@
-import { answered, count, document, list, part, text } from './json-parts.ts';
+import { responseFields, count, document, list, part, text } from './json-parts.ts';
 
 // What `rollcall locks` prints with `--output json`.
 
@@ -23,6 +23,6 @@ export const lockDocuments = {
     namespace: text('as requested'),
     prefix: text('as requested; empty: all locks'),
     locks: list(lock, 'by name'),
-    ...answered,
+    ...responseFields,
   }),
 } as const;

@@ -204,7 +204,7 @@ export const freshness = {
 };
 
 /** Header fields of an unpaginated response. */
-export const answered = {
+export const responseFields = {
   revision: count('revision of the response'),
   member: freshness.member,
   clusterId: freshness.clusterId,

@@ -1,5 +1,16 @@
 import * as z from 'zod';
-import { answered, count, document, fallbackReport, flag, list, part, text, watcher, written } from './json-parts.ts';
+import {
+  responseFields,
+  count,
+  document,
+  fallbackReport,
+  flag,
+  list,
+  part,
+  text,
+  watcher,
+  written,
+} from './json-parts.ts';
 
 // What `rollcall route`, `secure`, `fallback` and `remote` print with `--output json`.
 
@@ -67,7 +78,7 @@ export const policyDocuments = {
     clusterName: text('name of this cluster'),
     remotes: list(remote, 'by name, as the member that answers sees them'),
     active: list(fallbackReport, 'fallbacks that currently send calls to other clusters'),
-    ...answered,
+    ...responseFields,
   }),
   'rollcall.remote-set.v1': document('rollcall.remote-set.v1', {
     name: text('as requested'),
@@ -76,7 +87,7 @@ export const policyDocuments = {
   }),
   'rollcall.policies.v1': document('rollcall.policies.v1', {
     policies: list(policy, 'by service; with `--history`, the latest first'),
-    ...answered,
+    ...responseFields,
   }),
   'rollcall.route.v1': document('rollcall.route.v1', {
     namespace: text('as requested'),
@@ -84,7 +95,7 @@ export const policyDocuments = {
     policy: policy.nullable().describe('its route; null: it has none'),
     versions: list(version, 'those that the route names, and those with an instance'),
     disobeying: list(watcher, 'watchers that have not said that they obey routes; empty without a route'),
-    ...answered,
+    ...responseFields,
   }),
   'rollcall.policy-set.v1': document('rollcall.policy-set.v1', {
     namespace: text('as requested'),

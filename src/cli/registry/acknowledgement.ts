@@ -10,7 +10,7 @@ const askMsMin = 100;
 const askMsMax = 1_000;
 
 /** A service revision that its watchers must acknowledge. */
-export interface Awaited {
+export interface AwaitedRevision {
   readonly namespace: string;
   readonly service: string;
   readonly revision: number;
@@ -21,7 +21,7 @@ export interface Awaited {
   readonly clock?: Clock;
 }
 
-export type Behind = Pick<WatchersListed, 'watchers' | 'silentMembers'>;
+export type LaggingWatchers = Pick<WatchersListed, 'watchers' | 'silentMembers'>;
 
 /**
  * Polls the watchers that have not acknowledged a revision, until `isOver` returns true or the timeout expires.
@@ -31,13 +31,13 @@ export type Behind = Pick<WatchersListed, 'watchers' | 'silentMembers'>;
  */
 export async function watchersBehind(
   client: RollcallClient,
-  { clock = new SystemClock(), namespace, revision, service, signal, timeoutMs }: Awaited,
-  isOver: (behind: Behind) => boolean,
-): Promise<Behind | undefined> {
+  { clock = new SystemClock(), namespace, revision, service, signal, timeoutMs }: AwaitedRevision,
+  isOver: (behind: LaggingWatchers) => boolean,
+): Promise<LaggingWatchers | undefined> {
   const limit = new AbortController();
   const timer = clock.setTimer(Math.min(timeoutMs, timerMsMax), () => limit.abort());
   const late = AbortSignal.any([signal, limit.signal]);
-  let behind: Behind | undefined;
+  let behind: LaggingWatchers | undefined;
   try {
     for (let pauseMs = askMsMin; !late.aborted; pauseMs = Math.min(askMsMax, pauseMs * 2)) {
       try {

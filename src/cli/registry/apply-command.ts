@@ -1,14 +1,14 @@
 import type { Command } from 'commander';
-import { FileError, shownProblem, textOf } from '../../base/text/file-text.ts';
+import { FileError, formatFileProblem, textOf } from '../../base/text/file-text.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { BatchRegistered } from '../../client/types.ts';
-import { applyBounds } from './apply-bounds.ts';
+import { applyLimits } from './apply-limits.ts';
 import type { Declared } from './apply-file.ts';
 import type { CliContext, CliIo } from '../context.ts';
-import { contextOf, withAnswers } from '../context.ts';
+import { contextOf, withRetryNotices } from '../context.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
-import { bytesOf } from '../given-file.ts';
+import { bytesOf } from '../input-file.ts';
 import type { JsonFields } from '../output/json-documents.ts';
 import { counted } from '../output/render.ts';
 import { collecting } from '../values.ts';
@@ -65,7 +65,7 @@ export function addApplyCommand(program: Command, io: CliIo): void {
         const plan = batches.map((batch) => batch.map(({ instance }) => instance));
         await context.output.json('rollcall.apply-request.v1', { dryRun: true, batches: plan });
       } else {
-        await withAnswers(context, (client) => applyAll(client, context, batches));
+        await withRetryNotices(context, (client) => applyAll(client, context, batches));
       }
     });
 }
@@ -78,7 +78,7 @@ async function readDeclared(files: readonly string[], { io, namespace }: CliCont
   // Loaded only here: no other command needs its field checks.
   const { checkUnique, parseDeclared } = await import('./apply-file.ts');
   const declared: Declared[] = [];
-  let bytesLeft = applyBounds.bytesMax;
+  let bytesLeft = applyLimits.bytesMax;
   try {
     for (const file of files) {
       const bytes = await bytesOf(file, io, bytesLeft);
@@ -87,22 +87,22 @@ async function readDeclared(files: readonly string[], { io, namespace }: CliCont
     }
     checkUnique(declared);
   } catch (error) {
-    throw error instanceof FileError ? refusedFile(error, applyHint) : error;
+    throw error instanceof FileError ? invalidFileError(error, applyHint) : error;
   }
   return declared;
 }
 
 async function refuseAsMembers(declared: readonly Declared[]): Promise<void> {
-  const { refusalsOf } = await import('./apply-file.ts');
-  const problems = await refusalsOf(declared);
-  if (problems.length > 0) throw refusedFile(new FileError(problems), applyHint);
+  const { rejectionsOf } = await import('./apply-file.ts');
+  const problems = await rejectionsOf(declared);
+  if (problems.length > 0) throw invalidFileError(new FileError(problems), applyHint);
 }
 
 const applyHint = 'correct the file; `rollcall check FILE` lists all mistakes, `rollcall apply --help` has an example';
 
 /** Builds an error that lists at most one screenful of problems. */
-export function refusedFile({ problems }: FileError, hint: string): CliError {
-  const shown = problems.slice(0, applyBounds.problemsShown).map(shownProblem);
+export function invalidFileError({ problems }: FileError, hint: string): CliError {
+  const shown = problems.slice(0, applyLimits.problemsShown).map(formatFileProblem);
   const rest = problems.length - shown.length;
   const message = [...shown, ...(rest > 0 ? [`and ${rest} more`] : [])].join('\n');
   const field = problems[0]?.field === '' ? undefined : problems[0]?.field;
@@ -117,7 +117,7 @@ export function batchesOf(declared: readonly Declared[]): Declared[][] {
     const size = Buffer.byteLength(JSON.stringify(each.instance));
     const batch = batches.at(-1);
     bytes += size;
-    if (batch !== undefined && batch.length < applyBounds.batchInstancesMax && bytes <= applyBounds.batchBytesMax) {
+    if (batch !== undefined && batch.length < applyLimits.batchInstancesMax && bytes <= applyLimits.batchBytesMax) {
       batch.push(each);
     } else {
       batches.push([each]);

@@ -2,14 +2,14 @@ import * as z from 'zod';
 import { listOf } from '../../base/checked-list.ts';
 import type { FileProblem } from '../../base/text/file-text.ts';
 import { FileError } from '../../base/text/file-text.ts';
-import { insteadOf } from '../../base/text/nearest-name.ts';
+import { unknownKeyHint } from '../../base/text/nearest-name.ts';
 import type { Path, YamlDocument } from '../../base/text/yaml-text.ts';
-import { readYaml, shownPath } from '../../base/text/yaml-text.ts';
+import { readYaml, formatYamlPath } from '../../base/text/yaml-text.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { checkInstanceId, checkNamespace } from '../../client/input-checks.ts';
 import { encodedSpec } from '../../client/session/session-operations.ts';
 import type { Endpoint, HealthCheck, InstanceInput } from '../../client/types.ts';
-import { applyBounds } from './apply-bounds.ts';
+import { applyLimits } from './apply-limits.ts';
 import { parseHealth } from './health-option.ts';
 import { parseEndpoint } from '../values.ts';
 
@@ -170,7 +170,7 @@ export function parseDeclared(content: string, file: string, namespace: string):
       const instance = withNamespace(result.data, namespace);
       namesWrong(instance).forEach(tell);
       const lineOf = (field: Path): number => document.lineOf([...path, ...field]);
-      declared.push({ instance, file, line: lineOf([]), lineOf, path: shownPath(path) });
+      declared.push({ instance, file, line: lineOf([]), lineOf, path: formatYamlPath(path) });
     }
   }
   if (problems.length > 0) throw new FileError(problems);
@@ -197,7 +197,7 @@ export function checkUnique(declared: readonly Declared[]): void {
     problems.push({ file: each.file, line: each.line, field: each.path, text: what });
   }
   if (problems.length > 0) throw new FileError(problems);
-  const { instancesMax } = applyBounds;
+  const { instancesMax } = applyLimits;
   const [first] = declared;
   if (first === undefined || declared.length <= instancesMax) return;
   const what = `${declared.length} instances are declared, at most ${instancesMax} are allowed; apply them in parts`;
@@ -205,10 +205,10 @@ export function checkUnique(declared: readonly Declared[]): void {
 }
 
 /** Runs the server's validation on the instances locally. */
-export async function refusalsOf(declared: readonly Declared[]): Promise<FileProblem[]> {
-  const { refusalOf } = await import('../../server/member-rules.ts');
+export async function rejectionsOf(declared: readonly Declared[]): Promise<FileProblem[]> {
+  const { specRejectionOf } = await import('../../server/member-rules.ts');
   return declared.flatMap(({ instance, file, lineOf, path }): FileProblem[] => {
-    const refusal = refusalOf(encodedSpec(instance));
+    const refusal = specRejectionOf(encodedSpec(instance));
     if (refusal === undefined) return [];
     const field = [path, refusal.field].filter((part) => part !== '').join('.');
     return [{ file, line: lineOf(pathOf(refusal.field)), field, text: refusal.text }];
@@ -274,9 +274,9 @@ function problemsOf(error: z.ZodError, raw: unknown, quoted: (path: Path) => str
 function unknownField(path: Path, key: string): string {
   if (path.includes('headers')) return 'is not a field of a header; write name and value';
   if (path[0] === 'check' || path[0] === 'moreChecks')
-    return `is not a field of a check; ${insteadOf(key, Object.keys(checkKeys.shape))}`;
-  if (path.length > 0) return `is not a field of an endpoint; ${insteadOf(key, Object.keys(endpointKeys.shape))}`;
-  return `is not a field of an instance; ${insteadOf(key, instanceFields)}`;
+    return `is not a field of a check; ${unknownKeyHint(key, Object.keys(checkKeys.shape))}`;
+  if (path.length > 0) return `is not a field of an endpoint; ${unknownKeyHint(key, Object.keys(endpointKeys.shape))}`;
+  return `is not a field of an instance; ${unknownKeyHint(key, instanceFields)}`;
 }
 
 function withNamespace(parsed: z.output<typeof instanceSchema>, namespace: string): Declared['instance'] {

@@ -1,12 +1,12 @@
 import type { Command } from 'commander';
 import type { FileProblem } from '../../base/text/file-text.ts';
-import { shownProblem } from '../../base/text/file-text.ts';
-import { applyBounds } from './apply-bounds.ts';
+import { formatFileProblem } from '../../base/text/file-text.ts';
+import { applyLimits } from './apply-limits.ts';
 import type { Checked } from './check-files.ts';
 import type { CliContext, CliIo } from '../context.ts';
 import { contextOf } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { bytesOf } from '../given-file.ts';
+import { bytesOf } from '../input-file.ts';
 import { counted } from '../output/render.ts';
 
 const examples = `
@@ -51,7 +51,7 @@ async function checkNamed(file: string, { io, namespace }: CliContext): Promise<
   const { checkFile } = await import('./check-files.ts');
   const { workingDirectory, environment } = io;
   try {
-    const bytes = await bytesOf(file, io, applyBounds.bytesMax);
+    const bytes = await bytesOf(file, io, applyLimits.bytesMax);
     return await checkFile(bytes, file, { workingDirectory, environment, namespace });
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
@@ -61,7 +61,10 @@ async function checkNamed(file: string, { io, namespace }: CliContext): Promise<
 }
 
 function linesOf({ file, content, problems, warnings }: Checked & { readonly file: string }): string[] {
-  const told = [...problems.map(shownProblem), ...warnings.map((each) => `${shownProblem(each)} (a warning)`)];
+  const told = [
+    ...problems.map(formatFileProblem),
+    ...warnings.map((each) => `${formatFileProblem(each)} (a warning)`),
+  ];
   const sum = problems.length === 0 ? `ok: ${content}` : counted(problems.length, 'mistake');
   return [...told, `${file}: ${sum}`];
 }

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { certificateTrouble } from '../../base/security/certificate-age.ts';
+import { expiryWarning } from '../../base/security/certificate-age.ts';
 import { StorageError } from '../../base/errors.ts';
 import type { FileProblem } from '../../base/text/file-text.ts';
 import { FileError, textOf } from '../../base/text/file-text.ts';
@@ -8,7 +8,7 @@ import { readYaml } from '../../base/text/yaml-text.ts';
 import type { MemberConfig } from '../../server/config.ts';
 import { counted } from '../output/render.ts';
 import type { Declared } from './apply-file.ts';
-import { checkUnique, instanceFields, parseDeclared, refusalsOf } from './apply-file.ts';
+import { checkUnique, instanceFields, parseDeclared, rejectionsOf } from './apply-file.ts';
 
 type FileKind = 'member' | 'instances' | 'gateway' | 'sync';
 
@@ -21,7 +21,7 @@ export interface Checked {
   readonly warnings: readonly FileProblem[];
 }
 
-export interface Surroundings {
+export interface CheckContext {
   readonly workingDirectory: string;
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Default namespace for instances. */
@@ -29,7 +29,7 @@ export interface Surroundings {
 }
 
 /** Reads a file as `serve`, `apply`, `gateway` or `sync` would, depending on its keys. */
-export async function checkFile(bytes: Uint8Array, file: string, surroundings: Surroundings): Promise<Checked> {
+export async function checkFile(bytes: Uint8Array, file: string, surroundings: CheckContext): Promise<Checked> {
   let kind: Checked['kind'] = null;
   try {
     const text = textOf(bytes, file);
@@ -64,13 +64,13 @@ async function kindOf(text: string, file: string): Promise<FileKind> {
   throw new FileError([{ file, line: 0, field: '', text: what }]);
 }
 
-async function checkMember(text: string, file: string, surroundings: Surroundings): Promise<Checked> {
+async function checkMember(text: string, file: string, surroundings: CheckContext): Promise<Checked> {
   const { memberConfigOf } = await import('../../server/config.ts');
   const { workingDirectory, environment } = surroundings;
   const config = memberConfigOf(text, file, workingDirectory, environment);
   const content = `configuration of member ${config.memberId}, data in ${config.dataDirectory}`;
   const { problems, warnings } = await checkCertificate(config, file);
-  const { auditProblem, backupProblem, dataProblem } = await import('../../server/written-paths.ts');
+  const { auditProblem, backupProblem, dataProblem } = await import('../../server/output-paths.ts');
   // Only warnings: the configuration may be for another machine or user.
   const unwritten = [
     ['dataDirectory', dataProblem(config.dataDirectory)],
@@ -105,7 +105,7 @@ async function checkCertificate(
   const { expiryOf } = await import('../../server/tls-files.ts');
   const told = (text: string): FileProblem[] => [{ file, line: 0, field: 'tls', text }];
   try {
-    const trouble = certificateTrouble(await expiryOf(tls, memberId), new SystemClock().wallMs());
+    const trouble = expiryWarning(await expiryOf(tls, memberId), new SystemClock().wallMs());
     return {
       problems: [],
       warnings: trouble === undefined ? [] : told(`the certificate ${trouble.problem}; ${trouble.next}`),
@@ -119,7 +119,7 @@ async function checkCertificate(
 async function checkGateway(
   text: string,
   file: string,
-  { environment, workingDirectory }: Surroundings,
+  { environment, workingDirectory }: CheckContext,
 ): Promise<Checked> {
   const { gatewayConfigOf } = await import('../../gateway/config.ts');
   const { callers, registry, remotes, services, tls } = gatewayConfigOf(text, file, workingDirectory, environment);
@@ -137,7 +137,7 @@ async function checkGateway(
 async function checkSync(
   text: string,
   file: string,
-  { environment, workingDirectory }: Surroundings,
+  { environment, workingDirectory }: CheckContext,
 ): Promise<Checked> {
   const { syncConfigOf } = await import('../../sync/config.ts');
   const { registries } = syncConfigOf(text, file, workingDirectory, environment);
@@ -150,7 +150,7 @@ async function checkSync(
 
 async function checkInstances(declared: readonly Declared[]): Promise<Checked> {
   checkUnique(declared);
-  const problems = await refusalsOf(declared);
+  const problems = await rejectionsOf(declared);
   const content = `${declared.length} instance${declared.length === 1 ? '' : 's'} for \`rollcall apply\``;
   return { kind: 'instances', content, problems, warnings: [] };
 }

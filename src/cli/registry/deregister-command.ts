@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { checkInstanceId, checkNamespace } from '../../client/input-checks.ts';
 import type { CliIo } from '../context.ts';
-import { contextOf, withAnswers } from '../context.ts';
+import { contextOf, withRetryNotices } from '../context.ts';
 import { checkGivenService } from './instance-options.ts';
 import { originsOf } from '../sync/copy-notes.ts';
 import { parseInteger, single } from '../values.ts';
@@ -46,7 +46,7 @@ export function addDeregisterCommand(program: Command, io: CliIo): void {
         await output.json('rollcall.deregister-request.v1', { dryRun: true, ...request });
         return;
       }
-      const [[origin], { existed, header }] = await withAnswers(context, async (client) => {
+      const [[origin], { existed, header }] = await withRetryNotices(context, async (client) => {
         // Ids of synced copies contain '@'. Other instances need no extra request.
         const origins = id.includes('@') ? await originsOf(client, request, { id }) : [];
         return [origins, await client.deregister(request)] as const;

@@ -2,10 +2,10 @@ import { type Command, Option } from 'commander';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { DrainSelector } from '../../client/types.ts';
-import { type Behind, watchersBehind, watcherText } from './acknowledgement.ts';
-import { tellCallers } from './map-command.ts';
+import { type LaggingWatchers, watchersBehind, watcherText } from './acknowledgement.ts';
+import { printCallers } from './map-command.ts';
 import { coveredText, selectorOption } from '../../format/callable-text.ts';
-import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
+import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { originsOf } from '../sync/copy-notes.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { counted } from '../output/render.ts';
@@ -59,7 +59,7 @@ export function addDrainCommand(program: Command, io: CliIo): void {
     .action(async (service: string, flags: DrainFlags) => {
       const context = contextOf(drain, io);
       const request: DrainRequest = { service, selector: selectorOf(flags), flags };
-      await withAnswers(context, (client) => (flags.undo === true ? end : begin)(client, context, request));
+      await withRetryNotices(context, (client) => (flags.undo === true ? end : begin)(client, context, request));
     });
 }
 
@@ -87,7 +87,7 @@ async function begin(client: RollcallClient, context: CliContext, request: Drain
   const { io, namespace, output } = context;
   const { flags, selector, service } = request;
   const { for: ttlMs, reason, wait: timeoutMs } = flags;
-  if (output.format === 'table') await tellCallers(client, context, service);
+  if (output.format === 'table') await printCallers(client, context, service);
   const { header, instances } = await client.drain(service, { namespace, selector, reason, ttlMs });
   const { revision } = header;
   if (output.format === 'table') {
@@ -110,7 +110,7 @@ async function begin(client: RollcallClient, context: CliContext, request: Drain
   if (acknowledged === true) output.message('every watcher has acknowledged it');
 }
 
-function knowAll({ silentMembers, watchers }: Behind): boolean {
+function knowAll({ silentMembers, watchers }: LaggingWatchers): boolean {
   return watchers.length + silentMembers.length === 0;
 }
 
@@ -146,7 +146,7 @@ const namedMax = 10;
 function notAcknowledged(
   service: string,
   timeoutMs: number,
-  behind: Behind | undefined,
+  behind: LaggingWatchers | undefined,
   isInterrupted: boolean,
 ): CliError {
   const { silentMembers = [], watchers = [] } = behind ?? {};

@@ -7,7 +7,7 @@ import { SystemClock } from '../../base/system-clock.ts';
 import type { Explained, InstanceReport } from '../../client/types.ts';
 import { failureText } from '../../client/traffic/failure-text.ts';
 import { coveredText, drainText, isPortless, selectorOption, stateText } from '../../format/callable-text.ts';
-import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
+import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { type Output, tableLines } from '../output/output.ts';
 import { fallbackLines } from '../../format/remote-text.ts';
@@ -38,7 +38,7 @@ export function addExplainCommand(program: Command, io: CliIo): void {
       const context = contextOf(explain, io);
       const { id } = flags;
       const request = { ...readOptions(context, flags), id };
-      const explained = await withAnswers(context, (client) => client.explain(service, request));
+      const explained = await withRetryNotices(context, (client) => client.explain(service, request));
       const isUnknown = id !== undefined && explained.instances.length === 0;
       await show(context, service, explained, isUnknown);
       if (!explained.known) throw unknownService(context, service);

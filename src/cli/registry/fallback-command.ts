@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander';
 import { printable } from '../../base/text/printable.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { Fallback } from '../../client/types.ts';
-import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
+import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { fallbackLines } from '../../format/remote-text.ts';
 import { parseInteger } from '../values.ts';
@@ -46,7 +46,7 @@ export function addFallbackCommand(program: Command, io: CliIo): void {
       const context = contextOf(command, io);
       const { atLeast, history, reason, remove } = flags;
       checkUsage(service, clusters, flags);
-      await withAnswers(context, async (client) => {
+      await withRetryNotices(context, async (client) => {
         if (service === undefined || (clusters.length === 0 && !remove)) {
           await showPolicies(client, context, fallbacks, { service, history });
           if (service !== undefined && !history) await showEffect(client, context, service);

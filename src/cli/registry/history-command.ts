@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import type { Change, History } from '../../client/types.ts';
 import { stateText } from '../../format/callable-text.ts';
-import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
+import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { type Column, wideText } from '../output/output.ts';
 import { causeText, counted } from '../output/render.ts';
 import { formatEndpoint, parseInteger } from '../values.ts';
@@ -46,7 +46,7 @@ export function addHistoryCommand(program: Command, io: CliIo): void {
     .action(async (service: string, { before = 0, id = '', limit, wide }: Flags, command: Command) => {
       const context = contextOf(command, io);
       const request = { service, namespace: context.namespace, id, limit, beforeRevision: before };
-      await show(context, service, await withAnswers(context, (client) => client.history(request)), wide === true);
+      await show(context, service, await withRetryNotices(context, (client) => client.history(request)), wide === true);
     });
 }
 

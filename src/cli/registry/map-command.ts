@@ -2,8 +2,8 @@ import type { Command } from 'commander';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { MapArrow } from '../../client/types.ts';
-import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
-import { callerText, figuresOf, shortName } from '../../format/map-text.ts';
+import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
+import { callerText, formatCallStats, shortName } from '../../format/map-text.ts';
 import type { Column } from '../output/output.ts';
 
 const examples = `
@@ -16,10 +16,10 @@ const columns: readonly Column<MapArrow>[] = [
   { title: 'CALLER', cell: callerText },
   { title: 'SERVICE', cell: ({ target }) => shortName(target) },
   { title: 'PROGRAMS', cell: ({ programs }) => `${programs}` },
-  { title: 'CALLS', cell: (arrow) => figuresOf(arrow).rate },
-  { title: 'ERRORS', cell: (arrow) => figuresOf(arrow).errors },
-  { title: 'MEAN', cell: (arrow) => figuresOf(arrow).mean },
-  { title: 'SLOWEST', cell: (arrow) => figuresOf(arrow).slowest },
+  { title: 'CALLS', cell: (arrow) => formatCallStats(arrow).rate },
+  { title: 'ERRORS', cell: (arrow) => formatCallStats(arrow).errors },
+  { title: 'MEAN', cell: (arrow) => formatCallStats(arrow).mean },
+  { title: 'SLOWEST', cell: (arrow) => formatCallStats(arrow).slowest },
 ];
 
 export function addMapCommand(program: Command, io: CliIo): void {
@@ -34,7 +34,7 @@ export function addMapCommand(program: Command, io: CliIo): void {
     .action(async (service: string | undefined, _flags: object, command: Command) => {
       const context = contextOf(command, io);
       const { namespace, output } = context;
-      const map = await withAnswers(context, (client) => client.map({ namespace, service }));
+      const map = await withRetryNotices(context, (client) => client.map({ namespace, service }));
       const { arrows, silentMembers, truncated } = map;
       if (output.format === 'json') return output.json('rollcall.map.v1', { arrows, truncated, silentMembers });
       if (arrows.length > 0) await output.columns(columns, arrows, false);
@@ -48,14 +48,14 @@ export function addMapCommand(program: Command, io: CliIo): void {
 const namedMax = 10;
 
 /** Prints the callers of a service. Prints nothing if the map request times out: it must not delay a drain. */
-export async function tellCallers(client: RollcallClient, context: CliContext, service: string): Promise<void> {
+export async function printCallers(client: RollcallClient, context: CliContext, service: string): Promise<void> {
   const { namespace, output } = context;
   try {
     const { arrows } = await client.map({ namespace, service, signal: AbortSignal.timeout(1_000) });
     const callers = arrows
       .filter(({ target }) => target === `${namespace}/${service}`)
       .toSorted((a, b) => b.callsPerMinute - a.callsPerMinute)
-      .map((arrow) => `${callerText(arrow)}${arrow.reporting === 0 ? '' : ` (${figuresOf(arrow).rate})`}`);
+      .map((arrow) => `${callerText(arrow)}${arrow.reporting === 0 ? '' : ` (${formatCallStats(arrow).rate})`}`);
     const more = callers.length > namedMax ? ` and ${callers.length - namedMax} more` : '';
     if (callers.length > 0) output.message(`${service} is called by ${callers.slice(0, namedMax).join(', ')}${more}`);
   } catch (error) {

@@ -3,7 +3,7 @@ import type { RollcallClient } from '../../client/client.ts';
 import type { PolicySet, TrafficPolicy } from '../../client/types.ts';
 import type { CliContext } from '../context.ts';
 import { tableLines } from '../output/output.ts';
-import { orderedText } from '../../format/route-text.ts';
+import { changedByText } from '../../format/route-text.ts';
 import { writtenBy } from '../output/written-by.ts';
 
 /** One kind of policy, as its command shows it. */
@@ -26,7 +26,11 @@ export async function showPolicies(
   if (output.format === 'json') return output.json('rollcall.policies.v1', { policies, ...header });
   if (policies.length === 0) return output.message(`${service ?? 'no service'} has ${service ? 'no' : 'a'} ${noun}`);
   const nowMs = new SystemClock().wallMs();
-  const rows = policies.map((policy) => [serviceText(policy), textOf(policy) || 'removed', orderedText(policy, nowMs)]);
+  const rows = policies.map((policy) => [
+    serviceText(policy),
+    textOf(policy) || 'removed',
+    changedByText(policy, nowMs),
+  ]);
   await output.lines(tableLines(['SERVICE', noun.toUpperCase(), 'ORDERED'], rows));
 }
 

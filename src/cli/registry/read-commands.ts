@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import type { Discovered, Paged, ServicesListed } from '../../client/types.ts';
 import type { CliContext, CliIo } from '../context.ts';
-import { contextOf, withAnswers } from '../context.ts';
+import { contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import type { FilterFlags } from './filter-options.ts';
 import { filterOf, withFilterOptions } from './filter-options.ts';
@@ -58,7 +58,7 @@ export function addServicesCommand(program: Command, io: CliIo): void {
     .addHelpText('after', servicesExamples)
     .action(async (flags: ReadFlags, command: Command) => {
       const context = contextOf(command, io);
-      const listed = await withAnswers(context, (client) =>
+      const listed = await withRetryNotices(context, (client) =>
         client.listServices({ ...readOptions(context, flags), prefix: flags.prefix ?? '' }),
       );
       await showServices(context, listed);
@@ -86,7 +86,7 @@ export function addDiscoverCommand(program: Command, io: CliIo): void {
     .action(async (service: string, flags: ReadFlags) => {
       const context = contextOf(discover, io);
       const request = { ...readOptions(context, flags), service, ...filterOf(flags) };
-      const found = await withAnswers(context, (client) => client.discover(request));
+      const found = await withRetryNotices(context, (client) => client.discover(request));
       await showInstances(context, service, found, flags.wide === true);
       if (!found.known) throw unknownService(context, service);
     });

@@ -6,14 +6,14 @@ import { clientLimits } from '../../client/limits.ts';
 import { encodedSpec } from '../../client/session/session-operations.ts';
 import type { Endpoint, InstanceInput, Lifetime, Registered, RegisterOptions } from '../../client/types.ts';
 import type { CliContext, CliIo } from '../context.ts';
-import { contextOf, withAnswers } from '../context.ts';
+import { contextOf, withRetryNotices } from '../context.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
 import type { InstanceFlags } from './instance-options.ts';
 import { withHealthOptions } from './health-option.ts';
 import { instanceOf, withInstanceOptions } from './instance-options.ts';
 import { runTimes } from '../run/run-plan.ts';
 import { lostError, Presence } from '../run/run-presence.ts';
-import { noAnswerYet, troubleOf } from '../output/trouble.ts';
+import { retryNotice, failureSummary } from '../output/retry-text.ts';
 import { noteVersion } from './version-text.ts';
 import { collecting, formatDuration, parseDuration, parseEndpoint, parseInteger } from '../values.ts';
 import { writtenBy } from '../output/written-by.ts';
@@ -75,8 +75,8 @@ export function addRegisterCommand(program: Command, io: CliIo): void {
       noteVersion(context.output, versionLabel);
       if (dryRun === true) await tellRequest(context, options);
       else if (keepAlive === true && ttlMs !== undefined) {
-        await withAnswers(context, (client) => keep(client, context, { ...options, ttlMs }));
-      } else await withAnswers(context, (client) => register(client, context, options));
+        await withRetryNotices(context, (client) => keep(client, context, { ...options, ttlMs }));
+      } else await withRetryNotices(context, (client) => register(client, context, options));
     });
 }
 
@@ -119,8 +119,8 @@ async function tell(
 }
 
 async function tellRequest({ output }: CliContext, { instance, lifetime, ifAbsent }: RegisterOptions): Promise<void> {
-  const { refusalOf } = await import('../../server/member-rules.ts');
-  const refusal = refusalOf(encodedSpec(instance));
+  const { specRejectionOf } = await import('../../server/member-rules.ts');
+  const refusal = specRejectionOf(encodedSpec(instance));
   if (refusal !== undefined) throw ClientError.invalidField(`instance.${refusal.field}`, refusal.text);
   const request = { instance, lifetime, ifAbsent: ifAbsent === true };
   return output.json('rollcall.register-request.v1', { dryRun: true, ...request });
@@ -161,7 +161,7 @@ async function keep(
           output.message(`renewing its lease of ${formatDuration(ttlMs)}; Ctrl-C deregisters it and ends`);
         },
         onDeregistered: () => output.message(`deregistered ${name}`),
-        onAway: (error) => output.message(isThere ? `${troubleOf(error)}; retrying` : noAnswerYet(error)),
+        onAway: (error) => output.message(isThere ? `${failureSummary(error)}; retrying` : retryNotice(error)),
         onBack: () => output.message('its lease is renewed again'),
         onRestored: () => output.message(`registered ${name} again: its lease had ended`),
         onLost: (lost) => reject(lostError(lost)),

@@ -5,7 +5,7 @@ import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { Instance, Resolved, ResolvedEndpoint } from '../../client/types.ts';
 import { isPortless, stateText } from '../../format/callable-text.ts';
-import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
+import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { type ContentFlags, filterOf, withContentOptions } from './filter-options.ts';
 import { type ConsistencyFlags, readOptions, unknownService, withReadOptions } from './read-commands.ts';
@@ -46,7 +46,7 @@ export function addResolveCommand(program: Command, io: CliIo): void {
     .addHelpText('after', examples)
     .action(async (service: string, flags: ResolveFlags) => {
       const context = contextOf(resolve, io);
-      await withAnswers(context, (client) => show(client, context, service, flags));
+      await withRetryNotices(context, (client) => show(client, context, service, flags));
     });
 }
 
@@ -75,7 +75,7 @@ async function show(client: RollcallClient, context: CliContext, service: string
   const abroad = new Set(found.endpoints.flatMap((each) => each.cluster ?? []));
   if (place === undefined && abroad.size > 0)
     output.message(`by the fallback, it has instances of ${[...abroad].join(' and ')}`);
-  if (found.endpoints.length === 0) throw await nothingToCall(client, context, service, answer, flags);
+  if (found.endpoints.length === 0) throw await notCallableError(client, context, service, answer, flags);
   if (found.degraded) {
     const which = found.callable === 0 ? 'all instances' : 'the versions with most of the calls';
     output.message(`${which} of ${service} fail their checks; see \`rollcall explain ${service}\``);
@@ -103,7 +103,7 @@ function nothingThere(
   );
 }
 
-export async function nothingToCall(
+export async function notCallableError(
   client: RollcallClient,
   context: CliContext,
   service: string,

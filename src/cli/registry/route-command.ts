@@ -6,11 +6,11 @@ import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { choosableOf } from '../../client/resolve/choosable.ts';
 import type { Route } from '../../client/types.ts';
-import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
+import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { tableLines } from '../output/output.ts';
 import { counted } from '../output/render.ts';
-import { orderedText, reviewText, shareText, shareWords, versionCalls } from '../../format/route-text.ts';
+import { changedByText, reviewText, shareText, shareWords, versionCalls } from '../../format/route-text.ts';
 import { watcherText } from './acknowledgement.ts';
 import { type PolicyKind, showPolicies, showPolicySet } from './policy-list.ts';
 
@@ -55,7 +55,7 @@ export function addRouteCommand(program: Command, io: CliIo): void {
       const context = contextOf(route, io);
       const shares = words.map(shareOf);
       checkUsage(service, shares, flags);
-      await withAnswers(context, async (client) => {
+      await withRetryNotices(context, async (client) => {
         const { history, remove } = flags;
         if (service === undefined || history) return showPolicies(client, context, routes, { service, history });
         if (shares.length === 0 && !remove) return showRoute(client, context, service);
@@ -125,7 +125,7 @@ async function showRoute(client: RollcallClient, { namespace, output }: CliConte
   await output.lines([
     printable(
       policy
-        ? `${service}: routed ${orderedText(policy, nowMs)}; ${reviewText(policy, nowMs)}`
+        ? `${service}: routed ${changedByText(policy, nowMs)}; ${reviewText(policy, nowMs)}`
         : `${service}: no route`,
     ),
     ...(rows.length === 0 ? [] : tableLines(['VERSION', 'ROUTE', 'GETS NOW', 'CALLABLE'], rows)),

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
 import type { ServiceTls } from '../../client/types.ts';
-import { type CliIo, contextOf, withAnswers } from '../context.ts';
+import { type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { collecting, single } from '../values.ts';
 import { type PolicyKind, showPolicies, showPolicySet } from './policy-list.ts';
@@ -46,7 +46,7 @@ export function addSecureCommand(program: Command, io: CliIo): void {
         service === undefined ? (isChange || history) && 'the service' : isChange && !remove && !trust && '--trust';
       if (missing)
         throw new CliError(exitCodes.usage, `${missing} is missing`, 'write e.g. `rollcall secure web --trust ca`');
-      await withAnswers(context, async (client) => {
+      await withRetryNotices(context, async (client) => {
         if (service === undefined || !isChange) return showPolicies(client, context, secrets, { service, history });
         const tls = trust === undefined ? null : { trust, certificate, names };
         const set = await client.setPolicy(service, { namespace: context.namespace, tls, reason });

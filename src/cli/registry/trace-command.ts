@@ -3,10 +3,10 @@ import { formatAge } from '../../base/text/duration.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { Resolved } from '../../client/types.ts';
-import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
+import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { tableLines } from '../output/output.ts';
 import { whyText } from './explain-command.ts';
-import { hostPort, nothingToCall } from './resolve-command.ts';
+import { hostPort, notCallableError } from './resolve-command.ts';
 import type { Step } from './traced-call.ts';
 
 const examples = `
@@ -40,7 +40,7 @@ export function addTraceCommand(program: Command, io: CliIo): void {
       const context = contextOf(trace, io);
       const steps: Step[] = [];
       try {
-        await withAnswers(context, (client) => walk(client, context, service, flags, steps));
+        await withRetryNotices(context, (client) => walk(client, context, service, flags, steps));
       } finally {
         if (steps.length > 0) await show(context, service, steps);
       }
@@ -78,7 +78,7 @@ async function walk(
       text: `${report.instance.id}: ${whyText(report, clock.wallMs())}`,
     });
   }
-  if (chosen === undefined) throw await nothingToCall(client, context, service, answer, {});
+  if (chosen === undefined) throw await notCallableError(client, context, service, answer, {});
   const text = `${chosen.id} at ${hostPort(chosen)}, ${chosen.protocol}${chosen.zone && `, in ${chosen.zone}`}`;
   steps.push({ step: 'instance', ms: 0, ok: true, text });
   const { TracedCall } = await import('./traced-call.ts');

@@ -2,7 +2,7 @@ import type { ChildProcess, SpawnOptions } from 'node:child_process';
 import { spawn, spawnSync } from 'node:child_process';
 import { constants } from 'node:os';
 import { CliError } from '../exit-codes.ts';
-import { groupEnded, isGroupRunning, membersThat, send } from './process-group.ts';
+import { groupEnded, isGroupRunning, processesThat, send } from './process-group.ts';
 import { formatDuration } from '../values.ts';
 
 /** The exit codes of shells for a command that cannot be started. */
@@ -127,7 +127,7 @@ export class ChildCommand {
    * in the group that have one. Returns false if none does.
    */
   notify(signal: NodeJS.Signals): boolean {
-    const listening = membersThat('handle', signal, this.pid);
+    const listening = processesThat('handle', signal, this.pid);
     if (listening === undefined || listening.includes(this.pid)) this.signal(signal);
     else for (const pid of listening) send(signal, pid);
     return listening?.length !== 0;
@@ -169,7 +169,7 @@ export class ChildCommand {
   async #endRest(signal: NodeJS.Signals): Promise<void> {
     if (this.#isOver) return;
     // Ctrl-C has reached the whole group, but a shell's background jobs ignore it.
-    const deaf = ofKeyboard.has(signal) ? membersThat('ignore', signal, this.pid) : undefined;
+    const deaf = ofKeyboard.has(signal) ? processesThat('ignore', signal, this.pid) : undefined;
     for (const pid of deaf ?? [-this.pid]) send('SIGTERM', pid);
     await groupEnded(this.pid, () => performance.now() - this.#killedAtMs > killedMs);
     this.#over();

@@ -4,7 +4,7 @@ import { formatAge } from '../../base/text/duration.ts';
 import { clientLimits } from '../../client/limits.ts';
 import type { ListedLock } from '../../client/locks/lock-types.ts';
 import type { CliIo } from '../context.ts';
-import { contextOf, withAnswers, withClient } from '../context.ts';
+import { contextOf, withRetryNotices, withClient } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { LockRunner } from './lock-runner.ts';
 import { ownerText } from './lock-text.ts';
@@ -94,7 +94,7 @@ export function addLockCommands(
       const context = contextOf(locks, io);
       const { namespace, output } = context;
       const options = { ...readOptions(context, flags), prefix: prefix ?? '' };
-      const { header, locks: found } = await withAnswers(context, (client) => client.listLocks(options));
+      const { header, locks: found } = await withRetryNotices(context, (client) => client.listLocks(options));
       if (output.format === 'json') {
         await output.json('rollcall.locks.v1', { namespace, prefix: prefix ?? '', locks: found, ...header });
       } else await output.table(['LOCK', 'TOKEN', 'HOLDER', 'SINCE', 'WAITING'], found.map(rowOf));

@@ -9,7 +9,7 @@ import { clockOf, environmentFor, silentMs } from '../context.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
 import { LockGuard } from './lock-guard.ts';
 import { ownerText } from './lock-text.ts';
-import { troubleOf } from '../output/trouble.ts';
+import { failureSummary } from '../output/retry-text.ts';
 import { formatDuration } from '../values.ts';
 
 /** The options of `rollcall lock`. Times in ms. */
@@ -149,7 +149,7 @@ export class LockRunner {
       if (!(error instanceof ClientError)) throw error;
       const { name, ttlMs } = this.#plan;
       this.#warn(
-        `could not confirm the release (${troubleOf(error)}); ${name} is free within ${formatDuration(ttlMs)}`,
+        `could not confirm the release (${failureSummary(error)}); ${name} is free within ${formatDuration(ttlMs)}`,
       );
     }
   }

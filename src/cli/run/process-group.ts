@@ -32,7 +32,7 @@ export function isGroupRunning(group: number): boolean {
 const signalMasks = { handle: /^Sig(?:Blk|Cgt):\s*(\w+)/gm, ignore: /^SigIgn:\s*(\w+)/gm } as const;
 
 /** The processes in the group that handle or ignore the signal. Undefined if the OS does not expose that. */
-export function membersThat(
+export function processesThat(
   what: keyof typeof signalMasks,
   signal: NodeJS.Signals,
   group: number,

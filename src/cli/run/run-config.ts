@@ -8,7 +8,7 @@ import type { Lock } from '../../client/locks/lock-types.ts';
 import { type CliContext, clockOf, type PassedSignal, silentMs } from '../context.ts';
 import { CliError } from '../exit-codes.ts';
 import { isSame, type Settings, settingsOf, variablesOf, writeSettings } from './run-settings.ts';
-import { noAnswerYet, troubleOf } from '../output/trouble.ts';
+import { retryNotice, failureSummary } from '../output/retry-text.ts';
 
 /** Which settings the command of `rollcall run` gets, and how. */
 export interface ConfigPlan {
@@ -75,7 +75,7 @@ export class RunConfig {
     const config = new RunConfig(plan, context, client, (error) => {
       if (isTold || clock.monotonicMs() - startedMs < silentMs) return;
       isTold = true;
-      output.message(`rollcall: the command waits for its settings: ${noAnswerYet(error)}`);
+      output.message(`rollcall: the command waits for its settings: ${retryNotice(error)}`);
     });
     await config.#read();
     // Later outages are not reported: the command keeps its current settings.
@@ -122,7 +122,7 @@ export class RunConfig {
       while (await this.#read()) this.#wake?.();
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      command.tell(`its settings can no longer be watched: ${troubleOf(error)}`);
+      command.tell(`its settings can no longer be watched: ${failureSummary(error)}`);
     }
   }
 
@@ -194,7 +194,7 @@ export class RunConfig {
         if (!(error instanceof ClientError)) throw error;
         if (signal.aborted) return undefined;
         if (!error.retryable) {
-          command.tell(`it restarts without waiting for other instances: ${troubleOf(error)}`);
+          command.tell(`it restarts without waiting for other instances: ${failureSummary(error)}`);
           return undefined;
         }
         await pause(this.#clock, retryMs, signal);

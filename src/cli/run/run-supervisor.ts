@@ -13,7 +13,7 @@ import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
 import type { Change, RunConfig } from './run-config.ts';
 import { lostError, Presence, whyLost } from './run-presence.ts';
 import { type RunPlan, runTimes, withVariables } from './run-plan.ts';
-import { troubleOf } from '../output/trouble.ts';
+import { failureSummary } from '../output/retry-text.ts';
 import { formatDuration } from '../values.ts';
 
 /** Runs one command and keeps it registered while it is ready. */
@@ -73,7 +73,7 @@ export class Supervisor {
         onAway: (error) => {
           const isRefused = error.code === 'PERMISSION_DENIED' || error.code === 'UNAUTHENTICATED';
           const what = isRefused ? 'the registry refuses this' : 'the registry does not answer';
-          this.#warn(`${what} (${troubleOf(error)}); ${this.#commandName} keeps running`);
+          this.#warn(`${what} (${failureSummary(error)}); ${this.#commandName} keeps running`);
         },
         onBack: () => this.#notice('the registry answers again'),
         onRestored: () => this.#notice(`registered ${this.#name} again: its session had ended`),
@@ -369,7 +369,9 @@ export class Supervisor {
       .then((error) => {
         if (error === undefined) return;
         const ttl = formatDuration(this.#plan.ttlMs);
-        this.#warn(`could not confirm the deregistration (${troubleOf(error)}); ${this.#name} expires within ${ttl}`);
+        this.#warn(
+          `could not confirm the deregistration (${failureSummary(error)}); ${this.#name} expires within ${ttl}`,
+        );
       });
     return this.#leaving;
   }

@@ -10,10 +10,10 @@ import type { FilterFlags } from '../registry/filter-options.ts';
 import { filterOf, withFilterOptions } from '../registry/filter-options.ts';
 import { unknownService } from '../registry/read-commands.ts';
 import { counted, eventLine, instanceLine } from '../output/render.ts';
-import { noAnswerYet, troubleOf } from '../output/trouble.ts';
+import { retryNotice, failureSummary } from '../output/retry-text.ts';
 import { unlessAborted } from '../unless-aborted.ts';
 import { durationOption, parseInteger } from '../values.ts';
-import { Currency } from './watch-currency.ts';
+import { FreshnessMonitor } from './watch-freshness.ts';
 import { ChangeRunner } from './watch-runner.ts';
 
 const examples = `
@@ -145,11 +145,11 @@ async function* follow(
     onInterrupted: (error) => {
       // Report once per disconnection, not once per attempt.
       if (begun) {
-        output.message(`${troubleOf(error)}; continuing from revision ${watch.revision}`);
+        output.message(`${failureSummary(error)}; continuing from revision ${watch.revision}`);
         waitingSinceMs = performance.now();
         isSilent = true;
       } else if (isSilent && performance.now() - waitingSinceMs > silentMs) {
-        output.message(noAnswerYet(error));
+        output.message(retryNotice(error));
         isSilent = false;
       }
       begun = false;
@@ -157,7 +157,7 @@ async function* follow(
     // With `since` there may be nothing to print: a progress batch shows that the watch works.
     progressIntervalMs: since > 0 ? 1_000 : clientLimits.progressIntervalMs,
   });
-  const currency = new Currency((text) => output.message(text));
+  const currency = new FreshnessMonitor((text) => output.message(text));
   const looking = setInterval(() => currency.look(performance.now()), 1_000);
   const end = (): void => watch.close();
   interrupted.addEventListener('abort', end, { once: true });

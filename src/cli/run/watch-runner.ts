@@ -4,7 +4,7 @@ import { exitCodes } from '../exit-codes.ts';
 import type { JsonFields } from '../output/json-documents.ts';
 import { jsonLine } from '../output/output.ts';
 
-export type Present = JsonFields<'rollcall.present.v1'>;
+export type WatchState = JsonFields<'rollcall.present.v1'>;
 
 export interface ChangeRunnerOptions {
   readonly command: readonly string[];
@@ -27,7 +27,7 @@ export class ChangeRunner {
   #child: ChildCommand | undefined;
   #working: Promise<void> | undefined;
   /** The input of the next run, read when that starts. */
-  #next: (() => Present) | undefined;
+  #next: (() => WatchState) | undefined;
   #over = false;
   #stopping = false;
   #exitCode: number = exitCodes.ok;
@@ -37,7 +37,7 @@ export class ChangeRunner {
     this.#options = options;
   }
 
-  changed(present: () => Present): void {
+  changed(present: () => WatchState): void {
     this.#next = present;
     this.#working ??= this.#work();
   }
@@ -80,7 +80,7 @@ export class ChangeRunner {
     }
   }
 
-  async #run(present: Present): Promise<void> {
+  async #run(present: WatchState): Promise<void> {
     this.#next = undefined;
     const { command, environment, endsWithFirst, endsWithFailure, graceMs, tell } = this.#options;
     const child = await ChildCommand.start({

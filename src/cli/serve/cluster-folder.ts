@@ -3,7 +3,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pemParts } from '../../base/security/pem.ts';
-import { type Issued, issue, newAuthority } from './authority.ts';
+import { type Issued, issue, createCa } from './certificate-authority.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 
 /** The address of a member. It uses three consecutive ports: client, peer and HTTP. */
@@ -198,7 +198,7 @@ export class ClusterFolder {
   }
 
   #newAuthority(kind: Kind): Promise<Issued> {
-    return newAuthority(`Rollcall ${kind}s ${randomTag()}`, this.#nowMs);
+    return createCa(`Rollcall ${kind}s ${randomTag()}`, this.#nowMs);
   }
 
   /** The signing CA. */

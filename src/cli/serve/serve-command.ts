@@ -3,7 +3,7 @@ import { startWorkerEarly } from '../../server/worker-start.ts';
 import type { CliIo } from '../context.ts';
 import { contextOf } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { JoinAsker } from './join-asker.ts';
+import { JoinRequester } from './join-requester.ts';
 import { memberConfigFrom } from './member-config.ts';
 import { packageVersion } from '../package-version.ts';
 import { collecting, parseServers } from '../values.ts';
@@ -65,7 +65,7 @@ async function serve(flags: ServeFlags, io: CliIo, command: Command): Promise<nu
     output.message(`not joined yet: ${text}${/no leader/.test(text) ? noLeader : ''}`);
   const { tls } = config;
   const client = tls && { tls: { ca: tls.memberCa, certificate: tls.certificate, key: tls.key } };
-  const asker = new JoinAsker({ servers: asked, learner, onTrouble, client });
+  const asker = new JoinRequester({ servers: asked, learner, onTrouble, client });
   try {
     const join = { learner, ask: (peerAddress: string) => asker.ask(peerAddress) };
     return await runMember(config, {

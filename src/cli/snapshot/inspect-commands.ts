@@ -3,7 +3,7 @@ import { type CliContext, type CliIo, contextOf } from '../context.ts';
 import { printable } from '../../base/text/printable.ts';
 import type { SnapshotContent } from './snapshot-content.ts';
 import { chunksOf } from './snapshot-file.ts';
-import { contentRows, tellContent } from './snapshot-text.ts';
+import { contentRows, printContent } from './snapshot-text.ts';
 
 const fileText = 'a backup, - for standard input';
 
@@ -51,7 +51,7 @@ Examples:
     )
     .action(async (file: string, _: unknown, command: Command) => {
       const context = contextOf(command, io);
-      await tellContent(context.output, file, await read(context, file), `${file} is intact`);
+      await printContent(context.output, file, await read(context, file), `${file} is intact`);
     });
 }
 

@@ -11,7 +11,7 @@ import { parseKey } from '../../core/state-machine/keys.ts';
 import { putValueOf } from '../../core/state-machine/tables/table-store.ts';
 import { metaOf } from '../../core/state-machine/codecs/view-codec.ts';
 import type { StateChange } from '../../core/storage/state/state-store.ts';
-import { batchesOf, presentOf, type Step as KeyStep, stepOf, writeKeys } from '../config/config-import.ts';
+import { batchesOf, readCurrentEntries, type Step as KeyStep, stepOf, writeKeys } from '../config/config-import.ts';
 import { exactFlagsOf } from '../config/entry-flags.ts';
 import type { FileKey } from '../config/key-parts.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
@@ -124,7 +124,7 @@ export class Restoration {
     const [keys, namespace] = [this.#keys, this.#keysOf];
     this.#keys = [];
     if (keys.length === 0) return;
-    const present = await presentOf(client, namespace, keys);
+    const present = await readCurrentEntries(client, namespace, keys);
     const steps: KeyStep[] = [];
     for (const key of keys) {
       const step = stepOf(key, present.get(key.key));

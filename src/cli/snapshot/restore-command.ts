@@ -1,11 +1,11 @@
 import type { Command } from 'commander';
-import type { RestoreForm } from './restore-plan.ts';
+import type { RestoreMode } from './restore-plan.ts';
 import { type CliIo, contextOf } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { newCluster } from './restore-new-cluster.ts';
 import { intoRunning } from './restore-into-running.ts';
 
-const forms: readonly RestoreForm[] = [intoRunning, newCluster];
+const forms: readonly RestoreMode[] = [intoRunning, newCluster];
 
 const examples = `
 Examples:
@@ -33,7 +33,7 @@ export function addRestoreCommand(snapshot: Command, io: CliIo): void {
   });
 }
 
-function chosenForm(flags: Readonly<Record<string, unknown>>): RestoreForm {
+function chosenForm(flags: Readonly<Record<string, unknown>>): RestoreMode {
   const [form, other] = forms.filter(({ name }) => flags[name] !== undefined);
   if (form !== undefined && other === undefined) return form;
   const problem = form === undefined ? 'the restore target is missing' : 'only one restore target is allowed';
@@ -42,7 +42,7 @@ function chosenForm(flags: Readonly<Record<string, unknown>>): RestoreForm {
 }
 
 /** Rejects options of other modes instead of ignoring them, because the user may rely on them. */
-function checkOptions(restore: Command, form: RestoreForm): void {
+function checkOptions(restore: Command, form: RestoreMode): void {
   const others = forms.filter((each) => each !== form).flatMap(({ options }) => options.map(([flags]) => flags));
   const given = restore.options.find(
     (option) => others.includes(option.flags) && restore.getOptionValue(option.attributeName()) !== undefined,

@@ -1,8 +1,8 @@
 import { printable } from '../../base/text/printable.ts';
-import { type CliContext, withAnswers } from '../context.ts';
+import { type CliContext, withRetryNotices } from '../context.ts';
 import { CliError } from '../exit-codes.ts';
 import { counted } from '../output/render.ts';
-import type { Change, LeasedService, Step, RestoreForm } from './restore-plan.ts';
+import type { Change, LeasedService, Step, RestoreMode } from './restore-plan.ts';
 import { chunksOf } from './snapshot-file.ts';
 
 interface Flags {
@@ -16,7 +16,7 @@ const neverRestored =
   'note: --into-running never restores sessions, locks, drains, routes, other clusters, access rules, tokens or history';
 
 /** Restores settings and persistent instances into a running cluster, using ordinary writes. */
-export const intoRunning: RestoreForm = {
+export const intoRunning: RestoreMode = {
   name: 'intoRunning',
   flag: '--into-running',
   options: [
@@ -65,7 +65,7 @@ async function restoreIntoRunning(context: CliContext, file: string, flags: Flag
     }
     printSummary(context, flags, counts, leased);
   };
-  const leftOut = await withAnswers(context, async (client) => {
+  const leftOut = await withRetryNotices(context, async (client) => {
     const restoration = new Restoration({
       client,
       dryRun,

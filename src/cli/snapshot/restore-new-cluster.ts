@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import type { RestoreForm } from './restore-plan.ts';
+import type { RestoreMode } from './restore-plan.ts';
 import type { CliContext } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { memberConfigFrom } from '../serve/member-config.ts';
@@ -14,7 +14,7 @@ interface Flags {
 }
 
 /** Restores a full backup as the first member of a new cluster. */
-export const newCluster: RestoreForm = {
+export const newCluster: RestoreMode = {
   name: 'config',
   flag: '--config',
   options: [

@@ -14,7 +14,7 @@ export interface Step extends Omit<Change, 'outcome' | 'problem'> {
 export type LeasedService = JsonFields<'rollcall.snapshot-restore.v1'>['leased'][number];
 
 /** A restore mode, selected by an option. */
-export interface RestoreForm {
+export interface RestoreMode {
   /** Commander's attribute name for the option. */
   readonly name: string;
   /** The option as the user types it. */

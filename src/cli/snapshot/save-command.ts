@@ -4,12 +4,12 @@ import { basename, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { NewFile } from '../../base/new-file.ts';
 import type { RollcallClient } from '../../client/client.ts';
-import { type CliContext, type CliIo, contextOf, withAnswers } from '../context.ts';
+import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { formatBytes } from '../values.ts';
 import { ProgressLine } from './progress-line.ts';
 import type { SnapshotContent } from './snapshot-content.ts';
-import { tellContent } from './snapshot-text.ts';
+import { printContent } from './snapshot-text.ts';
 
 const examples = `
 Examples:
@@ -47,7 +47,7 @@ async function saveToFile(context: CliContext, file: string, flags: Flags): Prom
   const replaces = flags.force === true;
   const path = resolve(context.io.workingDirectory, file);
   await checkPlace(path, file, replaces);
-  const content = await withAnswers(context, async (client) => {
+  const content = await withRetryNotices(context, async (client) => {
     const target = await NewFile.open(path, `${path}.${randomBytes(4).toString('hex')}.part`).catch(
       (error: unknown) => {
         throw (error as NodeJS.ErrnoException).code === 'ENOENT' ? noDirectory(file) : error;
@@ -63,7 +63,7 @@ async function saveToFile(context: CliContext, file: string, flags: Flags): Prom
       await target.discard();
     }
   });
-  await tellContent(context.output, file, content, `saved ${formatBytes(content.bytes)} to ${file}`);
+  await printContent(context.output, file, content, `saved ${formatBytes(content.bytes)} to ${file}`);
 }
 
 async function saveToOutput(context: CliContext, flags: Flags): Promise<void> {
@@ -74,7 +74,7 @@ async function saveToOutput(context: CliContext, flags: Flags): Promise<void> {
   }
   const gone = io.readerGone();
   try {
-    await withAnswers(context, (client) =>
+    await withRetryNotices(context, (client) =>
       save(context, client, { file: 'the backup', ...flags }, (bytes) => output.data(bytes), gone),
     );
   } catch (error) {

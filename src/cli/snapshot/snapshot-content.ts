@@ -4,7 +4,7 @@ import { configTableName } from '../../core/state-machine/tables/config-table.ts
 import { parseKey } from '../../core/state-machine/keys.ts';
 import { lockTableName } from '../../core/state-machine/tables/lock-table.ts';
 import { metaOf } from '../../core/state-machine/codecs/view-codec.ts';
-import { BackupFileError, type BackupHead, readBackup } from '../../core/storage/snapshots/backup-file.ts';
+import { BackupFileError, type BackupHeader, readBackup } from '../../core/storage/snapshots/backup-file.ts';
 import type { StateChange } from '../../core/storage/state/state-store.ts';
 import type { JsonFields } from '../output/json-documents.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
@@ -13,7 +13,7 @@ import { CliError, exitCodes } from '../exit-codes.ts';
 export type SnapshotCounts = JsonFields<'rollcall.snapshot.v1'>['counts'];
 
 export interface SnapshotContent {
-  readonly head: BackupHead;
+  readonly head: BackupHeader;
   readonly bytes: number;
   readonly counts: SnapshotCounts;
 }
@@ -37,9 +37,9 @@ export async function eachPair(
   chunks: AsyncIterable<Uint8Array>,
   file: string,
   take: (pair: StateChange) => void | Promise<void>,
-): Promise<{ readonly head: BackupHead }> {
-  let head: BackupHead | undefined;
-  const onHead = (found: BackupHead): void => {
+): Promise<{ readonly head: BackupHeader }> {
+  let head: BackupHeader | undefined;
+  const onHead = (found: BackupHeader): void => {
     head = found;
     checkLevel(found, file);
   };
@@ -60,7 +60,7 @@ export async function eachPair(
 }
 
 /** Records of a higher level may have another meaning. */
-function checkLevel({ featureLevel, version }: BackupHead, file: string): void {
+function checkLevel({ featureLevel, version }: BackupHeader, file: string): void {
   if (levelProblem(featureLevel, supportedLevels) === undefined) return;
   const problem = `${file} has feature level ${featureLevel}, this version reads up to ${supportedLevels.max}`;
   throw badFile(problem, `use Rollcall ${version} or a later version`);

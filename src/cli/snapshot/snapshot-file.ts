@@ -1,7 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { resolve } from 'node:path';
 import type { CliContext } from '../context.ts';
-import { unreadFile } from '../given-file.ts';
+import { fileReadError } from '../input-file.ts';
 
 const chunkBytes = 256 * 1024;
 
@@ -12,6 +12,6 @@ export async function* chunksOf(file: string, { io }: CliContext): AsyncGenerato
   try {
     for await (const chunk of source as AsyncIterable<Buffer | string>) yield Buffer.from(chunk);
   } catch (error) {
-    throw unreadFile(file, error);
+    throw fileReadError(file, error);
   }
 }

@@ -3,7 +3,7 @@ import { formatBytes } from '../values.ts';
 import type { SnapshotContent } from './snapshot-content.ts';
 
 /** Prints the full backup summary in JSON mode, and otherwise the message. */
-export async function tellContent(
+export async function printContent(
   output: Output,
   file: string,
   { bytes, counts, head }: SnapshotContent,

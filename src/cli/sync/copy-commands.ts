@@ -4,7 +4,7 @@ import { printable } from '../../base/text/printable.ts';
 import type { RegistryConfig } from '../../sync/config.ts';
 import { kinds, targetKinds } from '../../sync/kinds.ts';
 import type { Copied } from '../../sync/once.ts';
-import { type Direction, wayText } from '../../format/sync-status.ts';
+import { type Direction, directionText } from '../../format/sync-status.ts';
 import { type CliContext, type CliIo, contextOf } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { counted } from '../output/render.ts';
@@ -82,7 +82,7 @@ async function copy(context: CliContext, direction: Direction, flags: CopyFlags)
     copyOnce(options, direction, flags.prune === true),
   );
   if (output.format === 'table')
-    return output.lines(linesOf(copied, wayText(config.name, direction), flags).map(printable));
+    return output.lines(linesOf(copied, directionText(config.name, direction), flags).map(printable));
   const { leftOut, orphans, unchanged, written } = copied;
   const done = { written: keysOf(written), unchanged, leftOut, orphans: keysOf(orphans), pruned: flags.prune === true };
   return output.json('rollcall.copy.v1', { name: config.name, direction, dryRun: flags.dryRun === true, ...done });

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { printableJson } from '../../base/text/printable.ts';
 import { checkWithin } from '../../client/input-checks.ts';
 import type { Instance, ResolvedEndpoint } from '../../client/types.ts';
-import { type CliIo, contextOf, withAnswers } from '../context.ts';
+import { type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { checkGivenService } from '../registry/instance-options.ts';
 import { parseInteger } from '../values.ts';
@@ -41,7 +41,7 @@ export function addIstioCommand(parent: Command, io: CliIo): void {
       const { namespace, output } = context;
       checkGivenService(service);
       checkWithin('port', flags.port, 1, 65_535);
-      const [{ callable, endpoints }, { instances }] = await withAnswers(context, (client) =>
+      const [{ callable, endpoints }, { instances }] = await withRetryNotices(context, (client) =>
         Promise.all([
           client.resolve(service, { namespace, endpoint: flags.endpoint, caller: 'istio' }),
           client.discoverStream({ namespace, service }),

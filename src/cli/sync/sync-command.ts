@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { isListenError, listenErrorText } from '../../base/net/listen-error.ts';
-import { directions, wayText } from '../../format/sync-status.ts';
+import { directions, directionText } from '../../format/sync-status.ts';
 import { type CliIo, contextOf, withClient } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { counted } from '../output/render.ts';
@@ -83,7 +83,9 @@ function addRemoveCommand(sync: Command, io: CliIo): void {
       }
       const verb = dryRun ? 'would remove' : 'removed';
       return context.output.lines(
-        directions.map((each) => `${verb} ${counted(removed[each].length, 'copy', 'copies')} ${wayText(name, each)}`),
+        directions.map(
+          (each) => `${verb} ${counted(removed[each].length, 'copy', 'copies')} ${directionText(name, each)}`,
+        ),
       );
     });
 }

@@ -8,9 +8,9 @@ import {
   syncNamespace,
   type SyncStatus,
   waitingText,
-  wayText,
+  directionText,
 } from '../../format/sync-status.ts';
-import { type CliIo, contextOf, withAnswers } from '../context.ts';
+import { type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { counted } from '../output/render.ts';
 
@@ -41,7 +41,7 @@ export function addStatusCommand(sync: Command, io: CliIo): void {
       const context = contextOf(status, io);
       const { output } = context;
       const options = { namespace: syncNamespace };
-      const [{ entries }, { locks }] = await withAnswers(context, (client) =>
+      const [{ entries }, { locks }] = await withRetryNotices(context, (client) =>
         Promise.all([client.config.list(options), client.listLocks(options)]),
       );
       const syncs = entries
@@ -76,7 +76,7 @@ function linesOf({ directions, kind, name, namespace, runsAt, standby, url }: Se
     ...directions.flatMap((each) => {
       const counts = `${counted(each.copies, 'instance')} of ${counted(each.services, 'service')}`;
       return [
-        `  ${wayText(name, each.direction)}: ${counts}, ${ageText(each, runsAt !== null, nowMs)}`,
+        `  ${directionText(name, each.direction)}: ${counts}, ${ageText(each, runsAt !== null, nowMs)}`,
         ...detailsOf(each, runsAt !== null, nowMs).map((line) => `    ${line}`),
       ];
     }),

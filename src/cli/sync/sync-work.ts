@@ -4,7 +4,7 @@ import { ClientError } from '../../client/client-error.ts';
 import type { RegistryConfig, SyncConfig } from '../../sync/config.ts';
 import { type Copy, SyncError } from '../../sync/connector.ts';
 import type { OnceOptions } from '../../sync/once.ts';
-import { type CliContext, type CliIo, withAnswers } from '../context.ts';
+import { type CliContext, type CliIo, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 
 export const takeOverText = 'take over copies that another Rollcall cluster made';
@@ -32,7 +32,7 @@ export function workOnce<Result>(
   work: (options: OnceOptions) => Promise<Result>,
 ): Promise<Result> {
   const options = { config, isDryRun: dryRun === true, takesOver: takeOver === true, signal: context.io.interrupted() };
-  return withAnswers(context, (client) => work({ ...options, client })).catch((error: unknown) => {
+  return withRetryNotices(context, (client) => work({ ...options, client })).catch((error: unknown) => {
     if (options.signal.aborted) {
       throw new CliError(exitCodes.other, 'stopped before the end', 'run the command again', { reason: 'CANCELLED' });
     }

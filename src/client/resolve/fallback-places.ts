@@ -1,5 +1,5 @@
 import { callableSet } from '../../base/instances/choose-instances.ts';
-import { countCallable, type Place } from '../../base/instances/fallback.ts';
+import { countCallable, type RemoteSet } from '../../base/instances/fallback.ts';
 import type { Instance } from '../types.ts';
 import { type Candidate, candidateOf } from './choosable.ts';
 import type { ResolverOptions } from './resolver-types.ts';
@@ -11,7 +11,7 @@ export const gatewayProtocol = 'rollcall-gateway';
  * Groups instances by cluster, in fallback order. A cluster behind a gateway has that gateway as its only instance, and
  * is omitted unless the caller is a gateway too.
  */
-export function placesOf(instances: Iterable<Instance>, options: ResolverOptions): Place<Candidate>[] {
+export function placesOf(instances: Iterable<Instance>, options: ResolverOptions): RemoteSet<Candidate>[] {
   const byRank: Candidate[][] = [];
   for (const instance of instances) {
     const { elsewhere } = instance;

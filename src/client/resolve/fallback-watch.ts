@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import type { CallableSet } from '../../base/instances/choose-instances.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
-import { countCallable, type Place, Recovery, withFallback } from '../../base/instances/fallback.ts';
+import { countCallable, type RemoteSet, Recovery, withFallback } from '../../base/instances/fallback.ts';
 import { ClientError } from '../client-error.ts';
 import { clientLimits } from '../limits.ts';
 import type { WatchedSetOptions } from '../types.ts';
@@ -29,7 +29,7 @@ export class FallbackWatch {
   /** One controller per reachable cluster. */
   readonly #lines = new Map<string, AbortController>();
   #set: WatchedSet | undefined;
-  #places: readonly Place<Candidate>[] = [];
+  #places: readonly RemoteSet<Candidate>[] = [];
   #atLeast = 0;
   #isPending = false;
   #failedMs = Number.NEGATIVE_INFINITY;

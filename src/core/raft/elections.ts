@@ -5,7 +5,7 @@ import type { MemberId, VoteReply, VoteRequest } from './types.ts';
 type VoteRequestDraft = Omit<VoteRequest, 'from' | 'fromBoot' | 'toBoot'>;
 
 /** How many candidacies one suspicion may abandon early. After that, the normal election timeouts apply. */
-export const candidaciesGivenUpMax = 3;
+export const abandonedCandidaciesMax = 3;
 
 /**
  * How often in a term a member yields to other candidates before it campaigns itself. Without this limit, a candidate
@@ -39,7 +39,7 @@ export function suspectLeader(core: CoreState, campaigns: boolean): boolean {
   if (core.role !== 'follower' || core.leader === '' || core.suspectedTerm >= core.term) return false;
   core.suspectedTerm = core.term;
   core.suspects = true;
-  core.candidaciesLeft = candidaciesGivenUpMax;
+  core.candidaciesLeft = abandonedCandidaciesMax;
   // Pre-votes granted in earlier elections must not delay the next one.
   core.preVoteGivenTicks = Number.NEGATIVE_INFINITY;
   core.yields = 0;
@@ -54,7 +54,7 @@ function givePreVoteLate(core: CoreState): void {
   const refused = core.refusedPreVote;
   core.refusedPreVote = undefined;
   if (refused === undefined || core.ticks - refused.sinceTick >= yieldTicks) return;
-  answerVoteRequest(core, refused.request);
+  handleVoteRequest(core, refused.request);
 }
 
 /**
@@ -90,14 +90,14 @@ export function countOwnVote(core: CoreState): void {
  * Responds to a vote request whose term is at least the current one. For a real vote, the caller has already adopted
  * that term (sections 5.2 and 5.4.1).
  */
-export function answerVoteRequest(core: CoreState, request: VoteRequest): void {
+export function handleVoteRequest(core: CoreState, request: VoteRequest): void {
   const free = core.vote === '' && core.leader === '';
   // A pre-vote promises nothing, so one for a later term may be given to anybody.
   const isFree = core.vote === request.from || free || (request.preVote && request.term > core.term);
   const isBehind = !core.log.isUpToDate(request.lastIndex, request.lastTerm);
   if (!core.mayVote || !isFree || isBehind) {
     if (isBehind && !leaderIsAlive(core)) core.isNeeded = true;
-    refuseVote(core, request);
+    rejectVote(core, request);
     return;
   }
   if (!request.preVote) {
@@ -124,13 +124,13 @@ function yieldTo(core: CoreState, { from, lastIndex, lastTerm }: VoteRequest): v
 }
 
 /** A rejection carries this member's term, so a stale candidate learns that it is behind. */
-export function refuseVote(core: CoreState, request: VoteRequest): void {
+export function rejectVote(core: CoreState, request: VoteRequest): void {
   const { preVote } = request;
   core.send({ kind: 'vote-reply', to: request.from, term: core.term, preVote, granted: false });
 }
 
 /** Pre-candidate or candidate: counts a vote response. */
-export function takeVoteReply(core: CoreState, reply: VoteReply): void {
+export function handleVoteReply(core: CoreState, reply: VoteReply): void {
   const preVote = core.role === 'pre-candidate';
   const asked = preVote && reply.granted ? core.term + 1 : core.term;
   if (reply.preVote !== preVote || reply.term !== asked) {
@@ -166,7 +166,7 @@ function countVotes(core: CoreState): boolean {
 }
 
 /** Resends a vote request to a reconnected voter: the first was lost, or addressed to an earlier boot. */
-export function askForVoteAgain(core: CoreState, voter: MemberId): void {
+export function resendVoteRequest(core: CoreState, voter: MemberId): void {
   if (core.role !== 'pre-candidate' && core.role !== 'candidate') return;
   if (!core.quorum.has(voter) || core.votes.of(voter) !== undefined) return;
   core.send(voteRequestTo(core, voter, core.role === 'pre-candidate'));

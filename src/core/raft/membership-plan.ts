@@ -30,9 +30,9 @@ export type MembershipChange =
  * with another data directory. `address-differs`: it has another address (use `set-address`). `is-voter`, `not-voter`,
  * `not-learner`: the member has the wrong role. `joint`: another change is in progress.
  */
-export type PlanRefusal = (typeof planRefusals)[number];
+export type PlanRejection = (typeof planRejections)[number];
 
-export const planRefusals = [
+export const planRejections = [
   'joint',
   'bad-record',
   'unknown-id',
@@ -49,7 +49,7 @@ export const planRefusals = [
 export type MembershipPlan =
   | { readonly kind: 'changed'; readonly next: Membership; readonly newVoters: readonly MemberId[] }
   | { readonly kind: 'unchanged' }
-  | { readonly kind: 'refused'; readonly reason: PlanRefusal; readonly ids: readonly MemberId[] };
+  | { readonly kind: 'refused'; readonly reason: PlanRejection; readonly ids: readonly MemberId[] };
 
 export interface PlanOptions {
   /** Lets `replace` add a new member directly as a voter. */
@@ -76,8 +76,8 @@ export function planMembershipChange(
   return draft.plan(current);
 }
 
-interface Refusal {
-  readonly reason: PlanRefusal;
+interface Rejection {
+  readonly reason: PlanRejection;
   readonly ids: readonly MemberId[];
 }
 
@@ -96,7 +96,7 @@ class MembershipDraft {
     this.#removed = new Set(goal.removedIds);
   }
 
-  apply(change: MembershipChange, force: boolean): Refusal | undefined {
+  apply(change: MembershipChange, force: boolean): Rejection | undefined {
     switch (change.kind) {
       case 'add-learner':
         return this.#add(change.member, change.autoPromote);
@@ -122,7 +122,7 @@ class MembershipDraft {
 
   plan(current: Membership): MembershipPlan {
     const goal = this.#goal();
-    const refused = (reason: PlanRefusal, ids: readonly MemberId[] = []): MembershipPlan => {
+    const refused = (reason: PlanRejection, ids: readonly MemberId[] = []): MembershipPlan => {
       return { kind: 'refused', reason, ids };
     };
     if (goal.voters.length === 0) return refused('no-voters-left');
@@ -159,7 +159,7 @@ class MembershipDraft {
     });
   }
 
-  #add(member: MemberRecord, autoPromote: boolean): Refusal | undefined {
+  #add(member: MemberRecord, autoPromote: boolean): Rejection | undefined {
     const { id, directoryId, peerAddress } = member;
     const bad = this.#unusable(member);
     if (bad !== undefined) return bad;
@@ -174,7 +174,7 @@ class MembershipDraft {
     return undefined;
   }
 
-  #promote(id: MemberId): Refusal | undefined {
+  #promote(id: MemberId): Rejection | undefined {
     if (this.#voters.has(id)) return undefined;
     const learner = this.#learners.get(id);
     if (learner === undefined) return this.#missing(id);
@@ -184,7 +184,7 @@ class MembershipDraft {
     return undefined;
   }
 
-  #demote(id: MemberId): Refusal | undefined {
+  #demote(id: MemberId): Rejection | undefined {
     const learner = this.#learners.get(id);
     if (learner !== undefined) {
       // Demoting a learner turns off its automatic promotion.
@@ -199,7 +199,7 @@ class MembershipDraft {
     return undefined;
   }
 
-  #remove(id: MemberId): Refusal | undefined {
+  #remove(id: MemberId): Rejection | undefined {
     if (this.#removed.has(id)) return undefined;
     if (this.#member(id) === undefined) return { reason: 'unknown-id', ids: [id] };
     this.#voters.delete(id);
@@ -208,7 +208,7 @@ class MembershipDraft {
     return undefined;
   }
 
-  #replace(id: MemberId, by: MemberRecord, force: boolean): Refusal | undefined {
+  #replace(id: MemberId, by: MemberRecord, force: boolean): Rejection | undefined {
     const bad = this.#unusable(by);
     if (bad !== undefined) return bad;
     const successor = this.#member(by.id);
@@ -224,7 +224,7 @@ class MembershipDraft {
     return undefined;
   }
 
-  #setAddress(id: MemberId, peerAddress: string): Refusal | undefined {
+  #setAddress(id: MemberId, peerAddress: string): Rejection | undefined {
     if (!isMemberAddress(peerAddress)) return { reason: 'bad-record', ids: [id] };
     const voter = this.#voters.get(id);
     const learner = this.#learners.get(id);
@@ -238,19 +238,19 @@ class MembershipDraft {
     return this.#voters.get(id) ?? this.#learners.get(id);
   }
 
-  #unusable({ id, directoryId, peerAddress }: MemberRecord): Refusal | undefined {
+  #unusable({ id, directoryId, peerAddress }: MemberRecord): Rejection | undefined {
     if (!isMemberId(id) || !isDirectoryId(directoryId) || !isMemberAddress(peerAddress)) {
       return { reason: 'bad-record', ids: [id] };
     }
     return this.#removed.has(id) ? { reason: 'removed-before', ids: [id] } : undefined;
   }
 
-  #missing(id: MemberId): Refusal {
+  #missing(id: MemberId): Rejection {
     return { reason: this.#removed.has(id) ? 'removed-before' : 'unknown-id', ids: [id] };
   }
 }
 
-function recordDiffers(known: MemberRecord, wanted: MemberRecord): Refusal | undefined {
+function recordDiffers(known: MemberRecord, wanted: MemberRecord): Rejection | undefined {
   if (known.directoryId !== wanted.directoryId) return { reason: 'directory-differs', ids: [known.id] };
   return known.peerAddress === wanted.peerAddress ? undefined : { reason: 'address-differs', ids: [known.id] };
 }

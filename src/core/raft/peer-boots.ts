@@ -4,7 +4,7 @@ import type { MemberId } from './types.ts';
 /** Limit on tracked peers, across all memberships since startup. */
 const peersMax = 1024;
 
-export type BootNews = 'first' | 'older' | 'same' | 'newer';
+export type BootComparison = 'first' | 'older' | 'same' | 'newer';
 
 /**
  * The highest boot number seen from each peer. A boot is one run of a member's process. If two starts share a boot
@@ -24,7 +24,7 @@ export class PeerBoots {
   }
 
   /** Takes note of a boot; `first` when nothing was heard of the peer before. */
-  heard(peer: MemberId, boot: number): BootNews {
+  heard(peer: MemberId, boot: number): BootComparison {
     assert(boot >= 1, () => `boot ${boot} of ${peer}`);
     const known = this.of(peer);
     if (boot === known) return 'same';

@@ -9,7 +9,7 @@ import type { Membership, MembershipCause } from './membership.ts';
 import type { MembershipChange } from './membership-plan.ts';
 import type { Prefix } from './raft-log.ts';
 import { isReady, takeReady } from './ready.ts';
-import { beat, requestRead } from './reads.ts';
+import { broadcastHeartbeats, requestRead } from './reads.ts';
 import {
   changeMembership,
   noteCatchUp,
@@ -24,7 +24,7 @@ import { becomeFollower, loseLeader } from './roles.ts';
 import { statusOf } from './status.ts';
 import type { RaftStatus } from './status.ts';
 import { acknowledgeDurable } from './step-follower.ts';
-import { heardStart, stepMessage } from './step.ts';
+import { recordPeerBoot, stepMessage } from './step.ts';
 import { isFeatureLevelData, isSystemData } from './system-entries.ts';
 import { expireTransfer, startTransfer } from './transfer.ts';
 import type { TransferResult } from './transfer.ts';
@@ -266,7 +266,7 @@ export class RaftCore {
    * one than already seen, is ignored.
    */
   reportStart(peer: MemberId, boot: number): void {
-    if (boot > 0) heardStart(this.#core, peer, boot);
+    if (boot > 0) recordPeerBoot(this.#core, peer, boot);
   }
 
   /** Reports the outcome of a snapshot from `Ready.snapshotsWanted`. Ignored if the peer no longer needs it. */
@@ -357,7 +357,7 @@ export class RaftCore {
       startTransfer(core, successorOf(core) ?? '');
     core.heartbeatElapsedTicks += 1;
     if (core.heartbeatElapsedTicks < core.config.heartbeatTicks) return;
-    beat(core);
+    broadcastHeartbeats(core);
     // TimeoutNow may have been lost, so resend it with each heartbeat.
     core.successorTold = false;
   }

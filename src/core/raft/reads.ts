@@ -14,14 +14,14 @@ export function requestRead(core: CoreState, context: ReadContext): void {
 }
 
 /** Leader: handles a peer's ReadIndex request. Aborts reads over the limit, and ignores duplicates. */
-export function takeReadRequest(core: CoreState, { from, contexts }: ReadIndexRequest): void {
+export function handleReadRequest(core: CoreState, { from, contexts }: ReadIndexRequest): void {
   // Like a heartbeat response, the request proves that its sender was in this term after the reads arrived.
   const isConfirmed = core.ownTermCommitted && isQuorumWith(core, [from]);
   if (isConfirmed && contexts.some(({ patient }) => patient !== true)) {
     replyTo(core, contexts, core.log.commit);
     return;
   }
-  voidReads(
+  abortReads(
     core,
     contexts.filter((context) => core.rounds.add(context) === 'full'),
   );
@@ -32,7 +32,7 @@ function isQuorumWith(core: CoreState, peers: readonly MemberId[]): boolean {
 }
 
 /** Follower: handles a ReadIndex response. Ignores late and duplicate ones. */
-export function takeReadReply(core: CoreState, reply: ReadIndexReply): void {
+export function handleReadReply(core: CoreState, reply: ReadIndexReply): void {
   for (const context of reply.contexts) {
     if (!core.forwards.answered(context)) continue;
     if (reply.index === 0) core.voidedReads.push(context);
@@ -53,14 +53,15 @@ export function canStartReadRound(core: CoreState): boolean {
 export function startReadRound(core: CoreState): void {
   if (!canStartReadRound(core)) return;
   const quickest = core.peers.filter((peer) => core.progress.get(peer)?.hasConfirmed === true);
-  if (quickest.length === 0 || core.rounds.underWay > 0 || !isQuorumWith(core, quickest)) return beat(core);
+  if (quickest.length === 0 || core.rounds.underWay > 0 || !isQuorumWith(core, quickest))
+    return broadcastHeartbeats(core);
   core.rounds.start(core.log.commit);
   for (const peer of quickest) sendHeartbeat(core, peer);
   confirmReadRounds(core);
 }
 
 /** Leader: broadcasts heartbeats. Waiting reads piggyback on them. */
-export function beat(core: CoreState): void {
+export function broadcastHeartbeats(core: CoreState): void {
   if (core.ownTermCommitted && core.rounds.canJoin) core.rounds.start(core.log.commit);
   core.heartbeatElapsedTicks = 0;
   for (const [peer, progress] of core.progress) {
@@ -97,7 +98,7 @@ export function forwardReads(core: CoreState): void {
 }
 
 /** Aborts reads. Peers that forwarded any are notified, so that they retry. */
-export function voidReads(core: CoreState, contexts: readonly ReadContext[]): void {
+export function abortReads(core: CoreState, contexts: readonly ReadContext[]): void {
   const theirs = contexts.filter((context) => context.member !== core.id);
   core.voidedReads.push(...contexts.filter((context) => context.member === core.id));
   replyTo(core, theirs, 0);

@@ -1,7 +1,7 @@
 import type { CoreState } from './core-state.ts';
 import { canStartReadRound, forwardReads, startReadRound } from './reads.ts';
 import { hasAppendsToSend, sendAppends } from './replication.ts';
-import { mayTellSuccessor, tellSuccessor } from './transfer.ts';
+import { shouldSendTimeoutNow, sendTimeoutNow } from './transfer.ts';
 import type { Persist, Ready, SoftState } from './types.ts';
 
 /** Whether takeReady would hand out anything. Changes nothing. */
@@ -19,7 +19,7 @@ export function isReady(core: CoreState, handedSoftState: SoftState | undefined)
     (core.forwards.hasQueued && core.leader !== '') ||
     canStartReadRound(core) ||
     hasAppendsToSend(core) ||
-    mayTellSuccessor(core) ||
+    shouldSendTimeoutNow(core) ||
     softStateChanged(core, handedSoftState)
   );
 }
@@ -28,7 +28,7 @@ export function takeReady(core: CoreState, handedSoftState: SoftState | undefine
   // These produce messages, so they come first. Everything since the last call is batched.
   startReadRound(core);
   sendAppends(core);
-  tellSuccessor(core);
+  sendTimeoutNow(core);
   forwardReads(core);
   const membership = core.memberships.inForce;
   const committedMembership = core.memberships.at(core.log.commit);

@@ -3,7 +3,7 @@ import type { CoreState } from './core-state.ts';
 import { holds, isJoint, leaveJoint } from './membership.ts';
 import type { Membership, MembershipCause } from './membership.ts';
 import { planMembershipChange } from './membership-plan.ts';
-import type { MembershipChange, PlanRefusal } from './membership-plan.ts';
+import type { MembershipChange, PlanRejection } from './membership-plan.ts';
 import type { Progress } from './progress.ts';
 import { confirmReadRounds } from './reads.ts';
 import { sendAppends } from './replication.ts';
@@ -20,14 +20,14 @@ export const promotedSilenceHeartbeatsMax = 2;
  * elected; `change-under-way`: the previous change is uncommitted or still joint; `transferring`: a leadership transfer
  * is in progress; `not-caught-up`: the learner to promote lags. These are transient; `force` skips the last.
  */
-export type MembershipRefusal =
+export type MembershipRejection =
   | 'not-leader'
   | 'ineligible'
   | 'own-term-uncommitted'
   | 'change-under-way'
   | 'transferring'
   | 'not-caught-up'
-  | Exclude<PlanRefusal, 'joint'>;
+  | Exclude<PlanRejection, 'joint'>;
 
 /**
  * `accepted`: appended at `index`. `unchanged`: the entry at `index`, possibly uncommitted, already has this effect.
@@ -36,7 +36,7 @@ export type MembershipRefusal =
 export type MembershipChangeResult =
   | { readonly outcome: 'accepted'; readonly index: number; readonly term: number }
   | { readonly outcome: 'unchanged'; readonly index: number }
-  | { readonly outcome: 'refused'; readonly reason: MembershipRefusal; readonly ids: readonly MemberId[] };
+  | { readonly outcome: 'refused'; readonly reason: MembershipRejection; readonly ids: readonly MemberId[] };
 
 export interface ChangeOptions {
   /** Also promotes members that have not caught up. */
@@ -159,6 +159,6 @@ export function resign(core: CoreState): void {
   becomeFollower(core, core.term, '');
 }
 
-function refused(reason: MembershipRefusal, ids: readonly MemberId[] = []): MembershipChangeResult {
+function refused(reason: MembershipRejection, ids: readonly MemberId[] = []): MembershipChangeResult {
   return { outcome: 'refused', reason, ids };
 }

@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import type { CoreState } from './core-state.ts';
-import { voidReads } from './reads.ts';
+import { abortReads } from './reads.ts';
 import { newLeaderKnown } from './transfer.ts';
 import type { MemberId } from './types.ts';
 
@@ -67,7 +67,7 @@ export function loseLeader(core: CoreState): void {
 
 function leaveRole(core: CoreState): void {
   // Abort before the term changes, so that the responses carry the term of the requests.
-  if (core.role === 'leader') voidReads(core, core.rounds.clear());
+  if (core.role === 'leader') abortReads(core, core.rounds.clear());
   assert(core.rounds.size === 0, () => `${core.rounds.size} reads wait for a ${core.role}`);
   core.progress.clear();
   core.votes.clear();

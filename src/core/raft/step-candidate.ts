@@ -1,10 +1,10 @@
 import { unreachable } from '../../base/assert.ts';
 import type { CoreState } from './core-state.ts';
-import { takeVoteReply } from './elections.ts';
+import { handleVoteReply } from './elections.ts';
 import { becomeFollower } from './roles.ts';
 import { stepFollower } from './step-follower.ts';
 import type { Message, VoteRequest } from './types.ts';
-import { voidReads } from './reads.ts';
+import { abortReads } from './reads.ts';
 
 /** Handles a current-term message as a pre-candidate or candidate. */
 export function stepCandidate(core: CoreState, message: Exclude<Message, VoteRequest>): void {
@@ -18,10 +18,10 @@ export function stepCandidate(core: CoreState, message: Exclude<Message, VoteReq
       stepFollower(core, message);
       return;
     case 'vote-reply':
-      takeVoteReply(core, message);
+      handleVoteReply(core, message);
       return;
     case 'read-index':
-      voidReads(core, message.contexts);
+      abortReads(core, message.contexts);
       return;
     case 'append-reply':
     case 'heartbeat-reply':

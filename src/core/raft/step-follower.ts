@@ -3,7 +3,7 @@ import { extendPrefixHash } from '../../base/encoding/hash.ts';
 import type { CoreState } from './core-state.ts';
 import type { Prefix } from './raft-log.ts';
 import { campaignAtOnce } from './elections.ts';
-import { takeReadReply, voidReads } from './reads.ts';
+import { handleReadReply, abortReads } from './reads.ts';
 import { newLeaderKnown } from './transfer.ts';
 import type { AppendRequest, Entry, Heartbeat, Message, SnapshotMessage, VoteRequest } from './types.ts';
 
@@ -11,13 +11,13 @@ import type { AppendRequest, Entry, Heartbeat, Message, SnapshotMessage, VoteReq
 export function stepFollower(core: CoreState, message: Exclude<Message, VoteRequest>): void {
   switch (message.kind) {
     case 'append':
-      if (hearLeader(core, message.from)) takeAppend(core, message);
+      if (hearLeader(core, message.from)) handleAppend(core, message);
       return;
     case 'heartbeat':
-      if (hearLeader(core, message.from)) takeHeartbeat(core, message);
+      if (hearLeader(core, message.from)) handleHeartbeat(core, message);
       return;
     case 'snapshot':
-      if (hearLeader(core, message.from)) takeSnapshot(core, message);
+      if (hearLeader(core, message.from)) handleSnapshot(core, message);
       return;
     case 'timeout-now':
       // This member cannot win without the last entries. The leader resends TimeoutNow once it has them.
@@ -25,10 +25,10 @@ export function stepFollower(core: CoreState, message: Exclude<Message, VoteRequ
       return;
     case 'read-index':
       // The sender will find out who the leader is, if there is one.
-      voidReads(core, message.contexts);
+      abortReads(core, message.contexts);
       return;
     case 'read-index-reply':
-      if (message.from === core.leader) takeReadReply(core, message);
+      if (message.from === core.leader) handleReadReply(core, message);
       else core.drop('unexpected');
       return;
     case 'vote-reply':
@@ -67,18 +67,18 @@ function hearLeader(core: CoreState, leader: string): boolean {
   return true;
 }
 
-function takeHeartbeat(core: CoreState, heartbeat: Heartbeat): void {
+function handleHeartbeat(core: CoreState, heartbeat: Heartbeat): void {
   // Entries above the verified index may differ from the leader's.
   core.log.commitTo(Math.min(heartbeat.commit, core.verifiedIndex));
   core.send({ kind: 'heartbeat-reply', to: heartbeat.from, term: core.term, round: heartbeat.round });
 }
 
 /** The consistency check of section 5.3, on hashes of the whole prefix and not of terms alone. */
-function takeAppend(core: CoreState, append: AppendRequest): void {
+function handleAppend(core: CoreState, append: AppendRequest): void {
   const { log } = core;
   const last = append.prevIndex + append.entries.length;
   if (append.prevIndex < log.base.index) {
-    takeAppendAcrossBase(core, append);
+    handleAppendAcrossBase(core, append);
     return;
   }
   const prev = log.prefixAt(append.prevIndex);
@@ -102,7 +102,7 @@ function takeAppend(core: CoreState, append: AppendRequest): void {
 }
 
 /** The message begins below the retained log, where everything is committed and hence equal. */
-function takeAppendAcrossBase(core: CoreState, append: AppendRequest): void {
+function handleAppendAcrossBase(core: CoreState, append: AppendRequest): void {
   const { log } = core;
   const atBase = append.entries[log.base.index - append.prevIndex - 1];
   if (atBase === undefined) {
@@ -113,7 +113,7 @@ function takeAppendAcrossBase(core: CoreState, append: AppendRequest): void {
     atBase.term === log.base.term,
     () => `committed entry ${atBase.index} has term ${log.base.term} here and ${atBase.term} at the leader`,
   );
-  takeAppend(core, {
+  handleAppend(core, {
     ...append,
     prevIndex: atBase.index,
     prevTerm: atBase.term,
@@ -187,7 +187,7 @@ function refuse(core: CoreState, append: AppendRequest): void {
 }
 
 /** The host has the snapshot in a synced directory; the log restarts at it (section 7). */
-function takeSnapshot(core: CoreState, message: SnapshotMessage): void {
+function handleSnapshot(core: CoreState, message: SnapshotMessage): void {
   const { snapshot } = message;
   const { log } = core;
   if (snapshot.index <= log.commit) {

@@ -1,6 +1,6 @@
 import { must, unreachable } from '../../base/assert.ts';
 import type { CoreState } from './core-state.ts';
-import { confirmReadRounds, takeReadRequest } from './reads.ts';
+import { confirmReadRounds, handleReadRequest } from './reads.ts';
 import { noteCatchUp, settleMembership } from './reconfigure.ts';
 import { advanceCommit } from './replication.ts';
 import type { AppendReply, HeartbeatReply, Message, VoteRequest } from './types.ts';
@@ -9,13 +9,13 @@ import type { AppendReply, HeartbeatReply, Message, VoteRequest } from './types.
 export function stepLeader(core: CoreState, message: Exclude<Message, VoteRequest>): void {
   switch (message.kind) {
     case 'append-reply':
-      takeAppendReply(core, message);
+      handleAppendReply(core, message);
       return;
     case 'heartbeat-reply':
-      takeHeartbeatReply(core, message);
+      handleHeartbeatReply(core, message);
       return;
     case 'read-index':
-      takeReadRequest(core, message);
+      handleReadRequest(core, message);
       return;
     case 'append':
     case 'heartbeat':
@@ -33,7 +33,7 @@ export function stepLeader(core: CoreState, message: Exclude<Message, VoteReques
   }
 }
 
-function takeAppendReply(core: CoreState, reply: AppendReply): void {
+function handleAppendReply(core: CoreState, reply: AppendReply): void {
   const progress = must(core.progress.get(reply.from), `progress of ${reply.from}`);
   if (reply.matchIndex > core.log.lastIndex || reply.rejectedIndex > core.log.lastIndex) {
     core.drop('malformed');
@@ -55,7 +55,7 @@ function takeAppendReply(core: CoreState, reply: AppendReply): void {
   if (core.transfer?.to === reply.from && progress.match === core.log.lastIndex) core.successorTold = false;
 }
 
-function takeHeartbeatReply(core: CoreState, reply: HeartbeatReply): void {
+function handleHeartbeatReply(core: CoreState, reply: HeartbeatReply): void {
   const progress = must(core.progress.get(reply.from), `progress of ${reply.from}`);
   if (reply.round > core.rounds.newest) {
     core.drop('malformed');

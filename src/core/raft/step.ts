@@ -1,9 +1,9 @@
 import { unreachable } from '../../base/assert.ts';
 import type { CoreState } from './core-state.ts';
 import type { DropReason } from './drops.ts';
-import { answerVoteRequest, askForVoteAgain, campaignAtOnce, leaderIsAlive, refuseVote } from './elections.ts';
+import { handleVoteRequest, resendVoteRequest, campaignAtOnce, leaderIsAlive, rejectVote } from './elections.ts';
 import { isWellFormed } from './message-check.ts';
-import { voidReads } from './reads.ts';
+import { abortReads } from './reads.ts';
 import { becomeFollower, loseLeader } from './roles.ts';
 import { stepCandidate } from './step-candidate.ts';
 import { stepFollower } from './step-follower.ts';
@@ -43,12 +43,12 @@ function answerDeposition(core: CoreState, { lastIndex, lastTerm }: VoteRequest)
 }
 
 /** Records a peer's boot as reported by the transport, possibly before any message from it. */
-export function heardStart(core: CoreState, peer: MemberId, boot: number): void {
+export function recordPeerBoot(core: CoreState, peer: MemberId, boot: number): void {
   if (!core.peers.includes(peer)) return;
   const news = core.boots.heard(peer, boot);
   if (news === 'older') return;
   if (news === 'newer') forgetEarlierBoot(core, peer);
-  askForVoteAgain(core, peer);
+  resendVoteRequest(core, peer);
 }
 
 function addressProblem(core: CoreState, message: Message): DropReason | undefined {
@@ -154,10 +154,10 @@ function answerEarlierTerm(core: CoreState, message: Message): void {
       sendSignOfLife(core, message.from);
       return;
     case 'vote-request':
-      refuseVote(core, message);
+      rejectVote(core, message);
       return;
     case 'read-index':
-      voidReads(core, message.contexts);
+      abortReads(core, message.contexts);
       return;
     case 'timeout-now':
     case 'vote-reply':
@@ -178,7 +178,7 @@ function followHigherTerm(core: CoreState, message: Message): boolean {
       // A member that lost touch, or was removed, must not disturb a leader that others hear (thesis, 4.2.3).
       core.drop('leader-alive');
       if (message.preVote) {
-        refuseVote(core, message);
+        rejectVote(core, message);
         core.refusedPreVote = { request: message, sinceTick: core.ticks };
       }
       return false;
@@ -199,7 +199,7 @@ function isOfLeader({ kind }: Message): boolean {
 
 function stepRole(core: CoreState, message: Message): void {
   if (message.kind === 'vote-request') {
-    answerVoteRequest(core, message);
+    handleVoteRequest(core, message);
     return;
   }
   switch (core.role) {

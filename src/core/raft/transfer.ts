@@ -24,7 +24,7 @@ export function startTransfer(core: CoreState, to: MemberId): TransferResult {
 }
 
 /** Leader: whether TimeoutNow should be sent or resent to the transfer target. */
-export function mayTellSuccessor(core: CoreState): boolean {
+export function shouldSendTimeoutNow(core: CoreState): boolean {
   const { log, successorTold, transfer } = core;
   if (transfer === undefined || successorTold || core.role !== 'leader') return false;
   // The commit of a joint state appends another entry, which the others would hold and the successor not.
@@ -38,8 +38,8 @@ export function mayTellSuccessor(core: CoreState): boolean {
 }
 
 /** Leader: sends TimeoutNow to the transfer target. Call it after the appends of the same turn. */
-export function tellSuccessor(core: CoreState): void {
-  if (!mayTellSuccessor(core)) return;
+export function sendTimeoutNow(core: CoreState): void {
+  if (!shouldSendTimeoutNow(core)) return;
   const { to } = must(core.transfer, 'transfer of leadership');
   core.successorTold = true;
   core.send({ kind: 'timeout-now', to, term: core.term, index: core.log.lastIndex });

@@ -7,9 +7,14 @@ import type { Identity } from '../storage/directory/directory-identity.ts';
 import type { FormState, PeerAddress } from '../transport/types.ts';
 import type { MemberReplicaOptions } from './member-options.ts';
 import { stillAwaited } from './membership/awaited-members.ts';
-import { clusterGone, form, type FormingOptions, formStateOf } from './membership/forming.ts';
-import { isIdUsed, joinCluster, type JoinOptions, knowsNobody } from './membership/joining.ts';
-import { inOrder, takeIdentity } from './membership/own-identity.ts';
+import {
+  clusterGone,
+  bootstrapCluster,
+  type ClusterBootstrapOptions,
+  formStateOf,
+} from './membership/cluster-bootstrap.ts';
+import { isIdUsed, joinCluster, type JoinOptions, noKnownPeersError } from './membership/joining.ts';
+import { inOrder, loadOrCreateIdentity } from './membership/own-identity.ts';
 import { hasRejoined } from './membership/rejoining.ts';
 import { recover, type Recovered } from './recovery.ts';
 
@@ -45,7 +50,7 @@ export class Bootstrap {
 
   /** Resolves with false if the member was stopped meanwhile. */
   async run(onListening: (peerPort: number) => void): Promise<boolean> {
-    this.identity = await takeIdentity(this.#options);
+    this.identity = await loadOrCreateIdentity(this.#options);
     this.#replaces = await this.#options.storage.replaces.read();
     if (this.#replaces !== undefined) {
       this.#expected = (await this.#options.storage.awaitedMembers.read())?.match(/\S+/g) ?? [];
@@ -81,7 +86,7 @@ export class Bootstrap {
     if (join !== undefined) return this.#join(join);
     if (this.recovered === undefined) return this.#form();
     if (rejoin !== undefined) return this.#join(rejoin);
-    throw knowsNobody(must(this.identity, 'identity of a member'));
+    throw noKnownPeersError(must(this.identity, 'identity of a member'));
   }
 
   /** @param stopped Resolves when the member no longer waits to join. */
@@ -137,7 +142,7 @@ export class Bootstrap {
   }
 
   async #form(): Promise<boolean> {
-    const formed = await form(this.#formingOptions());
+    const formed = await bootstrapCluster(this.#formingOptions());
     if (formed === undefined) return false;
     if (formed === 'lost') return this.#rejoin();
     if (formed === 'restored') return this.#joinRestored();
@@ -147,7 +152,7 @@ export class Bootstrap {
     return true;
   }
 
-  #formingOptions(): FormingOptions {
+  #formingOptions(): ClusterBootstrapOptions {
     const { clock, consensus, initialMembers, joinRestored, levels, observer, random, rejoin, storage } = this.#options;
     return {
       identityFile: storage.identity,

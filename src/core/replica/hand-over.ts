@@ -1,10 +1,10 @@
 import type { Clock, Timer } from '../../base/clock.ts';
 import { RollcallError } from '../../base/errors.ts';
-import type { AdminOrders } from './membership/admin-orders.ts';
+import type { AdminOperations } from './membership/admin-operations.ts';
 
 /** Transfers leadership to another member. Resolves when that leads, or after `msMax`. */
 export async function handOver(
-  orders: Pick<AdminOrders, 'transferLeadership'>,
+  orders: Pick<AdminOperations, 'transferLeadership'>,
   clock: Clock,
   msMax: number,
 ): Promise<void> {

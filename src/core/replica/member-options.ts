@@ -5,7 +5,7 @@ import type { MemberId } from '../raft/types.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 import type { InitialMember } from '../storage/directory/directory-identity.ts';
 import type { ConsensusPort } from './consensus/consensus-port.ts';
-import type { Duty, DutyParts } from './duty.ts';
+import type { LeaderTask, LeaderTaskContext } from './leader-task.ts';
 import type { ReplicaObserver } from './events.ts';
 import type { JoinOptions } from './membership/joining.ts';
 import type { EntryName } from './serving/skipped-entries.ts';
@@ -39,7 +39,7 @@ export interface MemberReplicaOptions {
   /** For the status: why the last scheduled backup failed, or ''. */
   readonly backupError?: () => string;
   /** Additional leader tasks. Default: none. */
-  readonly duties?: (parts: DutyParts) => readonly Duty[];
+  readonly duties?: (parts: LeaderTaskContext) => readonly LeaderTask[];
   /** Default 100: changes are collected for this long before they are written. */
   readonly flushIntervalMs: number;
   /** Default 64 MiB: log kept for slow followers. */

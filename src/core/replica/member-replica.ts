@@ -8,15 +8,15 @@ import type { Command, CommandResult } from '../state-machine/types.ts';
 import type { MembershipRecord } from '../storage/log/entry-log.ts';
 import { Bootstrap } from './bootstrap.ts';
 import type { ClusterAdmin } from './membership/cluster-admin.ts';
-import type { MembershipNews } from './consensus/consensus-turn.ts';
+import type { MembershipUpdate } from './consensus/consensus-turn.ts';
 import type { ConsensusEvents } from './consensus/consensus-port.ts';
 import { Feed } from './feed.ts';
 import { unknownAgeMs } from './serving/freshness.ts';
 import { handOver } from './hand-over.ts';
 import { watchForSuccessor } from './membership/successor.ts';
-import { Questions } from './questions.ts';
+import { PeerQueries } from './peer-queries.ts';
 import { closeRecovered } from './recovery.ts';
-import { forming, removed, stopping } from './refusals.ts';
+import { forming, removed, stopping } from './rejections.ts';
 import type { MemberReplicaOptions } from './member-options.ts';
 import { Serving } from './serving/serving.ts';
 import { statusOf, type StatusSources } from './replica-status.ts';
@@ -39,7 +39,7 @@ export class MemberReplica implements Replica {
   readonly #startedMs: number;
   readonly #appliedListeners = new Set<(turn: AppliedTurn) => void>();
   readonly #replacedListeners = new Set<(revision: number) => void>();
-  readonly #questions = new Questions();
+  readonly #questions = new PeerQueries();
   readonly #emptyState: Registry;
   #phase: Phase = 'forming';
   readonly #bootstrap: Bootstrap;
@@ -283,7 +283,7 @@ export class MemberReplica implements Replica {
     });
   }
 
-  #membershipChanged({ inForce, committed, committedIndex, cause }: MembershipNews): void {
+  #membershipChanged({ inForce, committed, committedIndex, cause }: MembershipUpdate): void {
     if (inForce !== committed) return;
     const before = this.#bootstrap.membership;
     this.#bootstrap.membershipChanged(committed);

@@ -4,8 +4,8 @@ import type { MemberId } from '../raft/types.ts';
  * The topics of queries between higher-level components on different members. The list index is the wire value, so only
  * append.
  */
-export const questionTopics = ['checks', 'health', 'watchers', 'explain', 'disk', 'route-watchers', 'map'] as const;
+export const peerQueryTopics = ['checks', 'health', 'watchers', 'explain', 'disk', 'route-watchers', 'map'] as const;
 
-export type QuestionTopic = (typeof questionTopics)[number];
+export type PeerQueryTopic = (typeof peerQueryTopics)[number];
 
-export type Answerer = (from: MemberId, question: Uint8Array) => Promise<Uint8Array>;
+export type PeerQueryHandler = (from: MemberId, question: Uint8Array) => Promise<Uint8Array>;

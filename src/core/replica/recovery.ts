@@ -2,9 +2,9 @@ import { StorageError } from '../../base/errors.ts';
 import type { LogBase, MemberId } from '../raft/types.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 import { loadState } from '../storage/state/state-loader.ts';
-import type { StateDirectory, StateMark, StateStore } from '../storage/state/state-store.ts';
+import type { StateDirectory, StateCheckpoint, StateStore } from '../storage/state/state-store.ts';
 import type { ConsensusPort, RecoveredConsensus } from './consensus/consensus-port.ts';
-import { loadFlat, type Unchecked } from './flat-start.ts';
+import { loadStartupCache, type UnverifiedCache } from './cached-startup.ts';
 import type { FlushedState, ServingStorage } from './storage.ts';
 
 export interface LostState {
@@ -22,7 +22,7 @@ export interface Recovered {
   /** Undefined if the state is intact. Otherwise the state is empty, and this says where it can be recovered from. */
   readonly lost: LostState | undefined;
   /** Set if the state came from the startup cache. */
-  readonly unchecked?: Unchecked | undefined;
+  readonly unchecked?: UnverifiedCache | undefined;
   /** Set if the stored state was corrupt, and has been rebuilt from the startup cache. Describes the corruption. */
   readonly rebuilt?: string | undefined;
   /** The threads that have loaded the state. Default: one. */
@@ -62,7 +62,7 @@ export async function recover(
   else if (index > lastIndex) text = `ends at index ${index}, what is left of the log at ${lastIndex}`;
   if (opened.problem === undefined && text === undefined) {
     const { directory, rebuilt, state, threads, unchecked } = opened;
-    // The store is verified and fits the log. After a load from the startup cache, `checkFlat` does this.
+    // The store is verified and fits the log. After a load from the startup cache, `verifyStartupCache` does this.
     if (unchecked === undefined) await directory.store.removeFlat?.();
     return { directory, state, consensus: found, lost: undefined, rebuilt, threads, unchecked };
   }
@@ -84,7 +84,7 @@ type Opened =
       readonly directory: StateDirectory;
       readonly state: Registry;
       readonly threads: number;
-      readonly unchecked: Unchecked | undefined;
+      readonly unchecked: UnverifiedCache | undefined;
       problem?: undefined;
     }
   | { readonly flushed: FlushedState; readonly directory: StateDirectory | undefined; readonly problem: StorageError };
@@ -126,7 +126,7 @@ async function openState(storage: ServingStorage, createState: () => Registry, g
   let directory: StateDirectory | undefined;
   try {
     directory = await storage.openState();
-    const flat = await loadFlat(directory.store, createState, goOn);
+    const flat = await loadStartupCache(directory.store, createState, goOn);
     const ofThread = flat === undefined ? await loadInThread(directory.store, createState, goOn) : undefined;
     const state = flat?.state ?? ofThread ?? (await loadRegistry(directory.store, createState, goOn));
     // A corrupt log may restart after this state, so a power loss must not undo the last flush.
@@ -197,6 +197,6 @@ export async function loadRegistry(
 }
 
 /** The last entry that is applied in a state on disk. */
-export function baseOf({ index, term, prefixHash }: StateMark): LogBase {
+export function baseOf({ index, term, prefixHash }: StateCheckpoint): LogBase {
   return { index, term, hash: prefixHash };
 }

@@ -1,4 +1,4 @@
-import type { QuestionTopic, Answerer } from './query-topics.ts';
+import type { PeerQueryTopic, PeerQueryHandler } from './query-topics.ts';
 import type { RollcallError } from '../../base/errors.ts';
 import type { LevelRange } from '../../base/feature-levels.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
@@ -101,11 +101,11 @@ export interface Replica {
    * Queries the handler of a topic on a member, which may be this one. Resolves with undefined on timeout. Never
    * rejects.
    */
-  ask(member: MemberId, topic: QuestionTopic, question: Uint8Array): Promise<Uint8Array | undefined>;
+  ask(member: MemberId, topic: PeerQueryTopic, question: Uint8Array): Promise<Uint8Array | undefined>;
   /**
    * Sets the handler of a topic on this member. If it throws a RollcallError or WireError, the caller gets no response.
    */
-  onQuestion(topic: QuestionTopic, answer: Answerer): void;
+  onQuestion(topic: PeerQueryTopic, answer: PeerQueryHandler): void;
   /** Resolves once this member has applied everything that any member had acknowledged before the call. */
   readBarrier(): Promise<void>;
   /** Resolves once `revision` is applied. Rejects with MEMBER_BEHIND after one election timeout. */

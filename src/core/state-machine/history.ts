@@ -13,7 +13,7 @@ import type { ChangeCause, ChangeEvent, InstanceName, RemovalCause } from './typ
 const keyBytes = historyKey(0, 0).length;
 const writer = new WireWriter();
 
-export interface HistoryBounds {
+export interface HistoryLimits {
   readonly historyRevisionsMax: number;
   readonly historyBytesMax: number;
   readonly historyTrimmedMin: number;
@@ -46,7 +46,7 @@ interface Lists {
  * but records are deleted a few per command to keep each command fast.
  */
 export class History {
-  readonly #bounds: HistoryBounds;
+  readonly #bounds: HistoryLimits;
   readonly #records: PersistedRecords;
   readonly #queue = new RecordQueue(0);
   /** Sequences of the records by namespace and service. */
@@ -62,7 +62,7 @@ export class History {
   #firstIndex = 0;
   #lastIndex = -1;
 
-  constructor(bounds: HistoryBounds, records: PersistedRecords) {
+  constructor(bounds: HistoryLimits, records: PersistedRecords) {
     this.#bounds = bounds;
     this.#records = records;
   }

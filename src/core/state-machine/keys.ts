@@ -160,7 +160,7 @@ export class KeyParser {
 }
 
 /** Parses a history key from bytes. Returns undefined for any other key. */
-export function historyPlaceAt(
+export function parseHistoryKeyAt(
   bytes: Uint8Array,
   start: number,
   end: number,

@@ -35,8 +35,8 @@ import { RequestTable } from './request-table.ts';
 import { SessionTable } from './leases/session-table.ts';
 import type { Table } from './tables/table.ts';
 import { TableStore } from './tables/table-store.ts';
-import { type ApplyOutcome, type ChangeEvent, type CommandResult, stateMachineBounds } from './types.ts';
-import type { Command, StateMachineBounds } from './types.ts';
+import { type ApplyOutcome, type ChangeEvent, type CommandResult, stateMachineLimits } from './types.ts';
+import type { Command, StateMachineLimits } from './types.ts';
 import { metaOf } from './codecs/view-codec.ts';
 
 /**
@@ -67,7 +67,7 @@ export class RegistryState implements Registry {
   readonly #keys = new KeyParser();
 
   constructor(
-    bounds: StateMachineBounds = stateMachineBounds,
+    bounds: StateMachineLimits = stateMachineLimits,
     levels: LevelRange = supportedLevels,
     tables: readonly Table<unknown, unknown>[] = [],
   ) {

@@ -12,7 +12,7 @@ const requestFormat = 1;
 const shardCount = 64;
 const writer = new WireWriter();
 
-export interface RequestBounds {
+export interface RequestTableLimits {
   readonly requestIdTtlMs: number;
   readonly requestIdsMax: number;
   readonly requestIdsTrimmedMin: number;
@@ -30,14 +30,14 @@ interface RequestRecord {
  * order. A full table rejects new requests instead of evicting early.
  */
 export class RequestTable {
-  readonly #bounds: RequestBounds;
+  readonly #bounds: RequestTableLimits;
   readonly #records: PersistedRecords;
   #queue = new RecordQueue(0);
   /** Request id to sequence in the queue, in shards: growing one map of a million takes tens of milliseconds. */
   readonly #shards = Array.from({ length: shardCount }, () => new Map<string, number>());
   readonly #fingerprint = new Uint32Array(sha256HeadWords);
 
-  constructor(bounds: RequestBounds, records: PersistedRecords) {
+  constructor(bounds: RequestTableLimits, records: PersistedRecords) {
     this.#bounds = bounds;
     this.#records = records;
   }

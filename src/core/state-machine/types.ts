@@ -91,7 +91,7 @@ export type CommandBody =
       readonly ifIncarnation: number;
     }
   /** Records health check results. Ignored in another term. */
-  | { readonly kind: 'judge-instances'; readonly term: number; readonly verdicts: readonly Verdict[] }
+  | { readonly kind: 'judge-instances'; readonly term: number; readonly verdicts: readonly InstanceCheckResult[] }
   /** Brings the marks of the instances after `afterId` in line with the drains and the route of their service. */
   | { readonly kind: 'mark-drained'; readonly namespace: string; readonly service: string; readonly afterId: string }
   /** All or nothing, in one revision. No two items have the same name. */
@@ -111,7 +111,7 @@ export type InstanceChange =
   | ({ readonly kind: 'verify' } & ExpectedInstance);
 
 /** An aggregate check result. Ignored if the instance was re-registered or changed after the check. */
-export interface Verdict {
+export interface InstanceCheckResult {
   readonly name: InstanceName;
   readonly incarnation: number;
   /** See specRevisionOf. */
@@ -165,7 +165,7 @@ export interface Command {
 }
 
 /** Whether the command is idempotent, through its request id or its session's sequence numbers. */
-export function isRepeatable({ body, requestId }: Command): boolean {
+export function isIdempotentCommand({ body, requestId }: Command): boolean {
   const isOfSession = body.kind === 'attach-session' || body.kind === 'write-session' || body.kind === 'close-session';
   return requestId !== '' || isOfSession;
 }
@@ -268,23 +268,23 @@ export type CommandResult =
       readonly changed: number;
       readonly lastId: string;
     }
-  | Refusal;
+  | CommandRejection;
 
 /**
  * A rejected command changes nothing and opens no revision. `reason` comes from the closed list in base/errors.ts.
- * api/refusal.ts builds the message from the facts and the command. Below the feature level `refusal-facts`, the
+ * api/rejection.ts builds the message from the facts and the command. Below the feature level `refusal-facts`, the
  * message itself is stored.
  */
-export type Refusal = {
+export type CommandRejection = {
   readonly kind: 'refused';
   readonly revision: number;
-  readonly reason: RefusalReason;
+  readonly reason: RejectionReason;
   readonly field: string;
-} & (RefusalFacts | { readonly message: string });
+} & (RejectionFacts | { readonly message: string });
 
 /** The details of a rejection that cannot be derived from the command. */
-export interface RefusalFacts {
-  readonly problem: RefusalProblem;
+export interface RejectionFacts {
+  readonly problem: RejectionProblem;
   /** The value found in the state, or 0 if the problem has none. */
   readonly found: number;
   /** Zero-based index in the batch. */
@@ -292,7 +292,7 @@ export interface RefusalFacts {
 }
 
 /** Why a command was rejected. Brackets give the meaning of `found`. */
-export type RefusalProblem =
+export type RejectionProblem =
   | 'instance-absent'
   /** [incarnation] */
   | 'instance-there'
@@ -334,11 +334,11 @@ export interface SessionOutcome {
   /** The instance's current incarnation, or 0 if it is absent. */
   readonly incarnation: number;
   /** If rejected: SUPERSEDED or UNKNOWN_INSTANCE. The message is derived from this and the operation. */
-  readonly reason: RefusalReason | '';
+  readonly reason: RejectionReason | '';
 }
 
 /** Rejection reasons, a subset of the closed list in base/errors.ts. */
-export type RefusalReason =
+export type RejectionReason =
   | 'ALREADY_REGISTERED'
   | 'SUPERSEDED'
   | 'UNKNOWN_INSTANCE'
@@ -420,7 +420,7 @@ export type LeaseChange =
  * values diverges and is fenced. Changing one needs a feature level (base/feature-levels.ts), and the old value must
  * still apply below that level.
  */
-export const stateMachineBounds = {
+export const stateMachineLimits = {
   eventsPerRevisionMax: 1_000,
   /** Total size of the instances that one command reaps or marks as drained; from feature level 8 on. */
   revisionBytesMax: 2 * 1024 * 1024,
@@ -451,4 +451,4 @@ export const stateMachineBounds = {
 } as const satisfies Record<string, number>;
 
 /** Must be equal on all members, or their states diverge. Only tests override them. */
-export type StateMachineBounds = { readonly [Name in keyof typeof stateMachineBounds]: number };
+export type StateMachineLimits = { readonly [Name in keyof typeof stateMachineLimits]: number };

@@ -19,9 +19,9 @@ import type { MemberId } from '../raft/types.ts';
 import { HeldConnection } from './held-connection.ts';
 import type { TransportLimits } from './transport-limits.ts';
 import { asBuffer, identityHeader, peerService, refuserHeader } from './peer-service.ts';
-import { onAuthorities, type TlsOptions } from '../../daemon/net/tls.ts';
+import { onCaChange, type TlsOptions } from '../../daemon/net/tls.ts';
 import type { OutgoingEvents, OutgoingMessages, OutgoingSnapshot } from './peer-wire.ts';
-import { printable } from './peer-refusal.ts';
+import { printable } from './peer-rejection.ts';
 
 const anyName = 'member.rollcall';
 
@@ -47,7 +47,7 @@ export class GrpcDialer {
     this.#tls = tls;
     this.#options = dialOptions(limits);
     if (tls === undefined) return;
-    onAuthorities(tls.source, 'members', (isWithdrawn) => {
+    onCaChange(tls.source, 'members', (isWithdrawn) => {
       if (isWithdrawn) this.#cancelAll();
     });
   }

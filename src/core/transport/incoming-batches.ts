@@ -4,7 +4,7 @@ import type { TransportLimits } from './transport-limits.ts';
 import { BatchIdentities, decodeBatchItems, type PeerIdentity } from './peer-codec.ts';
 import type { StreamStage, Verdict } from './peer-gate.ts';
 import type { IncomingEvents, IncomingMessages } from './peer-wire.ts';
-import { type DropReason, PeerRefusal, type RefusalReason } from './peer-refusal.ts';
+import { type DropReason, PeerRejection, type PeerRejectionReason } from './peer-rejection.ts';
 import type { Forwarded } from './types.ts';
 import type { MemberId, Message } from '../raft/types.ts';
 
@@ -15,8 +15,8 @@ export interface IncomingOwner {
   onOpened(stream: IncomingBatches, identity: PeerIdentity): Uint8Array;
   onHeard(identity: PeerIdentity): void;
   onBatch(from: MemberId, messages: readonly Message[], forwarded: readonly Forwarded[]): void;
-  onCounted(reason: RefusalReason | DropReason): void;
-  onRefused(refusal: PeerRefusal, identity: PeerIdentity | undefined): void;
+  onCounted(reason: PeerRejectionReason | DropReason): void;
+  onRefused(refusal: PeerRejection, identity: PeerIdentity | undefined): void;
   onClosed(stream: IncomingBatches): void;
   /** Called after `onClosed` if the peer has ended an accepted stream, or the stream broke. */
   onBroken(stream: IncomingBatches, sender: PeerIdentity): void;
@@ -36,7 +36,7 @@ export class IncomingBatches implements IncomingEvents {
     this.#stream = stream;
     this.#owner = owner;
     this.#firstBatchTimer = clock.setTimer(limits.firstBatchMsMax, () => {
-      this.refuse(new PeerRefusal('no-first-batch', `nothing within ${limits.firstBatchMsMax} ms`));
+      this.refuse(new PeerRejection('no-first-batch', `nothing within ${limits.firstBatchMsMax} ms`));
     });
   }
 
@@ -45,7 +45,7 @@ export class IncomingBatches implements IncomingEvents {
     try {
       this.#take(bytes);
     } catch (error) {
-      if (error instanceof WireError) this.refuse(new PeerRefusal('malformed', error.message));
+      if (error instanceof WireError) this.refuse(new PeerRejection('malformed', error.message));
       else throw error;
     }
   }
@@ -67,7 +67,7 @@ export class IncomingBatches implements IncomingEvents {
   }
 
   /** Ends the stream with a reason. */
-  refuse(refusal: PeerRefusal): void {
+  refuse(refusal: PeerRejection): void {
     if (this.#closed) return;
     this.#owner.onCounted(refusal.reason);
     this.#close();
@@ -93,7 +93,7 @@ export class IncomingBatches implements IncomingEvents {
       this.#opened = identity;
       this.#stream.accept(this.#owner.onOpened(this, identity));
     } else if (!isSameSender(this.#opened, identity) && verdict.kind === 'accept') {
-      this.refuse(new PeerRefusal('changed-identity', 'the sender or its boot changed within a stream'));
+      this.refuse(new PeerRejection('changed-identity', 'the sender or its boot changed within a stream'));
       return;
     }
     if (verdict.kind === 'drop') return;

@@ -240,11 +240,11 @@ export function decodeSnapshotBody(bytes: Uint8Array): Uint8Array | undefined {
 
 const snapshotAnswer = protoMessage<{ readonly index: number }>({ index: uint(1) });
 
-export function encodeSnapshotAnswer(index: number): Uint8Array {
+export function encodeSnapshotResponse(index: number): Uint8Array {
   return snapshotAnswer.write(writer, { index }).finish();
 }
 
-export function decodeSnapshotAnswer(bytes: Uint8Array): number {
+export function decodeSnapshotResponse(bytes: Uint8Array): number {
   return snapshotAnswer.read(new WireReader(bytes)).index;
 }
 

@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts';
 import type { MemberId } from '../raft/types.ts';
 import { encodeIdentity, type PeerIdentity } from './peer-codec.ts';
 import { transportDefaults } from './transport-limits.ts';
-import { type DropReason, PeerRefusal, printable } from './peer-refusal.ts';
+import { type DropReason, PeerRejection, printable } from './peer-rejection.ts';
 import type { LocalIdentity, PeerAddress } from './types.ts';
 
 /** `open`: the first batch of a stream, or a snapshot. `later`: a later batch of an accepted stream. */
@@ -12,7 +12,7 @@ export type StreamStage = 'open' | 'later';
 export type Verdict =
   | { readonly kind: 'accept' }
   | { readonly kind: 'drop'; readonly reason: DropReason }
-  | { readonly kind: 'refuse'; readonly refusal: PeerRefusal };
+  | { readonly kind: 'refuse'; readonly refusal: PeerRejection };
 
 interface Start {
   /** 0 before any was heard. */
@@ -103,14 +103,14 @@ export class PeerGate {
   }
 
   /** Why a member that is not a peer is rejected. */
-  absence(member: MemberId): PeerRefusal {
+  absence(member: MemberId): PeerRejection {
     assert(!this.#peers.has(member), () => `absence of ${member}, which is a peer`);
     const caller = quoted(member);
     if (!this.#removedIds.has(member))
-      return new PeerRefusal('unknown-member', `${caller} is not a member of this cluster`);
+      return new PeerRejection('unknown-member', `${caller} is not a member of this cluster`);
     const { clusterId, memberId } = this.#local;
     const text = `member ${caller} was removed from cluster ${clusterId} for good, says member ${memberId}`;
-    return new PeerRefusal('removed', text, encodeIdentity(this.identityFor(member)));
+    return new PeerRejection('removed', text, encodeIdentity(this.identityFor(member)));
   }
 
   identityFor(member: MemberId): PeerIdentity {
@@ -176,36 +176,36 @@ export class PeerGate {
     const { memberId, boot, startId } = this.#local;
     if (toBoot > boot) {
       const text = `member ${memberId} runs as boot ${boot}, but boot ${toBoot} was already seen`;
-      return { kind: 'refuse', refusal: new PeerRefusal('receiver-old-copy', text) };
+      return { kind: 'refuse', refusal: new PeerRejection('receiver-old-copy', text) };
     }
     if (toBoot !== 0 && toBoot < boot) return { kind: 'drop', reason: 'earlier-life' };
     if (toBoot === boot && toStartId !== startId) {
       if (stage === 'later') return { kind: 'drop', reason: 'other-start' };
       const text = `member ${memberId} runs as boot ${boot}, another start with that number was heard before`;
-      return { kind: 'refuse', refusal: new PeerRefusal('receiver-old-copy', text) };
+      return { kind: 'refuse', refusal: new PeerRejection('receiver-old-copy', text) };
     }
     return { kind: 'accept' };
   }
 
-  #stranger(identity: PeerIdentity): PeerRefusal | undefined {
+  #stranger(identity: PeerIdentity): PeerRejection | undefined {
     const local = this.#local;
     const caller = (): string => quoted(identity.memberId);
     if (identity.toMemberId !== local.memberId) {
       const text = `this is member ${local.memberId}, called for ${quoted(identity.toMemberId)}`;
-      return new PeerRefusal('wrong-addressee', text);
+      return new PeerRejection('wrong-addressee', text);
     }
     if (identity.clusterId !== local.clusterId) {
       const text = `member ${caller()} is of cluster ${quoted(identity.clusterId)}, this one of ${local.clusterId}`;
-      return new PeerRefusal('wrong-cluster', text);
+      return new PeerRejection('wrong-cluster', text);
     }
     if (identity.memberId === local.memberId) {
-      return new PeerRefusal('own-member-id', `two members run as ${local.memberId}`);
+      return new PeerRejection('own-member-id', `two members run as ${local.memberId}`);
     }
     const peer = this.#known(identity.memberId);
     if (peer === undefined) return this.#mayCall(identity) ? undefined : this.absence(identity.memberId);
     if (peer.directoryId !== '' && identity.directoryId !== peer.directoryId) {
       const text = `member ${caller()} has directory ${quoted(identity.directoryId)}, expected ${peer.directoryId}`;
-      return new PeerRefusal('wrong-directory', text);
+      return new PeerRejection('wrong-directory', text);
     }
     return undefined;
   }
@@ -239,7 +239,7 @@ export class PeerGate {
 }
 
 function oldCopy(text: string): Verdict {
-  return { kind: 'refuse', refusal: new PeerRefusal('old-copy', text) };
+  return { kind: 'refuse', refusal: new PeerRejection('old-copy', text) };
 }
 
 function quoted(text: string): string {

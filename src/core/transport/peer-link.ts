@@ -6,14 +6,14 @@ import type { TransportLimits } from './transport-limits.ts';
 import { PeerOutbox } from './peer-outbox.ts';
 import type { OutgoingMessages, PeerWire } from './peer-wire.ts';
 import type { Encoded } from './raft-message-codec.ts';
-import type { PeerRefusal } from './peer-refusal.ts';
+import type { PeerRejection } from './peer-rejection.ts';
 
 /** What a link needs of its owner, and reports to it. It never calls the owner from within its own methods. */
 export interface LinkOwner {
   /** A batch that has only this member's current identity. */
   batchHead(): Uint8Array;
   /** Checks the identity of the peer that has answered. */
-  onAnswer(identity: Uint8Array): PeerRefusal | undefined;
+  onAnswer(identity: Uint8Array): PeerRejection | undefined;
   onConnected(): void;
   /** The open stream has ended; `onUnreachable` follows. */
   onStreamEnded(): void;

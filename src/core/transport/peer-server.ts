@@ -18,9 +18,9 @@ import type { MemberId } from '../raft/types.ts';
 import type { TransportLimits } from './transport-limits.ts';
 import { asBuffer, identityHeader, peerService, refuserHeader } from './peer-service.ts';
 import type { IncomingMessages, WireAcceptor } from './peer-wire.ts';
-import { PeerRefusal } from './peer-refusal.ts';
-import { guardSessions, guardStreams, type StreamRefusal } from './stream-guard.ts';
-import { firstBytes, TlsDoor, tlsHandshake, type TlsOptions } from '../../daemon/net/tls.ts';
+import { PeerRejection } from './peer-rejection.ts';
+import { guardSessions, guardStreams, type StreamRejection } from './stream-guard.ts';
+import { firstBytes, TlsAcceptor, tlsHandshake, type TlsOptions } from '../../daemon/net/tls.ts';
 
 /** Each peer needs two connections. Further connections are closed at once. */
 const connectionsMax = 128;
@@ -128,7 +128,7 @@ export class PeerServer {
     });
   }
 
-  #door({ source }: TlsOptions, serve: (socket: Socket) => void): TlsDoor {
+  #door({ source }: TlsOptions, serve: (socket: Socket) => void): TlsAcceptor {
     const onConnection = (socket: TLSSocket): void => {
       const member = memberIn(socket.getPeerX509Certificate()?.subjectAltName);
       socket.on('error', () => socket.destroy());
@@ -138,7 +138,7 @@ export class PeerServer {
       socket.once('close', () => this.#certified.delete(remote));
       serve(socket);
     };
-    return new TlsDoor({ source, callers: 'members', protocol: 'h2', onConnection });
+    return new TlsAcceptor({ source, callers: 'members', protocol: 'h2', onConnection });
   }
 
   #heard(call: Call): void {
@@ -148,7 +148,7 @@ export class PeerServer {
 }
 
 /** The response to a client that has connected to this port by mistake. */
-function misledClient(path: string, clientAddress: string): StreamRefusal | undefined {
+function misledClient(path: string, clientAddress: string): StreamRejection | undefined {
   if (!/^\/(?:rollcall\.v1|grpc\.health\.v1)\./.test(path)) return undefined;
   const where = clientAddress === '' ? 'another port of this member' : clientAddress;
   const message = `this is the peer port; clients connect to ${where}`;
@@ -218,7 +218,7 @@ function serveSnapshot(
   acceptor.snapshot(chunks, certified).then(
     (bytes) => answer(null, bytes),
     (error: unknown) => {
-      if (error instanceof PeerRefusal) answer(asServerError(error));
+      if (error instanceof PeerRejection) answer(asServerError(error));
       else crash(error);
     },
   );
@@ -232,12 +232,12 @@ function serveForm(
   try {
     answer(null, acceptor.form(call.request));
   } catch (error) {
-    if (error instanceof PeerRefusal) answer(asServerError(error));
+    if (error instanceof PeerRejection) answer(asServerError(error));
     else crash(error);
   }
 }
 
-function asServerError(refusal: PeerRefusal): ServerErrorResponse {
+function asServerError(refusal: PeerRejection): ServerErrorResponse {
   const metadata = new Metadata();
   if (refusal.refuser !== undefined) metadata.set(refuserHeader, asBuffer(refusal.refuser));
   return Object.assign(new Error(refusal.message), { code: status[refusal.code], details: refusal.message, metadata });

@@ -7,7 +7,7 @@ import type { IncomingBatches } from './incoming-batches.ts';
 import { decodeIdentity, encodeBatchHead, encodeIdentity, type PeerIdentity } from './peer-codec.ts';
 import { PeerGate, type StreamStage, type Verdict } from './peer-gate.ts';
 import { PeerLink } from './peer-link.ts';
-import { PeerRefusal, printable, type RefusalCounter, type RefusalReason } from './peer-refusal.ts';
+import { PeerRejection, printable, type RejectionCounter, type PeerRejectionReason } from './peer-rejection.ts';
 import type { PeerWire } from './peer-wire.ts';
 import { Peer, StreamEnds } from './peer.ts';
 import type { TransportLimits } from './transport-limits.ts';
@@ -18,7 +18,7 @@ export interface PeerTableOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly limits: TransportLimits;
-  readonly counter: RefusalCounter;
+  readonly counter: RejectionCounter;
   readonly handlers: TransportHandlers;
   /** Whether this member accepts a peer with this identity now. */
   readonly check: (identity: PeerIdentity, stage: StreamStage) => Verdict;
@@ -76,7 +76,7 @@ export class PeerTable {
     peer.incoming = stream;
     peer.ends.opened();
     // Order holds only within one stream, so nothing may arrive on the older one any more.
-    older?.refuse(new PeerRefusal('replaced', `member ${identity.memberId} opened a newer stream`));
+    older?.refuse(new PeerRejection('replaced', `member ${identity.memberId} opened a newer stream`));
     peer.callsAs(identity.boot);
     return encodeIdentity(this.gate.identityFor(identity.memberId));
   }
@@ -173,19 +173,19 @@ export class PeerTable {
    * Checks the identity of the member that has accepted our stream. An address may lead to another member, or to a copy
    * of the right one.
    */
-  #judgeAnswer(peer: MemberId, bytes: Uint8Array): PeerRefusal | undefined {
+  #judgeAnswer(peer: MemberId, bytes: Uint8Array): PeerRejection | undefined {
     try {
       const identity = decodeIdentity(bytes);
       const verdict = this.#options.check(identity, 'open');
       if (verdict.kind === 'refuse') return this.#counted(verdict.refusal);
       if (identity.memberId !== peer) {
         const text = `the address of member ${peer} leads to ${printable(identity.memberId)}`;
-        return this.#counted(new PeerRefusal('wrong-addressee', text));
+        return this.#counted(new PeerRejection('wrong-addressee', text));
       }
       this.learn(identity);
       return undefined;
     } catch (error) {
-      if (error instanceof WireError) return this.#counted(new PeerRefusal('malformed', error.message));
+      if (error instanceof WireError) return this.#counted(new PeerRejection('malformed', error.message));
       throw error;
     }
   }
@@ -195,7 +195,7 @@ export class PeerTable {
    * member with the same id.
    */
   #judgeRefusal(peer: MemberId, reason: string, bytes: Uint8Array): void {
-    const prefix = `${'removed' satisfies RefusalReason}: `;
+    const prefix = `${'removed' satisfies PeerRejectionReason}: `;
     if (this.#toldRemoved || !reason.startsWith(prefix)) return;
     try {
       if (!this.gate.isFrom(peer, decodeIdentity(bytes))) return;
@@ -207,7 +207,7 @@ export class PeerTable {
     this.#options.handlers.onRemoved(peer, reason.slice(prefix.length));
   }
 
-  #counted(refusal: PeerRefusal): PeerRefusal {
+  #counted(refusal: PeerRejection): PeerRejection {
     this.#options.counter.add(refusal.reason);
     return refusal;
   }

@@ -12,7 +12,7 @@ import {
   decodeSnapshotHead,
   encodeForm,
   encodeItems,
-  encodeSnapshotAnswer,
+  encodeSnapshotResponse,
   type PeerIdentity,
   type SnapshotHead,
 } from './peer-codec.ts';
@@ -20,7 +20,13 @@ import type { StreamStage, Verdict } from './peer-gate.ts';
 import { PeerTable } from './peer-table.ts';
 import type { Peer } from './peer.ts';
 import type { IncomingEvents, IncomingMessages, PeerWire, WireAcceptor } from './peer-wire.ts';
-import { type DropReason, PeerRefusal, printable, RefusalCounter, type RefusalReason } from './peer-refusal.ts';
+import {
+  type DropReason,
+  PeerRejection,
+  printable,
+  RejectionCounter,
+  type PeerRejectionReason,
+} from './peer-rejection.ts';
 import { messageOf, SnapshotChunks, sendSnapshot, unavailable } from './snapshot-transfer.ts';
 import type {
   Forwarded,
@@ -46,7 +52,7 @@ export class PeerTransport implements Transport {
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #limits: TransportLimits;
-  readonly #counter = new RefusalCounter();
+  readonly #counter = new RejectionCounter();
   /** All open streams, including those that have not sent a batch yet. */
   readonly #incoming = new Set<IncomingBatches>();
   #handlers: TransportHandlers | undefined;
@@ -65,7 +71,7 @@ export class PeerTransport implements Transport {
   }
 
   /** Rejections and dropped batches since the start, by reason. */
-  refusals(): ReadonlyMap<RefusalReason | DropReason, number> {
+  refusals(): ReadonlyMap<PeerRejectionReason | DropReason, number> {
     return this.#counter.all();
   }
 
@@ -187,7 +193,7 @@ export class PeerTransport implements Transport {
     const endMs = this.#clock.monotonicMs() + graceMs;
     await this.#drained(graceMs);
     for (const peer of this.#allPeers) peer.link.close();
-    for (const stream of this.#incoming) stream.refuse(new PeerRefusal('stopping', 'this member is stopping'));
+    for (const stream of this.#incoming) stream.refuse(new PeerRejection('stopping', 'this member is stopping'));
     await this.#wire.close(Math.max(0, endMs - this.#clock.monotonicMs()));
   }
 
@@ -224,13 +230,13 @@ export class PeerTransport implements Transport {
   #check(identity: PeerIdentity, stage: StreamStage, certified?: MemberId): Verdict {
     if (certified !== undefined && !certifies(certified, identity.memberId)) {
       const text = `the certificate is that of member ${certified}, the caller says ${printable(identity.memberId)}`;
-      return { kind: 'refuse', refusal: new PeerRefusal('wrong-certificate', text) };
+      return { kind: 'refuse', refusal: new PeerRejection('wrong-certificate', text) };
     }
     if (this.#stopping !== undefined) {
-      return { kind: 'refuse', refusal: new PeerRefusal('stopping', 'this member is stopping') };
+      return { kind: 'refuse', refusal: new PeerRejection('stopping', 'this member is stopping') };
     }
     if (this.#peers === undefined) {
-      return { kind: 'refuse', refusal: new PeerRefusal('not-ready', 'this member is still starting') };
+      return { kind: 'refuse', refusal: new PeerRejection('not-ready', 'this member is still starting') };
     }
     return this.#peers.gate.check(identity, stage);
   }
@@ -268,7 +274,7 @@ export class PeerTransport implements Transport {
   }
 
   /** This rejection concerns this member itself, so the owner must know. */
-  #tellOldCopy(refusal: PeerRefusal, identity: PeerIdentity | undefined): void {
+  #tellOldCopy(refusal: PeerRejection, identity: PeerIdentity | undefined): void {
     if (refusal.reason !== 'receiver-old-copy' || identity === undefined) return;
     this.#owner.onUnreachable(identity.memberId, refusal.message);
   }
@@ -277,10 +283,10 @@ export class PeerTransport implements Transport {
     const chunks = new SnapshotChunks(stream, this.#clock, this.#limits);
     try {
       const head = await this.#snapshotHead(chunks, certified);
-      if (this.#receivingSnapshot) throw new PeerRefusal('snapshot-busy', 'already receiving another snapshot');
+      if (this.#receivingSnapshot) throw new PeerRejection('snapshot-busy', 'already receiving another snapshot');
       this.#receivingSnapshot = true;
       try {
-        return encodeSnapshotAnswer(await this.#hand(head, chunks));
+        return encodeSnapshotResponse(await this.#hand(head, chunks));
       } finally {
         this.#receivingSnapshot = false;
       }
@@ -299,7 +305,7 @@ export class PeerTransport implements Transport {
         this.#tellOldCopy(verdict.refusal, head.identity);
         throw verdict.refusal;
       case 'drop':
-        throw new PeerRefusal('earlier-life', 'the snapshot is for an earlier boot of this member');
+        throw new PeerRejection('earlier-life', 'the snapshot is for an earlier boot of this member');
       case 'accept':
         break;
     }
@@ -317,20 +323,20 @@ export class PeerTransport implements Transport {
 
   #answerForm(request: Uint8Array): Uint8Array {
     try {
-      if (this.#stopping !== undefined) throw new PeerRefusal('stopping', 'this member is stopping');
+      if (this.#stopping !== undefined) throw new PeerRejection('stopping', 'this member is stopping');
       return encodeForm(this.#owner.onForm(decodeForm(request)));
     } catch (error) {
-      const refusal = error instanceof WireError ? new PeerRefusal('malformed', error.message) : error;
-      if (refusal instanceof PeerRefusal) this.#counter.add(refusal.reason);
+      const refusal = error instanceof WireError ? new PeerRejection('malformed', error.message) : error;
+      if (refusal instanceof PeerRejection) this.#counter.add(refusal.reason);
       throw refusal;
     }
   }
 }
 
 /** The rejection that the sender of a snapshot gets. A broken invariant is not sent to anyone. */
-function asRefusal(error: unknown): PeerRefusal {
-  if (error instanceof PeerRefusal) return error;
-  if (error instanceof WireError) return new PeerRefusal('malformed', error.message);
+function asRefusal(error: unknown): PeerRejection {
+  if (error instanceof PeerRejection) return error;
+  if (error instanceof WireError) return new PeerRejection('malformed', error.message);
   if (error instanceof InvariantError) throw error;
-  return new PeerRefusal('snapshot-refused', messageOf(error));
+  return new PeerRejection('snapshot-refused', messageOf(error));
 }

@@ -1,5 +1,5 @@
 import type { MemberId } from '../raft/types.ts';
-import type { PeerRefusal } from './peer-refusal.ts';
+import type { PeerRejection } from './peer-rejection.ts';
 import type { ProbeResult } from './types.ts';
 
 /**
@@ -69,10 +69,10 @@ export interface WireAcceptor {
   messages(stream: IncomingMessages): IncomingEvents;
   /**
    * A caller sends a snapshot. The iterator throws if the stream breaks; while nobody reads it, the sender waits.
-   * Resolves with the response, or rejects with PeerRefusal.
+   * Resolves with the response, or rejects with PeerRejection.
    */
   snapshot(chunks: AsyncIterable<Uint8Array>, certified?: MemberId): Promise<Uint8Array>;
-  /** Throws PeerRefusal. */
+  /** Throws PeerRejection. */
   form(request: Uint8Array): Uint8Array;
 }
 
@@ -82,7 +82,7 @@ export interface IncomingMessages {
   /** Accepts the stream with this member's encoded PeerIdentity. Call it only once. */
   accept(identity: Uint8Array): void;
   /** Ends the stream with a reason. Nothing more arrives from it. */
-  refuse(refusal: PeerRefusal): void;
+  refuse(refusal: PeerRejection): void;
 }
 
 export interface IncomingEvents {

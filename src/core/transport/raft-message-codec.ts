@@ -4,7 +4,7 @@ import {
   bool,
   bytes,
   list,
-  mark,
+  trueFlag,
   type ProtoMessage,
   protoMessage,
   string,
@@ -37,7 +37,7 @@ type Kind = SentMessage['kind'];
 type Body<K extends Kind> = Omit<Extract<Message, { readonly kind: K }>, keyof Head | 'kind'>;
 
 const readContext = protoMessage<ReadContext>(
-  { member: id(1), boot: uint(2), counter: uint(3), patient: mark(4) },
+  { member: id(1), boot: uint(2), counter: uint(3), patient: trueFlag(4) },
   ({ boot, member }, { offset }) => {
     // Rejects empty elements: a few bytes on the wire would become many objects in memory.
     if (member === '' || boot === 0) throw new WireError('read context without member or boot', offset);
@@ -56,7 +56,7 @@ const bodies: { readonly [K in Kind]: ProtoMessage<Body<K>> } = {
     preVote: bool(1),
     lastIndex: uint(2),
     lastTerm: uint(3),
-    transfer: mark(4),
+    transfer: trueFlag(4),
   }),
   'vote-reply': protoMessage({ preVote: bool(1), granted: bool(2) }),
   append: protoMessage<Body<'append'>>(

@@ -5,7 +5,7 @@ import { RollcallError } from '../../base/errors.ts';
 import { WireError } from '../../base/encoding/wire-reader.ts';
 import type { TransportLimits } from './transport-limits.ts';
 import {
-  decodeSnapshotAnswer,
+  decodeSnapshotResponse,
   decodeSnapshotBody,
   encodeSnapshotBody,
   encodeSnapshotHead,
@@ -13,7 +13,7 @@ import {
   snapshotEnd,
 } from './peer-codec.ts';
 import type { OutgoingSnapshot } from './peer-wire.ts';
-import { PeerRefusal } from './peer-refusal.ts';
+import { PeerRejection } from './peer-rejection.ts';
 
 const retryAfterMs = 500;
 
@@ -50,7 +50,7 @@ export async function sendSnapshot(
     }
     await stream.write(snapshotEnd);
     watch.expect('no answer to the snapshot', limits.snapshotAnswerMsMax);
-    return decodeSnapshotAnswer(await stream.finish());
+    return decodeSnapshotResponse(await stream.finish());
   } catch (error) {
     stream.abort('aborted by the sender');
     if (error instanceof SourceFailure) throw error.cause;
@@ -91,12 +91,12 @@ export class SnapshotChunks {
     this.#limits = limits;
   }
 
-  /** Returns the bytes of the next chunk. Throws PeerRefusal, or what the stream throws. */
+  /** Returns the bytes of the next chunk. Throws PeerRejection, or what the stream throws. */
   async next(withinMs: number): Promise<Uint8Array> {
     let timer: Timer | undefined;
     const late = new Promise<never>((_resolve, reject) => {
       timer = this.#clock.setTimer(withinMs, () => {
-        reject(new PeerRefusal('no-first-batch', `no chunk of the snapshot within ${withinMs} ms`));
+        reject(new PeerRejection('no-first-batch', `no chunk of the snapshot within ${withinMs} ms`));
       });
     });
     try {
@@ -124,7 +124,7 @@ export class SnapshotChunks {
       return decodeSnapshotBody(await this.next(this.#limits.snapshotStallMsMax));
     } catch (error) {
       if (error instanceof RollcallError) throw error;
-      if (error instanceof WireError) throw new PeerRefusal('malformed', error.message);
+      if (error instanceof WireError) throw new PeerRejection('malformed', error.message);
       throw unavailable(`snapshot interrupted: ${messageOf(error)}`, error);
     }
   }

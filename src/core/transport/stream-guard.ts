@@ -5,7 +5,7 @@ import { assert } from '../../base/assert.ts';
 type StreamHandler = (extraInterceptors: unknown, stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void;
 type SessionHandler = (http2Server: unknown) => (session: ServerHttp2Session) => void;
 /** The status of a call that is rejected before anything of it is read. */
-export interface StreamRefusal {
+export interface StreamRejection {
   readonly code: status;
   readonly message: string;
 }
@@ -24,8 +24,11 @@ type PingCallback = (error: Error | null, durationMs: number, payload: Buffer) =
  */
 export function guardStreams(
   server: Server,
-  refusal: (path: string, stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => StreamRefusal | undefined = () =>
-    undefined,
+  refusal: (
+    path: string,
+    stream: ServerHttp2Stream,
+    headers: IncomingHttpHeaders,
+  ) => StreamRejection | undefined = () => undefined,
 ): void {
   const guarded = server as unknown as { _streamHandler?: StreamHandler };
   const original = guarded._streamHandler;
@@ -80,7 +83,7 @@ export function guardSessions(server: Server): void {
   };
 }
 
-function refuse(stream: ServerHttp2Stream, { code, message }: StreamRefusal): void {
+function refuse(stream: ServerHttp2Stream, { code, message }: StreamRejection): void {
   stream.on('error', ignore);
   stream.respond(
     {

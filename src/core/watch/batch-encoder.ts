@@ -3,7 +3,7 @@ import type { RollcallError } from '../../base/errors.ts';
 import { encodeRpcStatus, shortened } from '../../base/encoding/rpc-status.ts';
 import { type Uint64, WireWriter } from '../../base/encoding/wire-writer.ts';
 import type { ChangeEvent, InstanceName, RemovalCause } from '../state-machine/types.ts';
-import type { EventKind } from './judge.ts';
+import type { EventKind } from './classify-event.ts';
 import { incarnationOf } from './view-reader.ts';
 
 // Encodes WatchResponse and WatchEvent of proto/rollcall/v1/registry.proto field by field. An event is encoded once for

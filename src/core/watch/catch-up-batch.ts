@@ -6,7 +6,7 @@ import type { ChangeEvent, InstanceName } from '../state-machine/types.ts';
 import type { BatchHeader, BatchKind } from './batch-encoder.ts';
 import { encodeBody, encodeHead, joined } from './batch-encoder.ts';
 import { GoneParts } from './gone-parts.ts';
-import { judge } from './judge.ts';
+import { classifyEvent } from './classify-event.ts';
 import { PutParts } from './put-parts.ts';
 import type { Scope } from './scope.ts';
 import { instanceKey } from './scope.ts';
@@ -150,7 +150,7 @@ export class CatchUpBatch {
    * instance was read.
    */
   fix(event: ChangeEvent): void {
-    if (this.reader.kind === 'all' && judge(event, this.subject.matcher) === undefined) return;
+    if (this.reader.kind === 'all' && classifyEvent(event, this.subject.matcher) === undefined) return;
     const key = instanceKey(event.name.service, event.name.id);
     this.#fixes.delete(key);
     this.#fixes.set(key, event);

@@ -2,14 +2,14 @@ import { assert } from '../../base/assert.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 import type { ChangeEvent } from '../state-machine/types.ts';
 import { envelopeBytesMax } from './batch-encoder.ts';
-import type { WatchBounds } from './watch-bounds.ts';
+import type { WatchHubLimits } from './watch-limits.ts';
 import type { ChangeLog } from './change-log.ts';
 import type { BatchHolder, InstanceReader, BatchSubject } from './catch-up-batch.ts';
 import { CatchUpBatch } from './catch-up-batch.ts';
 import { ChangesReader, SnapshotReader } from './instance-readers.ts';
-import { judge } from './judge.ts';
+import { classifyEvent } from './classify-event.ts';
 import { ScopeMap } from './scope.ts';
-import type { TurnWork } from './turn-work.ts';
+import type { TurnBudget } from './turn-budget.ts';
 
 /** The cost of an empty read, in bytes of work. */
 const readWorkBytes = 1_024;
@@ -38,8 +38,8 @@ export interface CacheSource {
  */
 export class CatchUpCache {
   readonly #source: CacheSource;
-  readonly #work: TurnWork;
-  readonly #bounds: WatchBounds;
+  readonly #work: TurnBudget;
+  readonly #bounds: WatchHubLimits;
   readonly #partBytesMax: number;
   readonly #chunkBytesMax: number;
   /** The newest batch of each key, complete or not. Least recently used first. */
@@ -56,7 +56,7 @@ export class CatchUpCache {
   /** Total size of complete batches without readers. */
   #cachedBytes = 0;
 
-  constructor(source: CacheSource, work: TurnWork, bounds: WatchBounds) {
+  constructor(source: CacheSource, work: TurnBudget, bounds: WatchHubLimits) {
     this.#source = source;
     this.#work = work;
     this.#bounds = bounds;
@@ -116,7 +116,7 @@ export class CatchUpCache {
   touched(batch: CatchUpBatch, event: ChangeEvent): void {
     if (!batch.complete) {
       if (batch.begun) batch.fix(event);
-    } else if (this.#newest.get(batch.key) === batch && judge(event, batch.subject.matcher) !== undefined) {
+    } else if (this.#newest.get(batch.key) === batch && classifyEvent(event, batch.subject.matcher) !== undefined) {
       this.#outdate(batch);
     }
   }

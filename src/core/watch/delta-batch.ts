@@ -3,7 +3,7 @@ import { type Uint64, WireWriter } from '../../base/encoding/wire-writer.ts';
 import type { ChangeEvent } from '../state-machine/types.ts';
 import type { BatchHeader } from './batch-encoder.ts';
 import { encodeBody, encodeHead, headBytesMax, joined, writeEvent } from './batch-encoder.ts';
-import type { EventKind } from './judge.ts';
+import type { EventKind } from './classify-event.ts';
 
 /** The responses to one watch for one batch, in order. */
 type Responses = readonly Uint8Array[];
@@ -16,7 +16,7 @@ export class DeltaBatch {
   readonly to: number;
   /** Maximum total size of the responses to one watch. */
   readonly bytes: number;
-  /** The number of queues that hold it. Only BacklogRoom changes it. */
+  /** The number of queues that hold it. Only BacklogBudget changes it. */
   waiting = 0;
   readonly #bodies: readonly Uint8Array[];
   /** By the previous revision of the watch, then by its id. Kept only while the live watches get the batch. */

@@ -1,12 +1,12 @@
 import type { DueWheel } from '../../base/due-wheel.ts';
 import type { RollcallError } from '../../base/errors.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
-import type { BacklogRoom } from './backlog-room.ts';
+import type { BacklogBudget } from './backlog-budget.ts';
 import type { BatchHeader } from './batch-encoder.ts';
-import type { WatchBounds } from './watch-bounds.ts';
+import type { WatchHubLimits } from './watch-limits.ts';
 import type { ChangeLogs } from './change-logs.ts';
 import type { CatchUpCache } from './catch-up-cache.ts';
-import type { TurnWork } from './turn-work.ts';
+import type { TurnBudget } from './turn-budget.ts';
 import type { HubWatch } from './hub-watch.ts';
 import type { WatchIndex } from './watch-index.ts';
 
@@ -16,13 +16,13 @@ export interface Flushable {
 }
 
 export interface HubParts {
-  readonly bounds: WatchBounds;
+  readonly bounds: WatchHubLimits;
   readonly index: WatchIndex<HubWatch>;
   readonly cache: CatchUpCache;
   readonly logs: ChangeLogs;
-  readonly room: BacklogRoom;
+  readonly room: BacklogBudget;
   readonly wheel: DueWheel<HubWatch>;
-  readonly work: TurnWork;
+  readonly work: TurnBudget;
   readonly counters: {
     resets: number;
     batches: number;

@@ -1,7 +1,7 @@
 import { assert, must } from '../../base/assert.ts';
 import type { DueEntry } from '../../base/due-wheel.ts';
 import type { Uint64 } from '../../base/encoding/wire-writer.ts';
-import type { BacklogRoom } from './backlog-room.ts';
+import type { BacklogBudget } from './backlog-budget.ts';
 import type { ChangeLog, LogUser } from './change-log.ts';
 import type { CatchUpBatch, BatchHolder } from './catch-up-batch.ts';
 import type { DeltaBatch } from './delta-batch.ts';
@@ -67,7 +67,7 @@ export class HubWatch implements BatchHolder, DueEntry, LogUser {
   sentMs = 0;
   slot: number | undefined = undefined;
 
-  readonly #room: BacklogRoom;
+  readonly #room: BacklogBudget;
   #queue: DeltaBatch[] = [];
   /** The index of the first batch in the queue. */
   #first = 0;
@@ -77,7 +77,7 @@ export class HubWatch implements BatchHolder, DueEntry, LogUser {
   #partsSent = 0;
   #ending: Uint8Array | undefined;
 
-  constructor(spec: WatchSpec, owner: WatchOwner, index: WatchIndex<HubWatch>, room: BacklogRoom) {
+  constructor(spec: WatchSpec, owner: WatchOwner, index: WatchIndex<HubWatch>, room: BacklogBudget) {
     this.spec = spec;
     this.id = spec.watchId;
     this.progressIntervalMs = spec.progressIntervalMs;

@@ -6,7 +6,7 @@ import { DeltaBuilder } from './delta-batch.ts';
 import { envelopeBytesMax } from './batch-encoder.ts';
 import type { HubParts } from './hub-parts.ts';
 import { pieceWorkBytes } from './hub-parts.ts';
-import { judge } from './judge.ts';
+import { classifyEvent } from './classify-event.ts';
 import { covers } from './scope.ts';
 import type { HubWatch } from './hub-watch.ts';
 
@@ -149,7 +149,7 @@ export class WatchCatchUp {
       }
       looked++;
       last = event.revision;
-      const kind = covers(group, event.name.service) ? judge(event, group.matcher) : undefined;
+      const kind = covers(group, event.name.service) ? classifyEvent(event, group.matcher) : undefined;
       if (kind === undefined) continue;
       builder.add(event, kind);
       if (builder.closed > 0) break;

@@ -4,11 +4,11 @@ import { DueWheel } from '../../base/due-wheel.ts';
 import { internalError, RollcallError } from '../../base/errors.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 import type { ChangeEvent } from '../state-machine/types.ts';
-import { BacklogRoom } from './backlog-room.ts';
+import { BacklogBudget } from './backlog-budget.ts';
 import type { BatchHeader } from './batch-encoder.ts';
 import { envelopeBytesMax } from './batch-encoder.ts';
-import type { WatchBounds } from './watch-bounds.ts';
-import { watchBounds } from './watch-bounds.ts';
+import type { WatchHubLimits } from './watch-limits.ts';
+import { watchHubLimits } from './watch-limits.ts';
 import { ChangeLogs } from './change-logs.ts';
 import type { CatchUpBatch } from './catch-up-batch.ts';
 import { CatchUpCache } from './catch-up-cache.ts';
@@ -16,10 +16,10 @@ import type { DeltaBatch } from './delta-batch.ts';
 import { DeltaBuilder } from './delta-batch.ts';
 import type { HubParts, Flushable } from './hub-parts.ts';
 import { serviceKey } from './scope.ts';
-import { TurnWork } from './turn-work.ts';
+import { TurnBudget } from './turn-budget.ts';
 import type { StreamOpener, WatchCounts, WatchProgress, WatchSink, WatchStream, WatchTurn } from './types.ts';
 import type { HubWatch } from './hub-watch.ts';
-import type { JudgedEvent, WatchGroup } from './watch-index.ts';
+import type { ClassifiedEvent, WatchGroup } from './watch-index.ts';
 import { WatchIndex } from './watch-index.ts';
 import { HubStream } from './hub-stream.ts';
 
@@ -36,7 +36,7 @@ export interface WatchHubOptions {
   readonly hasFallbacks?: () => boolean;
   /** A response could not be encoded, and its watches end. Default: the error is thrown. */
   readonly onError?: ((error: unknown) => void) | undefined;
-  readonly bounds?: Partial<WatchBounds>;
+  readonly bounds?: Partial<WatchHubLimits>;
 }
 
 /**
@@ -54,16 +54,16 @@ export interface WatchHubOptions {
  */
 export class WatchHub {
   readonly #options: WatchHubOptions;
-  readonly #bounds: WatchBounds;
+  readonly #bounds: WatchHubLimits;
   readonly #index = new WatchIndex<HubWatch>();
   readonly #streams = new Set<HubStream>();
   /** Streams that continue in a later turn, oldest request first. */
   readonly #later = new Set<Flushable>();
   readonly #cache: CatchUpCache;
   readonly #logs: ChangeLogs;
-  readonly #room: BacklogRoom;
+  readonly #room: BacklogBudget;
   readonly #wheel: DueWheel<HubWatch>;
-  readonly #work: TurnWork;
+  readonly #work: TurnBudget;
   readonly #counters = { resets: 0, batches: 0, coalesced: 0, behind: 0 };
   readonly #parts: HubParts;
   #served: number;
@@ -75,15 +75,15 @@ export class WatchHub {
   constructor(options: WatchHubOptions) {
     const { clock, state } = options;
     this.#options = options;
-    this.#bounds = { ...watchBounds, ...options.bounds };
+    this.#bounds = { ...watchHubLimits, ...options.bounds };
     this.#served = state().position.revision;
     const served = (): number => this.#served;
     const nowMs = (): number => clock.monotonicMs();
     this.#wheel = new DueWheel(clock, (watch) => this.#mark(watch));
-    this.#work = new TurnWork(clock, this.#bounds.turnWorkBytesMax, () => this.#goOn());
+    this.#work = new TurnBudget(clock, this.#bounds.turnWorkBytesMax, () => this.#goOn());
     this.#cache = new CatchUpCache({ state, served, nowMs }, this.#work, this.#bounds);
     this.#logs = new ChangeLogs(this.#bounds.changedKeysBytesMax, this.#served);
-    this.#room = new BacklogRoom(this.#bounds.backlogsBytesMax);
+    this.#room = new BacklogBudget(this.#bounds.backlogsBytesMax);
 
     this.#parts = {
       bounds: this.#bounds,
@@ -246,7 +246,7 @@ export class WatchHub {
     return touched;
   }
 
-  #deliver(group: WatchGroup<HubWatch>, events: readonly JudgedEvent[]): void {
+  #deliver(group: WatchGroup<HubWatch>, events: readonly ClassifiedEvent[]): void {
     const batches = this.#encode(events, this.#served);
     const firstRevision = events[0]?.event.revision ?? 0;
     const nowMs = this.#options.clock.monotonicMs();
@@ -258,12 +258,12 @@ export class WatchHub {
   }
 
   /** The watch began when the state was ahead of the turns. It gets only the events that it has not seen. */
-  #deliverRest(watch: HubWatch, events: readonly JudgedEvent[], nowMs: number): void {
+  #deliverRest(watch: HubWatch, events: readonly ClassifiedEvent[], nowMs: number): void {
     const rest = events.filter(({ event }) => event.revision > watch.coveredTo);
     if (rest.length > 0) watch.owner.deliver(watch, this.#encode(rest, this.#served), nowMs);
   }
 
-  #encode(events: readonly JudgedEvent[], to: number): DeltaBatch[] {
+  #encode(events: readonly ClassifiedEvent[], to: number): DeltaBatch[] {
     const builder = new DeltaBuilder(this.#bounds.partBytesMax - envelopeBytesMax);
     for (const { event, kind } of events) builder.add(event, kind);
     return builder.finish(to, this.#header(false));

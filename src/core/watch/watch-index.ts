@@ -1,12 +1,12 @@
 import type { ViewMatcher } from '../filter/types.ts';
 import type { ChangeEvent } from '../state-machine/types.ts';
-import type { EventKind } from './judge.ts';
-import { judge } from './judge.ts';
+import type { EventKind } from './classify-event.ts';
+import { classifyEvent } from './classify-event.ts';
 import type { Scope } from './scope.ts';
 import { ScopeMap, scopeKey } from './scope.ts';
 
 /** A change, and its kind for one group. */
-export interface JudgedEvent {
+export interface ClassifiedEvent {
   readonly event: ChangeEvent;
   readonly kind: EventKind;
 }
@@ -23,7 +23,7 @@ export class WatchGroup<Watch> implements Scope {
   /** The watches that get the changes of each turn. */
   readonly live = new Set<Watch>();
   /** The relevant events of the present turn. */
-  #pending: JudgedEvent[] = [];
+  #pending: ClassifiedEvent[] = [];
 
   constructor(key: string, scope: Scope, matcher: ViewMatcher) {
     this.key = key;
@@ -35,11 +35,11 @@ export class WatchGroup<Watch> implements Scope {
 
   /** Returns true for the first relevant event of a turn. */
   note(event: ChangeEvent): boolean {
-    const kind = judge(event, this.matcher);
+    const kind = classifyEvent(event, this.matcher);
     return kind !== undefined && this.#pending.push({ event, kind }) === 1;
   }
 
-  takePending(): readonly JudgedEvent[] {
+  takePending(): readonly ClassifiedEvent[] {
     const pending = this.#pending;
     this.#pending = [];
     return pending;

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import * as z from 'zod';
 import { FileError, textOf } from '../../base/text/file-text.ts';
-import { insteadOf } from '../../base/text/nearest-name.ts';
+import { unknownKeyHint } from '../../base/text/nearest-name.ts';
 import { readYaml, type YamlDocument } from '../../base/text/yaml-text.ts';
 import { needsQuotes } from './config-fields.ts';
 
@@ -56,7 +56,7 @@ export function problemsOf(error: z.ZodError, document: YamlDocument, schema: z.
   return error.issues.flatMap((issue): ConfigProblem[] => {
     const path = issue.path.map((part) => (typeof part === 'number' ? part : String(part)));
     if (issue.code === 'unrecognized_keys') {
-      const instead = (key: string): string => insteadOf(key, keyNamesBelow(path, schema));
+      const instead = (key: string): string => unknownKeyHint(key, keyNamesBelow(path, schema));
       return issue.keys.map((key) => ({
         path: [...path, key],
         text: `is not a configuration key; ${instead(key)}`,

@@ -6,7 +6,7 @@ import type { Clock } from '../../base/clock.ts';
 import { internalError, RollcallError, type StatusCode } from '../../base/errors.ts';
 import { httpStatuses } from '../../base/net/http-statuses.ts';
 import { Quotas } from '../../base/limits/shared-quota.ts';
-import { firstBytes, TlsDoor, tlsHandshake, type ClientTlsOptions, mayBePlaintext } from '../net/tls.ts';
+import { firstBytes, TlsAcceptor, tlsHandshake, type ClientTlsOptions, mayBePlaintext } from '../net/tls.ts';
 import { type Page, type Route, textType } from './routes.ts';
 import { sendPage } from './send-page.ts';
 
@@ -146,7 +146,7 @@ export class HttpServer {
 
   async #page(request: IncomingMessage, route: Route | undefined): Promise<Page> {
     const { admit, routes } = this.#options;
-    const { methods = readMethods, refusal = refusalPage } = route ?? {};
+    const { methods = readMethods, refusal = rejectionPage } = route ?? {};
     try {
       await admit?.(request, route);
       if (!methods.includes(request.method ?? '')) {
@@ -164,7 +164,7 @@ export class HttpServer {
 }
 
 /** Returns undefined if the error is an internal error rather than a rejection. */
-function refusalPage({ code, message, retryAfterMs }: RollcallError): Page | undefined {
+function rejectionPage({ code, message, retryAfterMs }: RollcallError): Page | undefined {
   if (!refusals.has(code)) return undefined;
   const status = httpStatuses[code];
   const headers: Record<string, string> = {};
@@ -183,7 +183,7 @@ function secure(server: Server, { tls, clock, onConnection }: HttpServerOptions,
     onConnection?.(socket);
     serve.call(server, socket);
   };
-  const door = new TlsDoor({ source: tls.source, callers: 'clients', protocol: 'http/1.1', onConnection: hand });
+  const door = new TlsAcceptor({ source: tls.source, callers: 'clients', protocol: 'http/1.1', onConnection: hand });
   server.on('connection', (socket: Socket) => {
     firstBytes(socket, { clock, count: 1, withinMs: silentMsMax }, ([byte]) => {
       if (byte === tlsHandshake) door.take(socket);

@@ -24,9 +24,9 @@ export interface TlsSource {
  *
  * @param listener `isWithdrawn` means that a CA was removed. Open connections still have the identity it certified.
  */
-export function onAuthorities(
+export function onCaChange(
   source: TlsSource,
-  callers: TlsDoorOptions['callers'],
+  callers: TlsAcceptorOptions['callers'],
   listener: (isWithdrawn: boolean) => void,
 ): void {
   const present = (): readonly string[] => {
@@ -57,11 +57,11 @@ const handshakeMsMax = 5_000;
 export const tlsHandshake = 0x16;
 
 /** A resumed session still counts as authorised after its certificate has expired, so check the dates. */
-export function isInForce({ validFrom, validTo }: X509Certificate, wallMs: number): boolean {
+export function isWithinValidity({ validFrom, validTo }: X509Certificate, wallMs: number): boolean {
   return Date.parse(validFrom) <= wallMs && wallMs < Date.parse(validTo);
 }
 
-export interface TlsDoorOptions {
+export interface TlsAcceptorOptions {
   readonly source: TlsSource;
   /** `members`: the handshake fails without a member's certificate. `clients`: the owner checks the caller. */
   readonly callers: 'members' | 'clients';
@@ -73,12 +73,12 @@ export interface TlsDoorOptions {
  * Performs the TLS handshake on connections that another server accepted. Closes them when a CA is removed, so that
  * callers must reconnect with a certificate from a remaining CA.
  */
-export class TlsDoor {
+export class TlsAcceptor {
   readonly #server: Server;
   /** Each connection as accepted, and again after its handshake. */
   readonly #sockets = new Set<Socket>();
 
-  constructor({ source, callers, protocol, onConnection }: TlsDoorOptions) {
+  constructor({ source, callers, protocol, onConnection }: TlsAcceptorOptions) {
     const context = (): object => {
       const { certificate, key, clientAuthorities, memberAuthorities } = source.material;
       return { cert: certificate, key, ca: [...(callers === 'members' ? memberAuthorities : clientAuthorities)] };
@@ -99,7 +99,7 @@ export class TlsDoor {
     );
     this.#server.on('tlsClientError', (_error, socket) => socket.destroy());
     source.onChange(() => this.#server.setSecureContext(context()));
-    onAuthorities(source, callers, (isWithdrawn) => {
+    onCaChange(source, callers, (isWithdrawn) => {
       for (const socket of this.#sockets) {
         // An untrusted caller may have a certificate from the new CA.
         if (isWithdrawn || (socket instanceof TLSSocket && !socket.authorized)) socket.destroy();

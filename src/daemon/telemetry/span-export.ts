@@ -3,11 +3,11 @@ import { W3CTraceContextPropagator } from '@opentelemetry/core';
 import { OTLPTraceExporter } from '@opentelemetry/exporter-trace-otlp-proto';
 import { resourceFromAttributes } from '@opentelemetry/resources';
 import { AlwaysOffSampler, AlwaysOnSampler, type Sampler, TracerProvider } from '@opentelemetry/sdk-trace';
-import { CallSpan, spanKinds, type SpanSource, type SpanTools, type TakenCall } from '../../base/call-span.ts';
+import { CallSpan, spanKinds, type SpanSource, type SpanTools, type IncomingCall } from '../../base/call-span.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { TokenBucket } from '../../base/limits/token-bucket.ts';
-import { spanBounds, SpanQueue } from './span-queue.ts';
+import { spanLimits, SpanQueue } from './span-queue.ts';
 
 /** The key `tracing` of members and gateways. */
 export interface TracingSettings {
@@ -25,7 +25,7 @@ export interface SpanExportOptions {
   readonly random: Random;
   /** @param cause `rate`: above `callsPerSecondMax`. `queue`: the collector is slow. `collector`: it fails. */
   readonly onDropped: (cause: 'rate' | 'queue' | 'collector', spans: number) => void;
-  /** At most once in `spanBounds.pauseMs`. */
+  /** At most once in `spanLimits.pauseMs`. */
   readonly onFailed: (message: string, error: unknown) => void;
 }
 
@@ -44,7 +44,7 @@ export class SpanExport implements SpanSource {
 
   constructor(options: SpanExportOptions) {
     const { clock, onDropped, resource, settings } = (this.#options = options);
-    const exporter = new OTLPTraceExporter({ url: settings.endpoint, timeoutMillis: spanBounds.exportMsMax });
+    const exporter = new OTLPTraceExporter({ url: settings.endpoint, timeoutMillis: spanLimits.exportMsMax });
     const onFailed = (error: unknown): void =>
       options.onFailed('cannot export spans: start the collector, or correct tracing.endpoint', error);
     const queue = (this.#queue = new SpanQueue({ exporter, clock, onDropped, onFailed }));
@@ -64,7 +64,7 @@ export class SpanExport implements SpanSource {
     this.#buckets = { known: bucket(), others: bucket() };
   }
 
-  begin(call: TakenCall): CallSpan | undefined {
+  begin(call: IncomingCall): CallSpan | undefined {
     const { isKnown, isStream = false, name } = call;
     const parent = propagator.extract(ROOT_CONTEXT, call, defaultTextMapGetter);
     const flags = trace.getSpanContext(parent)?.traceFlags;

@@ -1,7 +1,7 @@
 import type { ReadableSpan, SpanExporter, SpanProcessor } from '@opentelemetry/sdk-trace';
 import type { Clock, Timer } from '../../base/clock.ts';
 
-export const spanBounds = {
+export const spanLimits = {
   /** Spans that wait for the collector. */
   queuedMax: 4_096,
   /** Encoding a full batch blocks the event loop for a few milliseconds. */
@@ -42,9 +42,9 @@ export class SpanQueue implements SpanProcessor {
   onEnd(span: ReadableSpan): void {
     const { clock, onDropped } = this.#options;
     if (this.isPaused) return onDropped('collector', 1);
-    if (this.#queued.length >= spanBounds.queuedMax) return onDropped('queue', 1);
-    if (this.#queued.push(span) === spanBounds.batchMax) clock.nextTurn(() => void this.forceFlush());
-    this.#timer ??= clock.setTimer(spanBounds.gatherMs, () => void this.forceFlush(), { unref: true });
+    if (this.#queued.length >= spanLimits.queuedMax) return onDropped('queue', 1);
+    if (this.#queued.push(span) === spanLimits.batchMax) clock.nextTurn(() => void this.forceFlush());
+    this.#timer ??= clock.setTimer(spanLimits.gatherMs, () => void this.forceFlush(), { unref: true });
   }
 
   /** Never rejects. */
@@ -63,14 +63,14 @@ export class SpanQueue implements SpanProcessor {
   async #send(): Promise<void> {
     const { clock, exporter, onDropped, onFailed } = this.#options;
     while (this.#queued.length > 0) {
-      const batch = this.#queued.splice(0, spanBounds.batchMax);
+      const batch = this.#queued.splice(0, spanLimits.batchMax);
       const { code, error } = await new Promise<{ code: number; error?: unknown }>((resolve) =>
         exporter.export(batch, resolve),
       );
       if (code === 0) continue;
       onDropped('collector', batch.length + this.#queued.length);
       this.#queued = [];
-      this.#pausedUntilMs = clock.monotonicMs() + spanBounds.pauseMs;
+      this.#pausedUntilMs = clock.monotonicMs() + spanLimits.pauseMs;
       onFailed(error);
     }
     this.#sending = undefined;

@@ -1,5 +1,12 @@
 import { isLoopback } from '../../base/net/loopback.ts';
-import { type Answer, type Area, type Asked, need, PlainText, Unknown } from './asked.ts';
+import {
+  type ConsulResponse,
+  type PathHandler,
+  type ConsulRequest,
+  requireMethod,
+  PlainText,
+  NotFound,
+} from './request.ts';
 import { fieldsOf } from './body.ts';
 import { checkedStatus } from './registrations/check-definition.ts';
 import { filterFor } from './filter.ts';
@@ -10,7 +17,7 @@ import type { Registered } from './registrations/registered.ts';
 import type { AgentCaller, Registrations } from './registrations/registrations.ts';
 import type { ServiceReads } from './service-reads.ts';
 import { isOfService, sample, type Service, type ServiceEntry, worstOf } from './shapes.ts';
-import type { Status } from './registrations/written.ts';
+import type { Status } from './registrations/consul-fields.ts';
 
 export interface AgentParts {
   readonly members: Members;
@@ -31,14 +38,14 @@ const statusCodes = { passing: 200, warning: 429, critical: 503 } as const;
  * Serves `agent/`. Rollcall has no agents: a caller on a member's machine belongs to that member's node, and any other
  * caller to a node named after its address.
  */
-export class Agent implements Area {
+export class Agent implements PathHandler {
   readonly #parts: AgentParts;
 
   constructor(parts: AgentParts) {
     this.#parts = parts;
   }
 
-  async answer(asked: Asked, path: string): Promise<Answer | undefined> {
+  async answer(asked: ConsulRequest, path: string): Promise<ConsulResponse | undefined> {
     const { members } = this.#parts;
     const [area = '', kind = '', ...rest] = path.split('/');
     const id = rest.join('/');
@@ -58,12 +65,12 @@ export class Agent implements Area {
     return undefined;
   }
 
-  async #read(asked: Asked, read: () => unknown): Promise<Answer> {
-    need('GET', asked);
+  async #read(asked: ConsulRequest, read: () => unknown): Promise<ConsulResponse> {
+    requireMethod('GET', asked);
     return { body: await read() };
   }
 
-  async #services(asked: Asked): Promise<Answer> {
+  async #services(asked: ConsulRequest): Promise<ConsulResponse> {
     const filter = filterFor(asked.parameters, serviceOf(sample));
     const body = LazyJson.object(await this.#own(asked), (entry) =>
       [entry]
@@ -75,7 +82,7 @@ export class Agent implements Area {
     return this.#read(asked, () => body);
   }
 
-  async #checks(asked: Asked): Promise<Answer> {
+  async #checks(asked: ConsulRequest): Promise<ConsulResponse> {
     const filter = filterFor(asked.parameters, sample.Checks[0]);
     // Consul's agents do not list the check of their own machine.
     const body = LazyJson.object(await this.#own(asked), ({ Checks: checks }) =>
@@ -84,56 +91,56 @@ export class Agent implements Area {
     return this.#read(asked, () => body);
   }
 
-  async #one(asked: Asked, id: string): Promise<object> {
+  async #one(asked: ConsulRequest, id: string): Promise<object> {
     const { registrations, services } = this.#parts;
     services.authorizeList(asked.caller);
     const name = await registrations.readable(id, this.#agentOf(asked));
     const [entry] = services.own([name], asked.caller);
-    if (entry === undefined) throw new Unknown(`Unknown service ID ${JSON.stringify(id)}`);
+    if (entry === undefined) throw new NotFound(`Unknown service ID ${JSON.stringify(id)}`);
     return serviceOf(entry);
   }
 
-  async #register(asked: Asked): Promise<Answer> {
-    need('PUT', asked);
+  async #register(asked: ConsulRequest): Promise<ConsulResponse> {
+    requireMethod('PUT', asked);
     const fields = await fieldsOf(asked.request, bodyBytesMax);
     const replacesChecks = asked.parameters.flag('replace-existing-checks');
     await this.#parts.registrations.register(fields, replacesChecks, this.#agentOf(asked));
     return { body: undefined };
   }
 
-  async #registerCheck(asked: Asked): Promise<Answer> {
-    need('PUT', asked);
+  async #registerCheck(asked: ConsulRequest): Promise<ConsulResponse> {
+    requireMethod('PUT', asked);
     const fields = await fieldsOf(asked.request, bodyBytesMax);
     if (fields.text('Name') === '') throw new BadRequest('Missing check name');
     await this.#parts.registrations.registerCheck(fields, this.#agentOf(asked));
     return { body: undefined };
   }
 
-  async #changeService(asked: Asked, kind: string, id: string): Promise<Answer | undefined> {
+  async #changeService(asked: ConsulRequest, kind: string, id: string): Promise<ConsulResponse | undefined> {
     const { registrations } = this.#parts;
     const { parameters } = asked;
     if (kind === 'deregister') {
-      need('PUT', asked);
+      requireMethod('PUT', asked);
       await registrations.deregister(id, this.#agentOf(asked));
       return { body: undefined };
     }
     if (kind !== 'maintenance') return undefined;
-    need('PUT', asked);
+    requireMethod('PUT', asked);
     await registrations.setMaintenance(id, maintenanceIn(parameters), this.#agentOf(asked));
     return { body: undefined };
   }
 
-  async #maintainNode(asked: Asked): Promise<Answer> {
-    need('PUT', asked);
+  async #maintainNode(asked: ConsulRequest): Promise<ConsulResponse> {
+    requireMethod('PUT', asked);
     await this.#parts.registrations.setNodeMaintenance(maintenanceIn(asked.parameters), this.#agentOf(asked));
     return { body: undefined };
   }
 
-  async #changeCheck(asked: Asked, kind: string, id: string): Promise<Answer | undefined> {
+  async #changeCheck(asked: ConsulRequest, kind: string, id: string): Promise<ConsulResponse | undefined> {
     const { registrations } = this.#parts;
     const status = wordStatuses.get(kind);
     if (status === undefined && kind !== 'update' && kind !== 'deregister') return undefined;
-    need('PUT', asked);
+    requireMethod('PUT', asked);
     const by = this.#agentOf(asked);
     if (kind === 'deregister') {
       await registrations.deregisterCheck(id, by);
@@ -147,10 +154,10 @@ export class Agent implements Area {
   }
 
   /** Reports the worst check of a service on this node as the HTTP status. */
-  async #health(asked: Asked, [kind, ...rest]: readonly string[]): Promise<Answer | undefined> {
+  async #health(asked: ConsulRequest, [kind, ...rest]: readonly string[]): Promise<ConsulResponse | undefined> {
     const name = rest.join('/');
     if ((kind !== 'id' && kind !== 'name') || name === '') return undefined;
-    need('GET', asked);
+    requireMethod('GET', asked);
     const found: ServiceEntry[] = [];
     const matches = (each: Registered): boolean =>
       kind === 'id' ? each.id === name : each.name.service === name.toLowerCase();
@@ -159,14 +166,17 @@ export class Agent implements Area {
       if (kind === 'id' || entry.Service.Service === name) found.push(entry);
     });
     const [first] = found;
-    if (first === undefined) throw new Unknown(`Unknown service ${JSON.stringify(name)}`);
+    if (first === undefined) throw new NotFound(`Unknown service ${JSON.stringify(name)}`);
     const worst = worstOf((kind === 'id' ? [first] : found).flatMap(({ Checks: checks }) => checks));
     const status = statusCodes[worst];
     if (asked.parameters.text('format') === 'text') return { status, body: new PlainText(worst) };
     return { status, body: kind === 'id' ? healthOf(first) : LazyJson.array(found, (entry) => [healthOf(entry)]) };
   }
 
-  async #own(asked: Asked, matches: (each: Registered) => boolean = () => true): Promise<Iterable<ServiceEntry>> {
+  async #own(
+    asked: ConsulRequest,
+    matches: (each: Registered) => boolean = () => true,
+  ): Promise<Iterable<ServiceEntry>> {
     const { registrations, services } = this.#parts;
     const onNode = await registrations.onNode(this.#agentOf(asked));
     return services.own(
@@ -175,7 +185,7 @@ export class Agent implements Area {
     );
   }
 
-  #agentOf({ caller, namespace, request, signal }: Asked): AgentCaller {
+  #agentOf({ caller, namespace, request, signal }: ConsulRequest): AgentCaller {
     const address = (request.socket.remoteAddress ?? '').replace(/^::ffff:(?=\d)/, '');
     const member = isLoopback(address) || address === '' ? this.#parts.members.own() : undefined;
     const node = member === undefined ? { name: address, address } : { name: member.Node, address: member.Address };

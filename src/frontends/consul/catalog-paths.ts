@@ -1,5 +1,5 @@
 import { nodeService } from '../../base/instances/placed-id.ts';
-import { type Answer, type Area, type Asked, need } from './asked.ts';
+import { type ConsulResponse, type PathHandler, type ConsulRequest, requireMethod } from './request.ts';
 import type { CatalogWrites } from './registrations/catalog-writes.ts';
 import { filterFor } from './filter.ts';
 import { chained, firstOccurrence, LazyJson } from './responses/lazy-json.ts';
@@ -7,37 +7,37 @@ import type { Members } from './members.ts';
 import type { RegisteredInstances } from './registrations/registered.ts';
 import { nodeTest, type ServiceReads } from './service-reads.ts';
 import { catalogOf, isOfService, type Node, sample, type Service, type ServiceEntry } from './shapes.ts';
-import type { Waiting } from './waiting.ts';
+import type { BlockingQueries } from './blocking-queries.ts';
 
 export interface CatalogParts {
   readonly members: Members;
   readonly registered: RegisteredInstances;
   readonly services: ServiceReads;
-  readonly waiting: Waiting;
+  readonly waiting: BlockingQueries;
   readonly writes: CatalogWrites;
 }
 
 /** Serves `catalog/`. */
-export class CatalogPaths implements Area {
+export class CatalogPaths implements PathHandler {
   readonly #parts: CatalogParts;
 
   constructor(parts: CatalogParts) {
     this.#parts = parts;
   }
 
-  async answer(asked: Asked, path: string): Promise<Answer | undefined> {
+  async answer(asked: ConsulRequest, path: string): Promise<ConsulResponse | undefined> {
     if (path === 'register') return this.#parts.writes.register(asked);
     if (path === 'deregister') return this.#parts.writes.deregister(asked);
     const [kind = '', ...rest] = path.split('/');
     const name = rest.join('/');
     const read = this.#readOf(name === '' ? kind : `${kind}/`);
     if (read === undefined) return undefined;
-    need('GET', asked);
+    requireMethod('GET', asked);
     return read(asked, name);
   }
 
   /** Checks of a node, and of the services on it. */
-  async checksOnNode(asked: Asked, name: string): Promise<Answer> {
+  async checksOnNode(asked: ConsulRequest, name: string): Promise<ConsulResponse> {
     const index = await this.#untilChanged(asked);
     const filter = filterFor(asked.parameters, sample.Checks[0]);
     // Each service repeats the check of its node.
@@ -49,11 +49,11 @@ export class CatalogPaths implements Area {
   }
 
   /** Rollcall has no service mesh. */
-  async none(asked: Asked): Promise<Answer> {
+  async none(asked: ConsulRequest): Promise<ConsulResponse> {
     return { index: await this.#untilChanged(asked), body: [] };
   }
 
-  #readOf(kind: string): ((asked: Asked, name: string) => Promise<Answer>) | undefined {
+  #readOf(kind: string): ((asked: ConsulRequest, name: string) => Promise<ConsulResponse>) | undefined {
     const { services } = this.#parts;
     switch (kind) {
       case 'datacenters':
@@ -75,7 +75,7 @@ export class CatalogPaths implements Area {
     }
   }
 
-  async #node(asked: Asked, name: string, shape: 'object' | 'array'): Promise<Answer> {
+  async #node(asked: ConsulRequest, name: string, shape: 'object' | 'array'): Promise<ConsulResponse> {
     const index = await this.#untilChanged(asked);
     const [first] = this.#entriesOn(asked, name);
     if (first === undefined) return { index, body: shape === 'object' ? null : { Node: null, Services: null } };
@@ -90,7 +90,7 @@ export class CatalogPaths implements Area {
   }
 
   /** The members, and every node that a client of Consul has named. */
-  #nodes(asked: Asked): LazyJson {
+  #nodes(asked: ConsulRequest): LazyJson {
     const { members, registered, services } = this.#parts;
     const ofMembers = new Map(members.nodes(asked).map((node) => [node.Node, node]));
     const firsts = new Map(registered.nodes(asked.namespace).map(({ name, node }) => [node, [name]]));
@@ -104,7 +104,7 @@ export class CatalogPaths implements Area {
   }
 
   /** The node itself comes first, if it has a record. */
-  #entriesOn(asked: Asked, node: string): Iterable<ServiceEntry> {
+  #entriesOn(asked: ConsulRequest, node: string): Iterable<ServiceEntry> {
     const { members, registered, services } = this.#parts;
     const names = registered.onNode(asked.namespace, node).map(({ name }) => name);
     const records = names.filter(({ service }) => service === nodeService);
@@ -113,7 +113,7 @@ export class CatalogPaths implements Area {
     return chained(services.own(records, asked.caller), ofMember, services.own(others, asked.caller));
   }
 
-  async #untilChanged(asked: Asked): Promise<number> {
+  async #untilChanged(asked: ConsulRequest): Promise<number> {
     const { registered, services, waiting } = this.#parts;
     const index = await waiting.until(asked, services.allServices(asked));
     await registered.whole(asked.signal);

@@ -1,6 +1,6 @@
 import type { Access } from '../../registry/auth/access.ts';
 import type { Replica } from '../../core/replica/types.ts';
-import { type Answer, type Area, type Asked, need } from './asked.ts';
+import { type ConsulResponse, type PathHandler, type ConsulRequest, requireMethod } from './request.ts';
 import type { RegisteredInstances } from './registrations/registered.ts';
 import { consulVersion, entryOf, type Node, nodeOf, type ServiceEntry, uuidOf, withRecord } from './shapes.ts';
 
@@ -15,21 +15,21 @@ export interface MembersOptions {
 }
 
 /** Presents the members as Consul servers, and serves `status/`. */
-export class Members implements Area {
+export class Members implements PathHandler {
   readonly #options: MembersOptions;
 
   constructor(options: MembersOptions) {
     this.#options = options;
   }
 
-  async answer(asked: Asked, path: string): Promise<Answer | undefined> {
-    need('GET', asked);
+  async answer(asked: ConsulRequest, path: string): Promise<ConsulResponse | undefined> {
+    requireMethod('GET', asked);
     if (path === 'leader') return { body: this.leaderAddress() };
     if (path === 'peers') return { body: this.nodes(asked).map(({ Address }) => `${Address}:8300`) };
     return undefined;
   }
 
-  nodes({ caller, namespace }: Asked): readonly Node[] {
+  nodes({ caller, namespace }: ConsulRequest): readonly Node[] {
     const { access, registered } = this.#options;
     access.check('ListMembers', caller);
     return this.#nodes().map((node) => withRecord(node, registered.recordOf(namespace, node.Node) ?? {}));
@@ -41,7 +41,7 @@ export class Members implements Area {
   }
 
   /** The members as instances of the service `consul`. */
-  entries(asked: Asked): readonly ServiceEntry[] {
+  entries(asked: ConsulRequest): readonly ServiceEntry[] {
     return this.nodes(asked).map((node) => {
       const instance = { spec: { service: 'consul', id: 'consul', endpoints: [{ port: 8_300 }] } };
       const at = { name: node.Node, address: node.Address };
@@ -54,7 +54,7 @@ export class Members implements Area {
   }
 
   /** The response to `agent/members`. */
-  agents(asked: Asked): readonly object[] {
+  agents(asked: ConsulRequest): readonly object[] {
     const isWide = asked.parameters.has('wan');
     return this.nodes(asked).map((node) =>
       agentOf({ ...node, Node: isWide ? `${node.Node}.${node.Datacenter}` : node.Node }),
@@ -67,7 +67,7 @@ export class Members implements Area {
   }
 
   /** The response to `agent/self`. */
-  self(asked: Asked): object {
+  self(asked: ConsulRequest): object {
     const { datacenter, replica, version } = this.#options;
     const { memberId } = replica;
     const own = this.nodes(asked).find(({ Node: name }) => name === memberId);

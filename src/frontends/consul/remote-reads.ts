@@ -3,11 +3,11 @@ import { assertKnown } from '../../registry/api/registry/remote-watches.ts';
 import { untilCalled } from '../../base/until-called.ts';
 import { matchAll } from '../../core/filter/compile-filter.ts';
 import { rollcall } from '../../gen/rollcall.js';
-import type { Asked } from './asked.ts';
+import type { ConsulRequest } from './request.ts';
 import { indexOf } from './blocking.ts';
 import { mapped } from './responses/lazy-json.ts';
 import { entryOf, type ServiceEntry } from './shapes.ts';
-import type { Waiting } from './waiting.ts';
+import type { BlockingQueries } from './blocking-queries.ts';
 
 /** The paths that accept the `dc` of another cluster. */
 export const remotePaths = /^(?:health\/(?:service|checks)|catalog\/service)\/./;
@@ -15,8 +15,8 @@ export const remotePaths = /^(?:health\/(?:service|checks)|catalog\/service)\/./
 /** The instances of a service in the cluster `asked.datacenter`. Waits for a change if the client knows them. */
 export async function remoteEntries(
   clusters: ClusterView,
-  waiting: Waiting,
-  asked: Asked,
+  waiting: BlockingQueries,
+  asked: ConsulRequest,
   service: string,
 ): Promise<{ readonly index: number; readonly entries: Iterable<ServiceEntry | undefined> }> {
   const { caller, datacenter: cluster, namespace, parameters } = asked;

@@ -3,7 +3,7 @@ import { serviceTarget } from '../../registry/api/allowed-commands.ts';
 import type { ClusterView } from '../../registry/api/traffic/cluster-view.ts';
 import { checkService } from '../../base/limits/field-checks.ts';
 import type { ServiceCounts } from '../../registry/api/registry/service-counts.ts';
-import type { ServiceQuestion, ServiceView } from '../../registry/api/traffic/service-view.ts';
+import type { ServiceViewQuery, ServiceView } from '../../registry/api/traffic/service-view.ts';
 import type { Caller } from '../../registry/api/types.ts';
 import type { Access } from '../../registry/auth/access.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -13,7 +13,7 @@ import { rollcall } from '../../gen/rollcall.js';
 import type { Replica } from '../../core/replica/types.ts';
 import type { InstanceName } from '../../core/state-machine/types.ts';
 import { servicesIn, walkViews } from '../../core/state-machine/walk-state.ts';
-import type { Answer, Asked } from './asked.ts';
+import type { ConsulResponse, ConsulRequest } from './request.ts';
 import type { Subject } from './blocking.ts';
 import { filterFor } from './filter.ts';
 import { chained, firstOccurrence, LazyJson } from './responses/lazy-json.ts';
@@ -21,11 +21,11 @@ import type { Members } from './members.ts';
 import { BadRequest, type Parameters } from './parameters.ts';
 import type { RegisteredInstances } from './registrations/registered.ts';
 import { remoteEntries } from './remote-reads.ts';
-import { SharedAnswers } from './responses/shared-answers.ts';
+import { SharedResponses } from './responses/shared-responses.ts';
 import { type NamedTags, ServiceTags } from './service-tags.ts';
 import { catalogOf, entryOf, isOfService, type Node, sample, type ServiceEntry, type Site } from './shapes.ts';
-import type { Waiting } from './waiting.ts';
-import { type Instance, writtenIn } from './registrations/written.ts';
+import type { BlockingQueries } from './blocking-queries.ts';
+import { type Instance, consulFieldsOf } from './registrations/consul-fields.ts';
 
 export interface ServiceReadsOptions {
   readonly access: Access;
@@ -45,19 +45,19 @@ const checkStatuses: ReadonlySet<string> = new Set(['any', 'passing', 'warning',
 /** Services, their instances and their checks, as `catalog/` and `health/` show them. */
 export class ServiceReads {
   readonly #options: ServiceReadsOptions;
-  readonly #waiting: Waiting;
+  readonly #waiting: BlockingQueries;
   readonly #site: Site;
   readonly #tags: ServiceTags;
-  readonly #shared: SharedAnswers;
+  readonly #shared: SharedResponses;
   /** The ids of each set of callable instances. */
   readonly #offered = new WeakMap<object, ReadonlySet<string>>();
 
-  constructor(options: ServiceReadsOptions, waiting: Waiting) {
+  constructor(options: ServiceReadsOptions, waiting: BlockingQueries) {
     this.#options = options;
     this.#waiting = waiting;
     const { clock, datacenter, replica } = options;
     this.#site = { datacenter, at: (revision) => waiting.at(revision) };
-    this.#shared = new SharedAnswers(clock);
+    this.#shared = new SharedResponses(clock);
     this.#tags = new ServiceTags(() => replica.state);
     replica.onReplaced(() => this.#tags.clear());
   }
@@ -69,7 +69,7 @@ export class ServiceReads {
   }
 
   /** The names of all services, each with the tags of its instances. */
-  async services(asked: Asked): Promise<Answer> {
+  async services(asked: ConsulRequest): Promise<ConsulResponse> {
     const { caller, namespace, parameters, work } = asked;
     const index = await this.#waiting.until(asked, this.allServices(asked));
     if (parameters.has('node-meta') || parameters.text('filter') !== '') {
@@ -86,7 +86,7 @@ export class ServiceReads {
   }
 
   /** The services with a matching instance, each with the tags of those instances. */
-  async #filteredServices(asked: Asked): Promise<LazyJson> {
+  async #filteredServices(asked: ConsulRequest): Promise<LazyJson> {
     const found = new Map<string, Set<string>>();
     const isOnNode = nodeTest(asked.parameters);
     const filter = filterFor(asked.parameters, catalogOf(sample));
@@ -101,7 +101,7 @@ export class ServiceReads {
   }
 
   /** The checks of all services, with one status or `any`. */
-  async checks(asked: Asked, status: string): Promise<Answer> {
+  async checks(asked: ConsulRequest, status: string): Promise<ConsulResponse> {
     if (!checkStatuses.has(status)) throw new BadRequest(`Invalid state ${JSON.stringify(status)}`);
     const filter = filterFor(asked.parameters, sample.Checks[0]);
     const index = await this.#waiting.until(asked, this.allServices(asked));
@@ -117,7 +117,11 @@ export class ServiceReads {
   }
 
   /** @param shownAs Renders one instance. Returned lists are concatenated. */
-  async instances(asked: Asked, service: string, shownAs: (entry: ServiceEntry) => object): Promise<Answer> {
+  async instances(
+    asked: ConsulRequest,
+    service: string,
+    shownAs: (entry: ServiceEntry) => object,
+  ): Promise<ConsulResponse> {
     const { members, registered, view } = this.#options;
     const { caller, namespace, parameters } = asked;
     const passing = parameters.flag('passing');
@@ -169,7 +173,7 @@ export class ServiceReads {
   }
 
   /** A subject that changes with any instance of the namespace. */
-  allServices({ caller, namespace }: Asked): Subject {
+  allServices({ caller, namespace }: ConsulRequest): Subject {
     const { counts, replica } = this.#options;
     return {
       authorize: () => this.authorizeList(caller),
@@ -184,7 +188,7 @@ export class ServiceReads {
   }
 
   /** The members, and every instance that the caller may read. Yields undefined for a skipped service. */
-  *#allEntries(asked: Asked): Generator<ServiceEntry | undefined, void, undefined> {
+  *#allEntries(asked: ConsulRequest): Generator<ServiceEntry | undefined, void, undefined> {
     const { access, members, replica } = this.#options;
     const { caller, namespace } = asked;
     yield* members.entries(asked);
@@ -195,7 +199,7 @@ export class ServiceReads {
   }
 
   /** Yields undefined for a skipped instance, so that the reader can pause there. */
-  *#entries(question: ServiceQuestion, passing: boolean): Generator<ServiceEntry | undefined, void, undefined> {
+  *#entries(question: ServiceViewQuery, passing: boolean): Generator<ServiceEntry | undefined, void, undefined> {
     const { replica, view } = this.#options;
     const { set } = view.read(question);
     const offered = this.#offered.get(set) ?? new Set(set.instances.map(({ id }) => id));
@@ -211,7 +215,7 @@ export class ServiceReads {
 
   /** A node's record applies to all its services. */
   #entryOf(instance: Instance, isOffered: boolean): ServiceEntry {
-    const written = writtenIn(instance);
+    const written = consulFieldsOf(instance);
     const namespace = instance.spec?.namespace || 'default';
     const node = written && this.#options.registered.recordOf(namespace, written.node.name);
     const seen = node === undefined ? written : written && { ...written, node };
@@ -226,7 +230,7 @@ export function nodeTest(parameters: Parameters): (node: Pick<Node, 'Meta'>) => 
 }
 
 /** Every change of an instance counts: clients read tags and metadata too. */
-function allOf(namespace: string, service: string): ServiceQuestion {
+function allOf(namespace: string, service: string): ServiceViewQuery {
   return { namespace, service, endpoint: '', protocol: '', maybePortless: true, matcher: matchAll, everything: true };
 }
 

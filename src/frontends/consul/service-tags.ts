@@ -2,7 +2,7 @@ import { rollcall } from '../../gen/rollcall.js';
 import type { Registry, ServiceSummary } from '../../core/state-machine/interfaces.ts';
 import { servicesIn, walkViews } from '../../core/state-machine/walk-state.ts';
 import type { ResponseWork } from './responses/response-work.ts';
-import { writtenIn } from './registrations/written.ts';
+import { consulFieldsOf } from './registrations/consul-fields.ts';
 
 const pageSize = 250;
 
@@ -51,7 +51,7 @@ export class ServiceTags {
     for (const views of walkViews(this.#state, summary, pageSize)) {
       await work.forEach(views, (view) => {
         const instance = rollcall.v1.InstanceView.decode(view);
-        const written = writtenIn(instance);
+        const written = consulFieldsOf(instance);
         name = written?.name ?? name;
         for (const tag of written?.tags ?? instance.spec?.tags ?? []) tags.add(tag);
       });

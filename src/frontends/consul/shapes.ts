@@ -5,11 +5,11 @@ import { checkFailures, failureText } from '../../base/instances/check-failures.
 import {
   type Instance,
   type Status,
-  type Written,
-  type WrittenCheck,
-  type WrittenNode,
-  writtenIn,
-} from './registrations/written.ts';
+  type ConsulFields,
+  type StoredCheck,
+  type StoredNode,
+  consulFieldsOf,
+} from './registrations/consul-fields.ts';
 
 /** Consul's clients compare it to know what a server can do. */
 export const consulVersion = '1.14.11';
@@ -104,7 +104,7 @@ export function nodeOf(name: string, address: string, index: number, datacenter:
 }
 
 /** Adds the fields of the node's record. */
-export function withRecord(node: Node, { id, meta, tagged }: Partial<WrittenNode>): Node {
+export function withRecord(node: Node, { id, meta, tagged }: Partial<StoredNode>): Node {
   return {
     ...node,
     ...(id === undefined ? {} : { ID: id }),
@@ -127,7 +127,7 @@ export function entryOf(
   instance: Instance,
   isOffered: boolean,
   site: Site,
-  written: Written | undefined = writtenIn(instance),
+  written: ConsulFields | undefined = consulFieldsOf(instance),
 ): ServiceEntry {
   const { meta, spec } = instance;
   const [main, ...others] = spec?.endpoints ?? [];
@@ -201,12 +201,12 @@ function ownAddress(address: string, port: number): Service['TaggedAddresses'] {
 }
 
 /** A check with its present status. */
-interface SeenCheck extends Omit<WrittenCheck, 'status'> {
+interface SeenCheck extends Omit<StoredCheck, 'status'> {
   readonly status: Status;
   readonly isOfNode?: boolean;
 }
 
-function seenChecks({ condition, spec }: Instance, service: Service, written: Written | undefined): SeenCheck[] {
+function seenChecks({ condition, spec }: Instance, service: Service, written: ConsulFields | undefined): SeenCheck[] {
   const failure = condition?.failure ?? 0;
   const problem = failure === 0 ? '' : failureText(checkFailures[failure - 1]);
   const isAwaited = problem === '' && spec?.status === statusStarting;

@@ -4,15 +4,15 @@ import { type AddressInfo, createServer, type Server, type Socket } from 'node:n
 import type { Clock, Timer } from '../../base/clock.ts';
 import { Quotas, type SharedQuota } from '../../base/limits/shared-quota.ts';
 import type { Network } from '../../daemon/net/targets.ts';
-import type { Asker, DnsAnswer, DnsAnswerer } from './answerer.ts';
-import { NetworkBounds } from './network-bounds.ts';
+import type { QuerySource, DnsResult, DnsResponder } from './responder.ts';
+import { NetworkLimits } from './network-limits.ts';
 import { readQuery, type ResponseCode } from './query.ts';
 
 /** The response code of a query, or why it was not served: an unlisted network, or the rate limit. */
 export type QueryOutcome = ResponseCode | 'unlisted' | 'limited';
 
 export interface DnsServerOptions {
-  readonly answerer: Pick<DnsAnswerer, 'answer' | 'failure' | 'refusal'>;
+  readonly answerer: Pick<DnsResponder, 'answer' | 'failure' | 'refusal'>;
   readonly clock: Clock;
   readonly networks: readonly Network[];
   /** Rate limit per network, counted separately for UDP and TCP. */
@@ -38,7 +38,7 @@ const attemptsMax = 10;
 export class DnsServer {
   readonly #options: DnsServerOptions;
   /** UDP source addresses can be spoofed, so UDP must not consume the TCP allowance of real clients. */
-  readonly #bounds: Readonly<Record<'udp' | 'tcp', NetworkBounds>>;
+  readonly #bounds: Readonly<Record<'udp' | 'tcp', NetworkLimits>>;
   readonly #connections = new Set<Socket>();
   readonly #quota: SharedQuota;
   #tcp: Server | undefined;
@@ -48,7 +48,7 @@ export class DnsServer {
   constructor(options: DnsServerOptions) {
     this.#options = options;
     this.#quota = (options.quotas ?? new Quotas()).create('dns_connections', dnsLimits.connectionsMax);
-    const bounds = (): NetworkBounds => new NetworkBounds(options.networks, options.queriesPerSecondMax, options.clock);
+    const bounds = (): NetworkLimits => new NetworkLimits(options.networks, options.queriesPerSecondMax, options.clock);
     this.#bounds = { udp: bounds(), tcp: bounds() };
   }
 
@@ -132,7 +132,7 @@ export class DnsServer {
   }
 
   /** Returns false if the bytes are not a query, or come from an unlisted network. */
-  #answer(bytes: Buffer, asker: Asker, send: (answer: Buffer) => void): boolean {
+  #answer(bytes: Buffer, asker: QuerySource, send: (answer: Buffer) => void): boolean {
     const { answerer, clock, onError, onQuery } = this.#options;
     const allowance = this.#bounds[asker.isTcp ? 'tcp' : 'udp'].of(asker.address);
     if (allowance === undefined) onQuery('unlisted', asker.address);
@@ -144,7 +144,7 @@ export class DnsServer {
       if (asker.isTcp || this.#limited++ % 2 === 0) send(answerer.refusal(query, !asker.isTcp).bytes);
       return true;
     }
-    const end = ({ bytes: answer, code }: DnsAnswer): void => {
+    const end = ({ bytes: answer, code }: DnsResult): void => {
       onQuery(code, asker.address);
       send(answer);
     };

@@ -1,7 +1,7 @@
 import { type Metadata, status } from '@grpc/grpc-js';
-import { bearerToken, type Credentials, type Verdict } from '../../registry/auth/credentials.ts';
+import { bearerToken, type Credentials, type TokenResult } from '../../registry/auth/credentials.ts';
 import type { Identity } from '../../registry/auth/identity.ts';
-import type { StreamRefusal } from '../../core/transport/stream-guard.ts';
+import type { StreamRejection } from '../../core/transport/stream-guard.ts';
 
 /** The part of a call that says who calls. */
 export interface CredentialedCall {
@@ -21,14 +21,14 @@ export const connectionHeader = 'rollcall-connection';
 export class Callers {
   readonly #credentials: Credentials;
   /** Results of asynchronous token verification. */
-  readonly #verified = new WeakMap<CredentialedCall, Verdict>();
+  readonly #verified = new WeakMap<CredentialedCall, TokenResult>();
 
   constructor(credentials: Credentials) {
     this.#credentials = credentials;
   }
 
   /** Returns why a call is rejected before its body is read, if it is. Every call must pass this check first. */
-  refusal(path: string, connectionId: string, hasToken: boolean): StreamRefusal | undefined {
+  refusal(path: string, connectionId: string, hasToken: boolean): StreamRejection | undefined {
     const refusal = hasToken ? undefined : this.#credentials.refusalOf(connectionId);
     return refusal === undefined || openPath.test(path)
       ? undefined

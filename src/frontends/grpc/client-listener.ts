@@ -3,11 +3,11 @@ import { createServer } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { assert } from '../../base/assert.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
-import { TlsDoor, type TlsSource } from '../../daemon/net/tls.ts';
+import { TlsAcceptor, type TlsSource } from '../../daemon/net/tls.ts';
 import type { GrpcLimits } from './limits.ts';
-import type { GrpcObserver, RefusalCause } from './observer.ts';
-import type { PrefaceVerdict } from './preface.ts';
-import { http1Answer, judgePreface } from './preface.ts';
+import type { GrpcObserver, RejectionCause } from './observer.ts';
+import type { DetectedProtocol } from './preface.ts';
+import { http1Response, detectProtocol } from './preface.ts';
 
 export interface ClientListenerOptions {
   readonly clock: Clock;
@@ -29,7 +29,7 @@ const leaveMs = 100;
 export class ClientListener {
   readonly #options: ClientListenerOptions;
   readonly #server: Server;
-  readonly #door: TlsDoor | undefined;
+  readonly #door: TlsAcceptor | undefined;
   readonly #sockets = new Set<Socket>();
   /** Origins of the connections that are about to be closed. */
   readonly #leaving = new Set<string>();
@@ -42,7 +42,7 @@ export class ClientListener {
     const keepAlive = { keepAlive: true, keepAliveInitialDelay: options.limits.keepaliveTimeMs };
     const onConnection = (socket: Socket): void => this.#awaitPreface(socket, socket.remoteAddress ?? '');
     const { tls: source } = options;
-    this.#door = source && new TlsDoor({ source, callers: 'clients', protocol: 'h2', onConnection });
+    this.#door = source && new TlsAcceptor({ source, callers: 'clients', protocol: 'h2', onConnection });
     this.#server = createServer({ noDelay: true, ...keepAlive }, (socket) => this.#accept(socket));
   }
 
@@ -99,7 +99,7 @@ export class ClientListener {
     this.#awaitPreface(socket, address);
   }
 
-  #refusalFor(address: string): RefusalCause | undefined {
+  #refusalFor(address: string): RejectionCause | undefined {
     const { limits } = this.#options;
     if (this.#sockets.size >= limits.connectionsMax) return 'connections';
     return (this.#perAddress.get(address) ?? 0) >= limits.connectionsPerAddressMax ? 'address' : undefined;
@@ -121,18 +121,18 @@ export class ClientListener {
   #awaitPreface(socket: Socket, address: string): void {
     const { clock, limits, observer, onConnection } = this.#options;
     let seen: Buffer = Buffer.alloc(0);
-    const refuse = (cause: RefusalCause): void => {
+    const refuse = (cause: RejectionCause): void => {
       release();
       observer.connectionRefused(cause, address);
       socket.on('error', ignore);
-      if (cause === 'http1') socket.end(http1Answer, () => socket.destroy());
+      if (cause === 'http1') socket.end(http1Response, () => socket.destroy());
       else socket.destroy();
     };
     const onReadable = (): void => {
       const chunk = socket.read() as Buffer | null;
       if (chunk === null) return;
       seen = seen.length === 0 ? chunk : Buffer.concat([seen, chunk]);
-      const verdict: PrefaceVerdict = judgePreface(seen);
+      const verdict: DetectedProtocol = detectProtocol(seen);
       if (verdict === 'more') return;
       const isEncrypted = verdict === 'tls' && this.#door !== undefined && !(socket instanceof TLSSocket);
       if (verdict !== 'http2' && !isEncrypted) return refuse(verdict);

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import type { ServiceDefinition, UntypedServiceImplementation } from '@grpc/grpc-js';
 import type { Clock } from '../../base/clock.ts';
-import type { StreamRefusal } from '../../core/transport/stream-guard.ts';
+import type { StreamRejection } from '../../core/transport/stream-guard.ts';
 import type { GrpcLimits } from './limits.ts';
 
 /** HTTP/2 implementations for the client port: `src/frontends/grpc/wire`, or the grpc-js server. */
@@ -12,7 +12,7 @@ export interface WireOptions {
   readonly clock: Clock;
   readonly limits: GrpcLimits;
   /** Returns why a call is rejected before its body is read, if it is. */
-  readonly refusal: (path: string, connectionId: string, hasToken: boolean) => StreamRefusal | undefined;
+  readonly refusal: (path: string, connectionId: string, hasToken: boolean) => StreamRejection | undefined;
 }
 
 /** Dispatches the calls on connections to handlers. Add all services before the first connection. */

@@ -1,6 +1,6 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { type KeepAliveRequest, parseKeepAlive } from '../../registry/api/registry/parse-writes.ts';
-import type { Caller, RegistryApi, RenewAnswer } from '../../registry/api/types.ts';
+import type { Caller, RegistryApi, RenewResponse } from '../../registry/api/types.ts';
 import { assertEqual, must } from '../../base/assert.ts';
 import type { Timer } from '../../base/clock.ts';
 import type { RollcallError } from '../../base/errors.ts';
@@ -123,7 +123,7 @@ export class KeepAliveCall {
     return at === -1 ? this.#waiting.length : at;
   }
 
-  #answer(batch: readonly Renewal[], ids: readonly number[], results: readonly RenewAnswer[]): void {
+  #answer(batch: readonly Renewal[], ids: readonly number[], results: readonly RenewResponse[]): void {
     assertEqual(results.length, ids.length, 'answers to renewals');
     let at = 0;
     for (const renewal of batch) {

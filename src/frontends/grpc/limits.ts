@@ -1,4 +1,4 @@
-import { apiBounds } from '../../base/limits/bounds.ts';
+import { apiLimits } from '../../base/limits/api-limits.ts';
 
 const kib = 1024;
 
@@ -70,8 +70,8 @@ export interface GrpcLimits {
 }
 
 export const grpcLimits: GrpcLimits = {
-  receiveBytesMax: apiBounds.requestBytesMax + 64 * kib,
-  sendBytesMax: apiBounds.pageBytesMax + 64 * kib,
+  receiveBytesMax: apiLimits.requestBytesMax + 64 * kib,
+  sendBytesMax: apiLimits.pageBytesMax + 64 * kib,
   streamsPerConnectionMax: 128,
   headerListBytesMax: 16 * kib,
   headerFramesMax: 9,

@@ -9,7 +9,7 @@ export type CallOutcome = 'OK' | StatusCode;
  * Why a connection was closed before its first call: too many connections in total or from its address, no frame in
  * time, TLS, HTTP/1 or something else instead of HTTP/2, or a failed socket.
  */
-export type RefusalCause = 'connections' | 'address' | 'silent' | 'tls' | 'http1' | 'garbage' | 'broken';
+export type RejectionCause = 'connections' | 'address' | 'silent' | 'tls' | 'http1' | 'garbage' | 'broken';
 
 /** Gets the events of the gRPC front end, for metrics and the log. Must not throw. */
 export interface GrpcObserver {
@@ -17,7 +17,7 @@ export interface GrpcObserver {
   callEnded(method: MethodName, outcome: CallOutcome, durationMs: number): void;
   streamsChanged(method: 'KeepAlive' | 'Session' | 'Watch' | 'ConfigWatch' | 'Xds', open: number): void;
   connectionsChanged(open: number): void;
-  connectionRefused(cause: RefusalCause, address: string): void;
+  connectionRefused(cause: RejectionCause, address: string): void;
   /** A request failed with an internal error. By default this is fatal, so that tests notice. */
   requestFailed?(error: unknown): void;
   /** Fields of a spec that this version does not know. */

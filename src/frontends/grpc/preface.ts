@@ -1,5 +1,5 @@
 /** The detected protocol of a new connection; `more` if more bytes are needed. */
-export type PrefaceVerdict = 'http2' | 'more' | 'tls' | 'http1' | 'garbage';
+export type DetectedProtocol = 'http2' | 'more' | 'tls' | 'http1' | 'garbage';
 
 // RFC 9113 section 3.4: these bytes, then a SETTINGS frame. Section 4.1: its type is the fourth byte of nine.
 const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'latin1');
@@ -14,7 +14,7 @@ const longestMethodBytes = 8;
 const tlsHandshake = 0x16;
 
 /** Detects the protocol from all bytes received so far. */
-export function judgePreface(bytes: Buffer): PrefaceVerdict {
+export function detectProtocol(bytes: Buffer): DetectedProtocol {
   if (bytes.length === 0) return 'more';
   if (bytes[0] === tlsHandshake) return 'tls';
   const compared = Math.min(bytes.length, preface.length);
@@ -30,7 +30,7 @@ export const otherProtocolText =
   'This port speaks gRPC over HTTP/2. For metrics and health, use the HTTP port of the member.\n';
 
 /** The response to a browser or curl on the wrong port. */
-export const http1Answer: string = [
+export const http1Response: string = [
   'HTTP/1.1 400 Bad Request',
   'Content-Type: text/plain; charset=utf-8',
   `Content-Length: ${Buffer.byteLength(otherProtocolText)}`,

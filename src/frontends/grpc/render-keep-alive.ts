@@ -1,11 +1,11 @@
-import type { RenewAnswer } from '../../registry/api/types.ts';
+import type { RenewResponse } from '../../registry/api/types.ts';
 import { unreachable } from '../../base/assert.ts';
 import { WireWriter } from '../../base/encoding/wire-writer.ts';
 
 const writer = new WireWriter();
 
 /** Encodes the KeepAliveResponse for one request, whose results are `results[from, to)`. */
-export function renderKeepAlive(results: readonly RenewAnswer[], from: number, to: number): Uint8Array {
+export function renderKeepAlive(results: readonly RenewResponse[], from: number, to: number): Uint8Array {
   writer.reset();
   for (const result of results.slice(from, to)) {
     writer.beginMessage(1);
@@ -16,7 +16,7 @@ export function renderKeepAlive(results: readonly RenewAnswer[], from: number, t
 }
 
 /** A switch is faster than a table, and this runs for every renewal. */
-function renewStatusNumber(status: RenewAnswer['status']): number {
+function renewStatusNumber(status: RenewResponse['status']): number {
   switch (status) {
     case 'renewed':
       return 1;

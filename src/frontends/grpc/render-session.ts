@@ -1,4 +1,4 @@
-import type { SessionAnswer, SessionResult } from '../../registry/api/types.ts';
+import type { SessionResponse, SessionResult } from '../../registry/api/types.ts';
 import { unreachable } from '../../base/assert.ts';
 import { encodeRpcStatus, statusFactsOf } from '../../base/encoding/rpc-status.ts';
 import { WireWriter } from '../../base/encoding/wire-writer.ts';
@@ -10,7 +10,7 @@ const writer = new WireWriter();
 const lostCauses: Readonly<Record<LostInstance['cause'], number>> = { superseded: 1, deregistered: 2 };
 
 /** One rollcall.v1.SessionResponse. */
-export function renderSessionAnswer(answer: SessionAnswer): Uint8Array {
+export function renderSessionResponse(answer: SessionResponse): Uint8Array {
   // A message that failed half-way in an earlier call must not be sent with this one.
   writer.reset();
   switch (answer.kind) {

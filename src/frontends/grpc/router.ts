@@ -6,7 +6,7 @@ import type { RegistryApi } from '../../registry/api/types.ts';
 import { StreamUses } from '../../registry/auth/identity.ts';
 import { RollcallError } from '../../base/errors.ts';
 import type { BidiMethod } from '../../gen/services.ts';
-import { answerHandler, type AnswerStream } from './answer-stream.ts';
+import { serverStreamHandler, type ResponseStream } from './response-stream.ts';
 import { type CallContext, openForCaller, type UnaryMethod } from './call-context.ts';
 import type { GrpcService } from './grpc-service.ts';
 import { KeepAliveCall } from './keep-alive-call.ts';
@@ -46,10 +46,10 @@ function route(context: CallContext, apis: HandlerContext, method: Method): Rout
   const { name, write } = method;
   const render = (response: unknown): Uint8Array => encode(write, response);
   if (method.shape === 'server-stream') {
-    const open = new OpenStreams<AnswerStream>((count) => {
+    const open = new OpenStreams<ResponseStream>((count) => {
       if (name === 'ConfigWatch') context.observer.streamsChanged(name, count);
     });
-    const handler = answerHandler(context, open, method, async function* (request, caller, signal) {
+    const handler = serverStreamHandler(context, open, method, async function* (request, caller, signal) {
       for await (const response of method.stream(apis, request, caller, signal)) yield render(response);
     });
     return { handler, streams: [open] };

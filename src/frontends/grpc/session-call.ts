@@ -1,10 +1,10 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
-import { apiBounds } from '../../base/limits/bounds.ts';
+import { apiLimits } from '../../base/limits/api-limits.ts';
 import { parseSession } from '../../registry/api/sessions/parse-session.ts';
 import type {
   Caller,
   RegistryApi,
-  SessionAnswer,
+  SessionResponse,
   SessionCall,
   SessionMessage,
   SessionOpenRequest,
@@ -15,7 +15,7 @@ import { invalidField, RollcallError } from '../../base/errors.ts';
 import type { CallContext } from './call-context.ts';
 import { callerOfStream, outcomeOf, StreamRecord, toCallerError } from './call-context.ts';
 import { asBuffer } from './method-table.ts';
-import { renderSessionAnswer } from './render-session.ts';
+import { renderSessionResponse } from './render-session.ts';
 import { callStatusOf } from './status-errors.ts';
 
 /**
@@ -63,18 +63,18 @@ export class SessionStreamCall implements SessionSink {
     call.on('cancelled', () => this.#close());
   }
 
-  send(answer: SessionAnswer): void {
+  send(answer: SessionResponse): void {
     if (this.#ended) return;
     const { sessionUnsentEndMax } = this.#context.limits;
     if (this.#unsent >= sessionUnsentEndMax) {
       const problem = `the client has not read ${sessionUnsentEndMax} messages of this stream`;
       const message = `${problem}; resume the session on another stream, and read its messages`;
-      this.endWith(new RollcallError('OVERLOADED', message, { retryAfterMs: apiBounds.overloadedRetryAfterMs }));
+      this.endWith(new RollcallError('OVERLOADED', message, { retryAfterMs: apiLimits.overloadedRetryAfterMs }));
       return;
     }
     this.#unsent++;
     try {
-      this.#call.write(asBuffer(renderSessionAnswer(answer)), () => {
+      this.#call.write(asBuffer(renderSessionResponse(answer)), () => {
         this.#unsent--;
         this.#regulate();
       });

@@ -15,7 +15,7 @@ import { callStatusOf } from './status-errors.ts';
 export const standardRequestBytesMax = 1_024;
 
 /** What the handler gets instead of a rejected request. */
-class RefusedRequest {
+class RejectedRequest {
   readonly error: RollcallError;
 
   constructor(error: RollcallError) {
@@ -49,13 +49,13 @@ export function checkedService(
 function decoded(bytes: Buffer, decode: (bytes: Buffer) => unknown): unknown {
   if (bytes.length > standardRequestBytesMax) {
     const problem = `has ${bytes.length} bytes, at most ${standardRequestBytesMax} are allowed`;
-    return new RefusedRequest(invalidField('request', problem));
+    return new RejectedRequest(invalidField('request', problem));
   }
   try {
     return decode(bytes);
   } catch {
     const message = 'the request is not valid protobuf; use the standard proto files of this service';
-    return new RefusedRequest(new RollcallError('MALFORMED_MESSAGE', message));
+    return new RejectedRequest(new RollcallError('MALFORMED_MESSAGE', message));
   }
 }
 
@@ -63,7 +63,7 @@ function decoded(bytes: Buffer, decode: (bytes: Buffer) => unknown): unknown {
 function checkedCall(handler: Handler, answersByStream: boolean): Handler {
   return (call, callback) => {
     const { request } = call;
-    if (!(request instanceof RefusedRequest)) handler(call, callback);
+    if (!(request instanceof RejectedRequest)) handler(call, callback);
     else if (answersByStream) call.emit('error', callStatusOf(request.error));
     else callback(callStatusOf(request.error));
   };
@@ -81,7 +81,7 @@ function checkedStream(handler: Handler): Handler {
     let refused = false;
     call.on('data', (request: unknown) => {
       if (refused) return;
-      if (request instanceof RefusedRequest) {
+      if (request instanceof RejectedRequest) {
         refused = true;
         call.emit('error', callStatusOf(request.error));
         return;

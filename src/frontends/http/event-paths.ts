@@ -3,7 +3,7 @@ export interface EventPath {
   readonly path: string;
   /** Description for the list of routes in a 404 response. */
   readonly text: string;
-  /** The method of JsonFront that opens it, and its name in the OpenAPI document. */
+  /** The method of JsonFrontEnd that opens it, and its name in the OpenAPI document. */
   readonly opens: 'watch' | 'watchServices' | 'watchConfig';
   /** The OpenAPI tag. */
   readonly tag: string;
@@ -15,7 +15,7 @@ export interface EventPath {
   readonly resumes?: boolean;
 }
 
-/** Kept separate from JsonFront, which is loaded lazily. */
+/** Kept separate from JsonFrontEnd, which is loaded lazily. */
 export const eventPaths: readonly EventPath[] = [
   {
     path: '/api/v1/registry/watch',

@@ -27,7 +27,7 @@ export interface EventStreamsOptions {
   readonly quotas?: Quotas | undefined;
 }
 
-export const eventStreamBounds = {
+export const eventStreamLimits = {
   /** Limit per member. Each stream holds a connection. */
   streamsMax: 128,
 };
@@ -48,7 +48,7 @@ export class EventStreams {
 
   constructor(options: EventStreamsOptions) {
     this.#options = options;
-    this.#quota = (options.quotas ?? new Quotas()).create('event_streams', eventStreamBounds.streamsMax);
+    this.#quota = (options.quotas ?? new Quotas()).create('event_streams', eventStreamLimits.streamsMax);
   }
 
   /** @param open Creates the source, which calls `wake` when it has new events. */
@@ -99,7 +99,7 @@ export class EventStreams {
  * Reports a transient error as a stream that ends immediately, because `EventSource` reconnects only after status 200.
  * Returns undefined for other callers and errors.
  */
-export function refusedStream(request: IncomingMessage, error: RollcallError): Page | undefined {
+export function rejectedStream(request: IncomingMessage, error: RollcallError): Page | undefined {
   const { code, retryAfterMs } = error;
   const isPassing = code === 'UNAVAILABLE' || retryAfterMs !== undefined;
   if (!isPassing || request.headers.accept !== eventType) return undefined;
@@ -107,7 +107,7 @@ export function refusedStream(request: IncomingMessage, error: RollcallError): P
 }
 
 function tooManyStreams(): RollcallError {
-  const problem = `this member has ${eventStreamBounds.streamsMax} event streams, the maximum`;
+  const problem = `this member has ${eventStreamLimits.streamsMax} event streams, the maximum`;
   return new RollcallError('OVERLOADED', `${problem}; close some, or use another member`, {
     retryAfterMs: silentMsMax,
   });

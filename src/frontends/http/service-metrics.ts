@@ -1,4 +1,4 @@
-import type { MapArrow } from '../../registry/api/traffic/map-types.ts';
+import type { MapEdge } from '../../registry/api/traffic/map-types.ts';
 import type { ServiceCount, ServiceCounts } from '../../registry/api/registry/service-counts.ts';
 import type { TrafficApi } from '../../registry/api/traffic/traffic-types.ts';
 import type { Credentials } from '../../registry/auth/credentials.ts';
@@ -38,7 +38,7 @@ const metrics: readonly Metric<ServiceCount>[] = [
   },
 ];
 
-const arrowMetrics: readonly Metric<MapArrow>[] = [
+const edgeMetrics: readonly Metric<MapEdge>[] = [
   {
     name: 'rollcall_map_programs',
     help: 'Processes of the caller that watch the service.',
@@ -81,7 +81,7 @@ export function serviceMetricsRoutes({ clock, counts, credentials, traffic }: Se
     text: 'who calls whom, for Prometheus',
     answer: async (request) => {
       const { arrows } = await traffic.getMap({ namespace: '', service: '' }, await callerOf(request, credentials));
-      return { status: 200, contentType, body: textOf(arrowMetrics, arrows, arrowLabels, clock) };
+      return { status: 200, contentType, body: textOf(edgeMetrics, arrows, edgeLabels, clock) };
     },
   };
   return [services, map];
@@ -91,7 +91,7 @@ function serviceLabels({ namespace, service }: Pick<ServiceCount, 'namespace' | 
   return `namespace="${escaped(namespace)}",service="${escaped(service)}"`;
 }
 
-function arrowLabels({ caller, identity, target }: MapArrow): string {
+function edgeLabels({ caller, identity, target }: MapEdge): string {
   const [namespace = '', service = ''] = target.split('/');
   return `caller="${escaped(caller || identity)}",${serviceLabels({ namespace, service })}`;
 }

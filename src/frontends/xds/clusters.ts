@@ -5,7 +5,7 @@ import { any, configSource, joined, message, number, type Source, text, wrapped 
 import type { CallKind } from './names.ts';
 import type { XdsNode } from './node.ts';
 
-export interface ClusterWish {
+export interface ClusterSpec {
   readonly name: string;
   readonly calls: CallKind;
   readonly node: XdsNode;
@@ -17,7 +17,7 @@ const protocolOptions = 'extensions.upstreams.http.v3.HttpProtocolOptions';
 const byEndpointDiscovery = 3;
 
 /** A Cluster without its name. Only the TLS policy of its service changes it. */
-export function clusterOf(wish: ClusterWish): Uint8Array {
+export function clusterOf(wish: ClusterSpec): Uint8Array {
   const { calls, name, node, source, tls } = wish;
   const settings = joined(
     number(2, byEndpointDiscovery),
@@ -44,7 +44,7 @@ function outlierDetection(): Uint8Array {
   return message(19, interval, ejectionTime, ejectedPercent, notFor500, notBySuccessRate, afterThreeFailures);
 }
 
-function transportSocket(tls: TlsPolicy, { calls, node }: ClusterWish): Uint8Array {
+function transportSocket(tls: TlsPolicy, { calls, node }: ClusterSpec): Uint8Array {
   const common = node.isEnvoy ? proxySecrets(tls, calls, node.sdsCluster) : librarySecrets(tls);
   const serverName = tls.names.find((name) => kindOfName(name) === nameKinds.dns && !name.includes('*'));
   const context = [message(1, common), ...(node.isEnvoy && serverName !== undefined ? [text(2, serverName)] : [])];

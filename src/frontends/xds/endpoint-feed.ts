@@ -1,5 +1,5 @@
 import type { Candidate } from '../../registry/api/traffic/candidate.ts';
-import { type ClusterView, type PlacedQuestion, unlessRefused } from '../../registry/api/traffic/cluster-view.ts';
+import { type ClusterView, type ClusterQuery, unlessRejected } from '../../registry/api/traffic/cluster-view.ts';
 import { queryOf } from '../../registry/api/traffic/service-names.ts';
 import { keyOf, type ServiceSet } from '../../registry/api/traffic/service-sets.ts';
 import type { ServiceName } from '../../core/state-machine/interfaces.ts';
@@ -17,7 +17,7 @@ export interface FollowedEndpoints {
 export type OnLeftOut = (service: ServiceName, id: string, why: string) => void;
 
 interface Shared {
-  readonly question: PlacedQuestion;
+  readonly question: ClusterQuery;
   readonly listeners: Set<() => void>;
   /** Undefined: the service has changed, and nobody has read it since. */
   present: Present | undefined;
@@ -93,9 +93,9 @@ export class EndpointFeed {
     return { usable, set, encoded: new Map(), stop };
   }
 
-  #known(question: PlacedQuestion): ServiceSet | undefined {
+  #known(question: ClusterQuery): ServiceSet | undefined {
     // One name of a cluster that does not exist must not end the stream.
-    const [set] = unlessRefused(() => {
+    const [set] = unlessRejected(() => {
       const isUnheard =
         question.cluster !== undefined && this.#view.sources(question).some(({ instances }) => !instances);
       return isUnheard || this.#view.isPending(question) ? undefined : this.#view.read(question);

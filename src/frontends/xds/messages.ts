@@ -1,7 +1,7 @@
 import { invalidField, RollcallError } from '../../base/errors.ts';
 import { WireError, WireReader } from '../../base/encoding/wire-reader.ts';
 import { WireWriter } from '../../base/encoding/wire-writer.ts';
-import { xdsBounds } from './bounds.ts';
+import { xdsLimits } from './limits.ts';
 
 // The requests and responses of envoy/service/discovery/v3/discovery.proto, as far as a registry needs their fields.
 
@@ -124,7 +124,7 @@ export function renderXdsResponse(
 }
 
 function addName(names: string[], name: string): void {
-  const { nameBytesMax, namesMax } = xdsBounds;
+  const { nameBytesMax, namesMax } = xdsLimits;
   if (names.length >= namesMax) throw tooManyNames();
   if (Buffer.byteLength(name) > nameBytesMax) {
     throw invalidField('resource_names', `has a name or version of more than ${nameBytesMax} bytes; shorten it`);
@@ -133,5 +133,5 @@ function addName(names: string[], name: string): void {
 }
 
 export function tooManyNames(): RollcallError {
-  return invalidField('resource_names', `has more than ${xdsBounds.namesMax} names; ask for fewer services`);
+  return invalidField('resource_names', `has more than ${xdsLimits.namesMax} names; ask for fewer services`);
 }

@@ -1,8 +1,8 @@
 import { isIP } from 'node:net';
 import { serviceTarget } from '../../registry/api/allowed-commands.ts';
-import { apiBounds } from '../../base/limits/bounds.ts';
+import { apiLimits } from '../../base/limits/api-limits.ts';
 import { invalidField } from '../../base/errors.ts';
-import { xdsBounds } from './bounds.ts';
+import { xdsLimits } from './limits.ts';
 import { readable, textIn, valueIn, valuesIn } from './messages.ts';
 import { hostOf, serviceOfTarget } from './names.ts';
 
@@ -39,13 +39,13 @@ export function parseNode(node: Uint8Array | undefined): XdsNode {
       throw invalidField(path, `has ${shown(unknown)}; write ${settingNames.join(', ')}`);
     }
     const zone = textIn(node, 4, 2);
-    const own = serviceOfTarget(textIn(node, 2).slice(0, apiBounds.hostNameBytesMax));
+    const own = serviceOfTarget(textIn(node, 2).slice(0, apiLimits.hostNameBytesMax));
     return {
       service: own && serviceTarget(own),
-      id: textIn(node, 1).slice(0, apiBounds.idBytesMax),
+      id: textIn(node, 1).slice(0, apiLimits.idBytesMax),
       isEnvoy: textIn(node, 6) === 'envoy',
       // No instance has a longer one.
-      zone: zone.length > apiBounds.localityBytesMax ? '' : zone,
+      zone: zone.length > apiLimits.localityBytesMax ? '' : zone,
       services: servicesOf(settings.get('services')),
       listen: listenOf(settings.get('listen')),
       xdsCluster: nameOf(settings, 'xdsCluster') || 'rollcall',
@@ -67,11 +67,11 @@ function servicesOf(given: Uint8Array | undefined): string[] {
   for (const each of valuesIn(list, 1)) {
     const name = textIn(each, value.text);
     // A host name has no slash.
-    if (name.length > apiBounds.hostNameBytesMax || /[^!-~]|[/*@#]/.test(name) || !serviceOfTarget(name)) {
+    if (name.length > apiLimits.hostNameBytesMax || /[^!-~]|[/*@#]/.test(name) || !serviceOfTarget(name)) {
       throw invalidField(`${path}.services`, `has ${shown(name)}; write SERVICE or SERVICE.NAMESPACE.svc`);
     }
-    if (services.add(hostOf(name)).size <= xdsBounds.namesMax / 2) continue;
-    throw invalidField(`${path}.services`, `has more than ${xdsBounds.namesMax / 2} names; list those that it calls`);
+    if (services.add(hostOf(name)).size <= xdsLimits.namesMax / 2) continue;
+    throw invalidField(`${path}.services`, `has more than ${xdsLimits.namesMax / 2} names; list those that it calls`);
   }
   return [...services];
 }
@@ -81,13 +81,13 @@ function listenOf(given: Uint8Array | undefined): XdsNode['listen'] {
   const text = textIn(given, value.text);
   const [, inBrackets, plain = '', portText] = /^(?:\[([^\]]+)\]|([^:]+)):(\d{1,5})$/.exec(text) ?? [];
   const listen = { address: inBrackets ?? plain, port: Number(portText) };
-  if (isIP(listen.address) !== 0 && listen.port >= 1 && listen.port <= apiBounds.portMax) return listen;
+  if (isIP(listen.address) !== 0 && listen.port >= 1 && listen.port <= apiLimits.portMax) return listen;
   throw invalidField(`${path}.listen`, `is ${shown(text)}; write an IP address and a port, such as "127.0.0.1:15001"`);
 }
 
 function nameOf(settings: ReadonlyMap<string, Uint8Array | undefined>, setting: string): string {
   const name = textIn(settings.get(setting), value.text);
-  if (name.length <= xdsBounds.nameBytesMax) return name;
+  if (name.length <= xdsLimits.nameBytesMax) return name;
   throw invalidField(`${path}.${setting}`, `is ${shown(name)}; write the name of a cluster of the bootstrap`);
 }
 

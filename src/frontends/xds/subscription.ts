@@ -1,4 +1,4 @@
-import { xdsBounds } from './bounds.ts';
+import { xdsLimits } from './limits.ts';
 import { type Resource, type ResourceType, tooManyNames, type XdsRequest, type XdsResponse } from './messages.ts';
 
 /** Where one resource comes from. */
@@ -152,7 +152,7 @@ export class Subscription {
   /** Only endpoints take time, and only they may be spread over several responses. */
   #isFull(count: number, bytes: number): boolean {
     const { isOutOfTime, type } = this.#options;
-    return type === 'endpoint' && (bytes > xdsBounds.responseBytesMax || (isOutOfTime() && count >= sliceNamesMin));
+    return type === 'endpoint' && (bytes > xdsLimits.responseBytesMax || (isOutOfTime() && count >= sliceNamesMin));
   }
 
   #hasUnread(): boolean {
@@ -187,7 +187,7 @@ export class Subscription {
     this.#hasNamed ||= named.size > 0;
     const names = new Set([...named, ...(this.#isWildcard() ? this.#options.wildcard : [])]);
     names.delete('*');
-    if (names.size > xdsBounds.namesMax) throw tooManyNames();
+    if (names.size > xdsLimits.namesMax) throw tooManyNames();
     this.#owesAnswer ||= this.#isFirst;
     for (const [name, { reader }] of this.#wanted) {
       if (names.has(name)) continue;

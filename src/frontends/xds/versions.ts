@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Replica } from '../../core/replica/types.ts';
-import { xdsBounds } from './bounds.ts';
+import { xdsLimits } from './limits.ts';
 
 /** The newest state that a client has. Clients silently accept older state, so members must not send it. */
 export interface ClientState {
@@ -50,6 +50,6 @@ export class Versions {
     const { position, restored } = this.#replica.state;
     // Replicated time does not advance without writes.
     const ageMs = position.replicatedTimeMs - (restored?.replicatedTimeMs ?? 0);
-    return Math.max(ageMs, this.#clock.monotonicMs() - this.#sinceMs) < xdsBounds.newClusterMs;
+    return Math.max(ageMs, this.#clock.monotonicMs() - this.#sinceMs) < xdsLimits.newClusterMs;
   }
 }

@@ -13,7 +13,7 @@ import { bytesService } from '../grpc/method-table.ts';
 import { OpenStreams } from '../grpc/open-streams.ts';
 import type { Replica } from '../../core/replica/types.ts';
 import { policyTableName } from '../../core/state-machine/tables/policy-table.ts';
-import { xdsBounds } from './bounds.ts';
+import { xdsLimits } from './limits.ts';
 import { EndpointFeed, type OnLeftOut } from './endpoint-feed.ts';
 import { Pacer } from './pacer.ts';
 import { Versions } from './versions.ts';
@@ -69,8 +69,8 @@ export class XdsServer implements WatcherSource {
       state: () => replica.state,
       assertServing: () => replica.assertServing(),
       slices: new TimeSlices(context.clock),
-      streams: quotas.create('xds_streams', xdsBounds.streamsMax),
-      subscriptions: quotas.create('xds_resources', xdsBounds.subscriptionsMax),
+      streams: quotas.create('xds_streams', xdsLimits.streamsMax),
+      subscriptions: quotas.create('xds_resources', xdsLimits.subscriptionsMax),
       onRejected: observer.rejected,
       onClosed: (stream) => this.#open.remove(stream),
     };
@@ -142,7 +142,7 @@ export class XdsServer implements WatcherSource {
     const { replica } = this.#options;
     try {
       replica.assertServing();
-      const trouble = replica.ageMs() > xdsBounds.silentMsMax ? 'this member has no contact with a leader' : undefined;
+      const trouble = replica.ageMs() > xdsLimits.silentMsMax ? 'this member has no contact with a leader' : undefined;
       this.#open.forEach((stream) => stream.look(trouble));
     } catch (error) {
       if (!(error instanceof RollcallError)) throw error;

@@ -1,5 +1,5 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
-import { apiBounds } from '../../base/limits/bounds.ts';
+import { apiLimits } from '../../base/limits/api-limits.ts';
 import type { Follower } from '../../registry/api/traffic/map-types.ts';
 import type { Watcher } from '../../registry/api/traffic/traffic-types.ts';
 import type { Caller } from '../../registry/api/types.ts';
@@ -10,7 +10,7 @@ import type { TimeSlices } from '../../base/time-slices.ts';
 import { type CallContext, outcomeOf, StreamRecord, toCallerError } from '../grpc/call-context.ts';
 import { asBuffer } from '../grpc/method-table.ts';
 import { callStatusOf } from '../grpc/status-errors.ts';
-import { xdsBounds } from './bounds.ts';
+import { xdsLimits } from './limits.ts';
 import { parseXdsRequest, renderXdsResponse, type ResourceType, resourceTypes, typeUrls } from './messages.ts';
 import { parseNode, type XdsNode } from './node.ts';
 import type { Pacer } from './pacer.ts';
@@ -40,8 +40,8 @@ export interface StreamParts extends ResourceParts {
   readonly onClosed: (stream: XdsStream) => void;
 }
 
-const streamLimit = `${xdsBounds.streamsMax} xDS streams`;
-const resourceLimit = `${xdsBounds.subscriptionsMax} xDS subscriptions`;
+const streamLimit = `${xdsLimits.streamsMax} xDS streams`;
+const resourceLimit = `${xdsLimits.subscriptionsMax} xDS subscriptions`;
 
 /** One stream of xDS, of any method. */
 export class XdsStream {
@@ -116,7 +116,7 @@ export class XdsStream {
   look(trouble: string | undefined): void {
     const { context, versions } = this.#parts;
     const why = versions.danger(this.#has) ?? trouble;
-    if (why === undefined || context.clock.monotonicMs() - this.#openedMs < xdsBounds.silentMsMax) return;
+    if (why === undefined || context.clock.monotonicMs() - this.#openedMs < xdsLimits.silentMsMax) return;
     this.endWith(new RollcallError('NOT_SERVING', `${why}; keep the current resources and try another member`));
     // A gRPC library would open its next stream on the same connection.
     context.disconnect?.(this.caller.origin);
@@ -234,5 +234,5 @@ export class XdsStream {
 
 function overloaded(what: string): RollcallError {
   const message = `this member has ${what}, the maximum; try another member, or add one`;
-  return new RollcallError('OVERLOADED', message, { retryAfterMs: apiBounds.overloadedRetryAfterMs });
+  return new RollcallError('OVERLOADED', message, { retryAfterMs: apiLimits.overloadedRetryAfterMs });
 }

@@ -15,7 +15,7 @@ import { statusIn } from './grpc-status.ts';
 const { NGHTTP2_CANCEL, NGHTTP2_FLAG_END_STREAM, NGHTTP2_NO_ERROR, NGHTTP2_REFUSED_STREAM } = constants;
 
 /** Request bytes buffered for a retry until the response starts: a stopping instance rejects calls already sent. */
-export const keptBytesMax: number = 64 * 1024;
+export const retryBufferBytesMax: number = 64 * 1024;
 
 export interface GrpcCall {
   /** With `:path`. */
@@ -58,7 +58,7 @@ export class GrpcCalls {
    * Resolves when a response starts. Retries on another instance only if the call was never sent, or the instance
    * reports that it did not process it. Rejects with Problem or ResetByInstance.
    */
-  async begin(call: GrpcCall): Promise<GrpcAnswer> {
+  async begin(call: GrpcCall): Promise<GrpcResponse> {
     const { budget, name } = this.#service;
     const { resolver = this.#service.resolver } = call;
     const request = new Request(call.body);
@@ -66,7 +66,7 @@ export class GrpcCalls {
     for (;;) {
       const server = attempts.next();
       const outcome = await this.#attempt(server, call, request);
-      if (outcome instanceof GrpcAnswer) return outcome;
+      if (outcome instanceof GrpcResponse) return outcome;
       if (call.signal.aborted) throw new Problem(499, 'the caller disconnected');
       const { error, isUntouched } = outcome;
       const problem = new InstanceProblem(503, name, server, error);
@@ -91,7 +91,7 @@ export class GrpcCalls {
     this.#connections.close();
   }
 
-  async #attempt(server: PickedEndpoint, call: GrpcCall, request: Request): Promise<GrpcAnswer | Failure> {
+  async #attempt(server: PickedEndpoint, call: GrpcCall, request: Request): Promise<GrpcResponse | Failure> {
     const { legOf, name } = this.#service;
     const leg = legOf?.(server, name);
     let connection: InstanceConnection;
@@ -108,7 +108,7 @@ export class GrpcCalls {
     const stream = connection.call(leg ? { ...call.headers, ...leg.headers } : call.headers);
     const left = (): void => stream.close(NGHTTP2_CANCEL);
     call.signal.addEventListener('abort', left);
-    const answer = new GrpcAnswer(stream, connection);
+    const answer = new GrpcResponse(stream, connection);
     void answer.ended.then(() => {
       call.signal.removeEventListener('abort', left);
       const load = answer.trailers?.[trailerKey];
@@ -137,7 +137,7 @@ interface Failure {
 }
 
 /** An instance's response to one call. */
-export class GrpcAnswer {
+export class GrpcResponse {
   readonly stream: ClientHttp2Stream;
   readonly begun: Promise<void>;
   /** Resolves when the stream closes. */
@@ -197,7 +197,7 @@ class Request {
   #bytes = 0;
   readonly #keep = (part: Buffer): void => {
     this.#bytes += part.length;
-    if (this.#bytes > keptBytesMax) this.forget();
+    if (this.#bytes > retryBufferBytesMax) this.forget();
     else this.#kept?.push(part);
   };
 

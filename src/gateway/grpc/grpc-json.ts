@@ -5,7 +5,7 @@ import type { HttpCall } from '../http/http-call.ts';
 import { must } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import { type GrpcCalls, ResetByInstance } from './grpc-calls.ts';
-import type { Prepare } from '../http/instance-answer.ts';
+import type { Prepare } from '../http/instance-response.ts';
 import { all, JsonCall, type JsonRequest, type JsonService, linesType, type MethodPath } from '../routes/json-call.ts';
 import { Problem } from '../problem.ts';
 import { readBody } from '../http/request-body.ts';

@@ -3,7 +3,7 @@ import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'nod
 import { httpStatuses } from '../../base/net/http-statuses.ts';
 import type { CallRecord } from '../telemetry/call-record.ts';
 import type { GatewayServer } from '../listener/gateway-server.ts';
-import { type GrpcAnswer, type GrpcCalls, metadataOf, ResetByInstance } from './grpc-calls.ts';
+import { type GrpcResponse, type GrpcCalls, metadataOf, ResetByInstance } from './grpc-calls.ts';
 import { statusIn, statusTrailers } from './grpc-status.ts';
 import { fromGatewayHeader, hopByHop, reachOf, tokenHeader } from '../headers.ts';
 import type { Problem } from '../problem.ts';
@@ -37,7 +37,7 @@ export class GrpcProxy {
     const left = new AbortController();
     const closed = new Promise<void>((resolve) => caller.once('close', resolve));
     void closed.then(() => left.abort());
-    let answer: GrpcAnswer | undefined;
+    let answer: GrpcResponse | undefined;
     try {
       const calls = this.#admit(headers, report);
       const call = {
@@ -93,7 +93,7 @@ export class GrpcProxy {
   }
 }
 
-function passOn(answer: GrpcAnswer, caller: ServerHttp2Stream): void {
+function passOn(answer: GrpcResponse, caller: ServerHttp2Stream): void {
   if (caller.destroyed) return;
   const { headers = {}, stream, trailers } = answer;
   // Send a Date header only if the service did.

@@ -6,10 +6,10 @@ import { typesIn } from '../../daemon/http/descriptors.ts';
 import { Problem } from '../problem.ts';
 
 /** Limits on the proto files of one service. */
-export const reflectionBounds = { filesMax: 1_000, bytesMax: 16 * 1024 * 1024 } as const;
+export const reflectionLimits = { filesMax: 1_000, bytesMax: 16 * 1024 * 1024 } as const;
 
 /** Calls a method of the service with these messages, and resolves with the responses. Rejects with Problem. */
-export type Ask = (path: string, messages: readonly Uint8Array[]) => Promise<readonly Uint8Array[]>;
+export type ReflectionCall = (path: string, messages: readonly Uint8Array[]) => Promise<readonly Uint8Array[]>;
 
 /** Python servers support only v1alpha. */
 const versions = ['v1', 'v1alpha'] as const;
@@ -20,7 +20,7 @@ const request = { fileByFilename: 3, fileContainingSymbol: 4 } as const;
 const response = { files: 4, error: 7 } as const;
 
 /** Fetches a type or service and its dependencies by server reflection. Rejects with Problem. */
-export async function reflect(symbol: string, ask: Ask): Promise<FileRegistry> {
+export async function reflect(symbol: string, ask: ReflectionCall): Promise<FileRegistry> {
   for (const version of versions) {
     const path = `/grpc.reflection.${version}.ServerReflection/ServerReflectionInfo`;
     try {
@@ -56,7 +56,7 @@ async function filesOf(
         files.set(file.name, file);
       }
     }
-    if (files.size > reflectionBounds.filesMax || bytes > reflectionBounds.bytesMax) {
+    if (files.size > reflectionLimits.filesMax || bytes > reflectionLimits.bytesMax) {
       throw new Problem(502, `${symbol} has too many proto files; call it over gRPC`);
     }
     const wanted = [...files.values()].flatMap((file) => file.dependency);

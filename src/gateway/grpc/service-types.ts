@@ -1,9 +1,9 @@
 import type { FileRegistry } from '@bufbuild/protobuf';
 import type { Clock } from '../../base/clock.ts';
 import type { GrpcCalls } from './grpc-calls.ts';
-import { type Ask, reflect } from './reflection.ts';
+import { type ReflectionCall, reflect } from './reflection.ts';
 
-export const typesBounds = {
+export const typeCacheLimits = {
   /** Cached gRPC services and types per registered service. */
   symbolsMax: 200,
   /** How long a failed lookup is cached. */
@@ -35,9 +35,13 @@ export class ServiceTypes {
    *
    * @param has Whether the cached types suffice. If not, the server may have newer ones.
    */
-  async around(symbol: string, ask: Ask, has: (types: FileRegistry) => boolean = () => true): Promise<FileRegistry> {
+  async around(
+    symbol: string,
+    ask: ReflectionCall,
+    has: (types: FileRegistry) => boolean = () => true,
+  ): Promise<FileRegistry> {
     if (this.#given !== undefined) return this.#given;
-    const { againMs, symbolsMax } = typesBounds;
+    const { againMs, symbolsMax } = typeCacheLimits;
     // New instances may run another version.
     const isOld = this.#generation !== this.#calls.generation;
     if (isOld || this.#known.size > symbolsMax) this.#known.clear();

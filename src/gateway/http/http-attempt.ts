@@ -6,9 +6,9 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import { gatewayProtocol } from '../../client/resolve/fallback-places.ts';
 import type { PickedEndpoint } from '../../client/resolve/resolver-types.ts';
 import { endToEnd, type Headers } from '../headers.ts';
-import { endConnectionAfter } from './last-answer.ts';
+import { endConnectionAfter } from './early-response.ts';
 import { throughGateway } from './location.ts';
-import { InstanceProblem, lateError, type Problem } from '../problem.ts';
+import { InstanceProblem, timeoutError, type Problem } from '../problem.ts';
 
 /** `stale`: the instance closed an idle connection as the request was sent, which does not count as a failure. */
 export type Outcome = 'answered' | 'again' | 'stale';
@@ -55,7 +55,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#late?.cancel();
     this.#late = clock.setTimer(call.service.timeoutMs, () => {
       this.#isLate = true;
-      this.#abort(lateError());
+      this.#abort(timeoutError());
     });
   }
 

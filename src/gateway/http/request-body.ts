@@ -4,11 +4,11 @@ import type { Clock } from '../../base/clock.ts';
 import { Problem } from '../problem.ts';
 
 /** Limits for request bodies that the gateway buffers. */
-export const bodyBounds = { bytesMax: 1024 * 1024, msMax: 10_000 } as const;
+export const bodyLimits = { bytesMax: 1024 * 1024, msMax: 10_000 } as const;
 
 /** The whole body. Rejects with Problem if it is too large or too slow, or if the caller disconnects. */
 export function readBody(request: IncomingMessage, clock: Clock): Promise<Buffer> {
-  const { bytesMax, msMax } = bodyBounds;
+  const { bytesMax, msMax } = bodyLimits;
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
     let bytes = 0;

@@ -10,8 +10,8 @@ import { gatewayProtocol } from '../../client/resolve/fallback-places.ts';
 import type { PickedEndpoint } from '../../client/resolve/resolver-types.ts';
 import { whenConnected } from '../connected.ts';
 import { endToEnd, type Forwarded, headersFor, reachOf } from '../headers.ts';
-import { InstanceProblem, lateError, Problem } from '../problem.ts';
-import { bodyBounds } from './request-body.ts';
+import { InstanceProblem, timeoutError, Problem } from '../problem.ts';
+import { bodyLimits } from './request-body.ts';
 
 /** A request to switch protocols, for example to WebSocket. */
 export interface UpgradeCall extends Forwarded {
@@ -56,7 +56,7 @@ export async function forwardUpgrade(call: UpgradeCall): Promise<number> {
 /** Reads the request body that precedes the new protocol, such as Docker's exec options. */
 async function bodyOf({ head, request, socket }: UpgradeCall): Promise<Buffer> {
   const length = Number(request.headers['content-length'] ?? 0);
-  const { bytesMax } = bodyBounds;
+  const { bytesMax } = bodyLimits;
   if (length > bytesMax) throw new Problem(413, `an upgrade request may have at most ${bytesMax} bytes`);
   if (head.length > 0) socket.unshift(head);
   const parts: Buffer[] = [];
@@ -96,7 +96,7 @@ function attempt(call: UpgradeCall, server: PickedEndpoint, body: Buffer): Promi
     socket.once('close', left);
     upstream.once('timeout', () => {
       isLate = true;
-      upstream.destroy(lateError());
+      upstream.destroy(timeoutError());
     });
     upstream.once('error', (error) => {
       socket.off('close', left);

@@ -7,7 +7,7 @@ const rememberedSeconds = 600;
  * Sets CORS headers for allowed origins. Returns true if it has responded to a preflight request, which carries no
  * token.
  */
-export function admitPage(request: IncomingMessage, response: ServerResponse, origins: readonly string[]): boolean {
+export function handleCors(request: IncomingMessage, response: ServerResponse, origins: readonly string[]): boolean {
   if (origins.length === 0) return false;
   const { origin = '', 'access-control-request-method': method } = request.headers;
   response.setHeader('vary', 'Origin');

@@ -14,15 +14,15 @@ import { ClientError } from '../../client/client-error.ts';
 import type { Network } from '../../daemon/net/targets.ts';
 import type { Caller, KnownCallers, RateLimit } from '../known-callers.ts';
 import { CallRecord, type CallRecordOptions } from '../telemetry/call-record.ts';
-import { admitPage } from './cors.ts';
+import { handleCors } from './cors.ts';
 import { type Forwarded, fromGatewayHeader, isLoop, tokenHeader } from '../headers.ts';
 import { HttpForwarder } from '../http/http-forwarder.ts';
-import { endConnectionAfter } from '../http/last-answer.ts';
-import { headWithoutOffer, isMereOffer } from '../http/offered-upgrade.ts';
+import { endConnectionAfter } from '../http/early-response.ts';
+import { headWithoutUpgrade, isOptionalUpgrade } from '../http/optional-upgrade.ts';
 import { Problem, problemOfRegistry } from '../problem.ts';
 import { jsonBody, send, sendProblem } from '../send-json.ts';
 import { type PlainRoute, type ServiceTarget, targetOf } from '../target.ts';
-import { UnreadAnswers } from '../http/unread-answers.ts';
+import { UnreadResponses } from '../http/unread-responses.ts';
 import { forwardUpgrade } from '../http/upgrade-forwarder.ts';
 
 /** A configured service. */
@@ -48,7 +48,7 @@ export interface PlainCall {
   readonly forwarded: (service: string) => Forwarded & Pick<HttpCall, 'isServed'>;
 }
 
-export interface PlainAnswer {
+export interface PlainResponse {
   readonly status: number;
   /** May hold numbers of `parseExactly`. */
   readonly json: unknown;
@@ -65,7 +65,7 @@ export interface GatewayServerOptions extends CallRecordOptions {
   readonly services: ReadonlyMap<string, ServedService>;
   readonly callers: KnownCallers;
   /** Handles the gateway's built-in routes. Rejects with Problem or ClientError. */
-  readonly answerPlain: (call: PlainCall) => Promise<PlainAnswer | PlainForward>;
+  readonly answerPlain: (call: PlainCall) => Promise<PlainResponse | PlainForward>;
   /** Transcodes a request for a gRPC-only service. Rejects like `answerPlain`. */
   readonly forwardJson: (call: HttpCall, answer: (json: Buffer) => void) => Promise<void>;
   /** Name of this gateway in `Via`. */
@@ -79,7 +79,7 @@ export interface GatewayServerOptions extends CallRecordOptions {
 }
 
 /** Resource limits for incoming connections. */
-export const gatewayBounds = {
+export const gatewayLimits = {
   headerBytesMax: 32 * 1024,
   /** From the first byte of a request to its last header. */
   headersMsMax: 10_000,
@@ -95,15 +95,15 @@ export class GatewayServer {
   readonly server: Server;
   readonly #options: GatewayServerOptions;
   readonly #forwarder: HttpForwarder;
-  readonly #unread: UnreadAnswers;
+  readonly #unread: UnreadResponses;
   /** Reads requests from a connection. */
   readonly #serve: ReturnType<Server['listeners']>[number];
 
   constructor(options: GatewayServerOptions) {
     this.#options = options;
     this.#forwarder = new HttpForwarder(options.clock);
-    this.#unread = new UnreadAnswers(options.clock);
-    const { connectionsMax, headerBytesMax, headersMsMax, keepAliveMs, silentMsMax } = gatewayBounds;
+    this.#unread = new UnreadResponses(options.clock);
+    const { connectionsMax, headerBytesMax, headersMsMax, keepAliveMs, silentMsMax } = gatewayLimits;
     this.server = createServer({
       maxHeaderSize: headerBytesMax,
       headersTimeout: headersMsMax,
@@ -128,7 +128,7 @@ export class GatewayServer {
     const report = this.recordOf(request);
     const { allowedOrigins, clock } = this.#options;
     try {
-      if (admitPage(request, response, allowedOrigins)) return report.end(response.statusCode);
+      if (handleCors(request, response, allowedOrigins)) return report.end(response.statusCode);
       const target = targetOf(request.url ?? '', request.headers[fromGatewayHeader]);
       report.admit(this.callerOf(request));
       if ('route' in target) {
@@ -166,7 +166,7 @@ export class GatewayServer {
   }
 
   #forward(call: HttpCall): Promise<void> {
-    if (!speaksGrpcAlone(call.service.resolver)) return this.#forwarder.forward(call);
+    if (!isGrpcOnly(call.service.resolver)) return this.#forwarder.forward(call);
     return this.#options.forwardJson(call, (body) => this.#send(call.response, 200, body));
   }
 
@@ -177,8 +177,8 @@ export class GatewayServer {
   }
 
   async #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {
-    if (isMereOffer(request)) {
-      socket.unshift(Buffer.concat([headWithoutOffer(request), head]));
+    if (isOptionalUpgrade(request)) {
+      socket.unshift(Buffer.concat([headWithoutUpgrade(request), head]));
       this.#serve.call(this.server, socket);
       return;
     }
@@ -244,6 +244,6 @@ export class GatewayServer {
 }
 
 /** No instance has an endpoint for HTTP: calls with JSON are translated. */
-export function speaksGrpcAlone({ endpoints }: Pick<CalledService['resolver'], 'endpoints'>): boolean {
+export function isGrpcOnly({ endpoints }: Pick<CalledService['resolver'], 'endpoints'>): boolean {
   return endpoints.length > 0 && endpoints.every(({ protocol }) => protocol === 'grpc');
 }

@@ -9,9 +9,9 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2';
 import type { Clock } from '../../base/clock.ts';
-import { gatewayBounds } from './gateway-server.ts';
+import { gatewayLimits } from './gateway-server.ts';
 
-export const http2Bounds = {
+export const http2Limits = {
   /** Concurrent calls per connection. Advertised to clients, which queue further calls. */
   streamsMax: 256,
   /** The memory limit per connection, MB (10^6). */
@@ -36,12 +36,12 @@ export interface Http2ServerOptions {
 
 /** Accepts calls over HTTP/2. It has no port of its own: connections are handed to it. */
 export function createHttp2Server({ clock, http1, onGrpc }: Http2ServerOptions): Http2Server {
-  const { connectionWindowBytes, sessionMemoryMb, streamsMax, streamWindowBytes } = http2Bounds;
+  const { connectionWindowBytes, sessionMemoryMb, streamsMax, streamWindowBytes } = http2Limits;
   const server = createServer({
     maxSessionMemory: sessionMemoryMb,
     settings: {
       maxConcurrentStreams: streamsMax,
-      maxHeaderListSize: gatewayBounds.headerBytesMax,
+      maxHeaderListSize: gatewayLimits.headerBytesMax,
       initialWindowSize: streamWindowBytes,
     },
   });
@@ -64,7 +64,7 @@ export function createHttp2Server({ clock, http1, onGrpc }: Http2ServerOptions):
 
 /** TCP keepalive detects a dead machine, but not a stalled process. */
 function keepAlive(session: ServerHttp2Session, clock: Clock): void {
-  const { pingEveryMs, pingMsMax } = http2Bounds;
+  const { pingEveryMs, pingMsMax } = http2Limits;
   const ping = (): void => {
     timer = clock.setTimer(pingMsMax, () => session.destroy(), { unref: true });
     session.ping((error) => {

@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { isWithin, type Network } from '../../daemon/net/targets.ts';
 
 /** The external URL that the caller requested. */
-export interface Outside {
+export interface ExternalUrl {
   readonly host: string | undefined;
   readonly proto: string;
   /** The path prefix stripped by a proxy in front of the gateway. */
@@ -10,7 +10,7 @@ export interface Outside {
 }
 
 /** Uses forwarding headers only from trusted proxies, since anyone can send them. */
-export function outsideOf(request: IncomingMessage, isSecure: boolean, trusted: readonly Network[]): Outside {
+export function externalUrlOf(request: IncomingMessage, isSecure: boolean, trusted: readonly Network[]): ExternalUrl {
   const { headers, socket } = request;
   const own = { host: headers.host, proto: isSecure ? 'https' : 'http', prefix: '' };
   if (!isWithin(socket.remoteAddress ?? '', trusted)) return own;

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
-import { shownBody } from '../http/answer-body.ts';
-import type { Answer, Failure, InstanceAnswer } from '../dispatcher.ts';
+import { embeddedBody } from '../http/response-body.ts';
+import type { BufferedResponse, Failure, DispatchResult } from '../dispatcher.ts';
 
-export const aggregateBounds = {
+export const aggregateLimits = {
   /** Further ones are only counted. */
   conflictsMax: 1_000,
   /** The maximum length of a merge key, which each conflict repeats. */
@@ -29,7 +29,7 @@ export interface Aggregate {
 }
 
 /** Merges the objects in all responses: those with the same value of the field `key` become one. */
-export function aggregate(answers: readonly InstanceAnswer[], key: string): Aggregate {
+export function aggregate(answers: readonly DispatchResult[], key: string): Aggregate {
   const merged = new Map<unknown, Map<string, unknown>>();
   const failures: Failure[] = [];
   const conflicts: Conflict[] = [];
@@ -53,7 +53,7 @@ export function aggregate(answers: readonly InstanceAnswer[], key: string): Aggr
         if (!known.has(field)) known.set(field, value);
         else if (!isDeepStrictEqual(known.get(field), value)) {
           conflictsFound += 1;
-          if (conflictsFound <= aggregateBounds.conflictsMax) conflicts.push({ key: name, field, id, value });
+          if (conflictsFound <= aggregateLimits.conflictsMax) conflicts.push({ key: name, field, id, value });
         }
       }
     }
@@ -63,18 +63,18 @@ export function aggregate(answers: readonly InstanceAnswer[], key: string): Aggr
 }
 
 /** Returns a response's objects, or the reason why they cannot be merged. */
-function itemsOf({ body: bytes, status, type }: Answer, key: string): readonly Item[] | string {
+function itemsOf({ body: bytes, status, type }: BufferedResponse, key: string): readonly Item[] | string {
   if (status < 200 || status > 299) return `its response has the status ${status}`;
-  const { body } = shownBody(bytes, type);
+  const { body } = embeddedBody(bytes, type);
   const items: readonly unknown[] = Array.isArray(body) ? body : [body];
   const isObject = (item: unknown): item is Item => typeof item === 'object' && item !== null && !Array.isArray(item);
   if (!items.every(isObject)) return 'its response is neither a JSON object nor a list of them';
   const isNamed = (item: Item): boolean => {
     const name = Object.hasOwn(item, key) ? item[key] : undefined;
-    return typeof name === 'number' || (typeof name === 'string' && name.length <= aggregateBounds.keyUnitsMax);
+    return typeof name === 'number' || (typeof name === 'string' && name.length <= aggregateLimits.keyUnitsMax);
   };
   const unnamed = items.findIndex((item) => !isNamed(item));
   if (unnamed === -1) return items;
-  const wanted = `a number or a string of up to ${aggregateBounds.keyUnitsMax} characters`;
+  const wanted = `a number or a string of up to ${aggregateLimits.keyUnitsMax} characters`;
   return `object ${unnamed + 1} of its response has no field ${JSON.stringify(key)} with ${wanted}`;
 }

@@ -15,16 +15,16 @@ import { must } from '../../base/assert.ts';
 import type { CallSpan } from '../../base/call-span.ts';
 import { httpStatuses } from '../../base/net/http-statuses.ts';
 import type { ResolvedEndpoint } from '../../client/types.ts';
-import { dispatchBounds } from '../dispatcher.ts';
+import { dispatchLimits } from '../dispatcher.ts';
 import { errorDetails } from '../grpc/error-details.ts';
-import type { GrpcAnswer, GrpcCalls } from '../grpc/grpc-calls.ts';
+import type { GrpcResponse, GrpcCalls } from '../grpc/grpc-calls.ts';
 import { framed, messageBytesMax, messagesIn } from '../grpc/grpc-messages.ts';
 import { detailsIn, type GrpcStatus, statusIn } from '../grpc/grpc-status.ts';
 import { headersFor } from '../headers.ts';
-import type { OpenAnswer, SharedCall } from '../http/instance-answer.ts';
+import type { StreamingResponse, SharedCall } from '../http/instance-response.ts';
 import { Problem } from '../problem.ts';
 import { parseForProto } from '../grpc/proto-numbers.ts';
-import type { Ask } from '../grpc/reflection.ts';
+import type { ReflectionCall } from '../grpc/reflection.ts';
 import { bodyText } from '../http/request-body.ts';
 import type { ServiceTypes } from '../grpc/service-types.ts';
 
@@ -88,16 +88,16 @@ export class JsonCall {
    *
    * @param endpoint The instance that gets it; default: any of the service.
    */
-  async send(message: JsonMessage, endpoint?: ResolvedEndpoint): Promise<OpenAnswer> {
+  async send(message: JsonMessage, endpoint?: ResolvedEndpoint): Promise<StreamingResponse> {
     const resolver = endpoint === undefined ? this.#call.service.resolver : only(endpoint);
     const answer = await this.#begin(message.path, [message.bytes], resolver, this.#call.span);
     const type = message.method.methodKind === 'server_streaming' ? linesType : 'application/json';
-    const bytesMax = endpoint === undefined ? messageBytesMax : dispatchBounds.answerBytesMax;
+    const bytesMax = endpoint === undefined ? messageBytesMax : dispatchLimits.answerBytesMax;
     return { status: 200, type, body: this.#messages(answer, message, bytesMax) };
   }
 
   async *#messages(
-    answer: GrpcAnswer,
+    answer: GrpcResponse,
     { method, types }: JsonMessage,
     bytesMax: number,
   ): AsyncGenerator<Buffer, void, undefined> {
@@ -112,7 +112,7 @@ export class JsonCall {
     }
   }
 
-  readonly #ask: Ask = async (path, messages) => {
+  readonly #ask: ReflectionCall = async (path, messages) => {
     // Use any instance, so that one dead instance cannot block reflection for all.
     const answer = await this.#begin(path, messages, this.#call.service.resolver);
     const answers = await all(messagesOf(answer));
@@ -126,7 +126,7 @@ export class JsonCall {
     messages: readonly Uint8Array[],
     resolver: CalledService['resolver'],
     span?: CallSpan,
-  ): Promise<GrpcAnswer> {
+  ): Promise<GrpcResponse> {
     const headers = { ...metadataFor(this.#call), ':method': 'POST', ':path': path };
     return this.#service.calls.begin({
       headers,
@@ -138,7 +138,7 @@ export class JsonCall {
   }
 
   /** Rejects with Problem unless the status is OK. */
-  async #expectOk(answer: GrpcAnswer): Promise<void> {
+  async #expectOk(answer: GrpcResponse): Promise<void> {
     const status = await statusOf(answer);
     const { code, message } = status;
     if (code === 'OK') return;
@@ -176,7 +176,7 @@ export async function all(messages: AsyncIterable<Buffer>): Promise<readonly Buf
 }
 
 /** Ends quietly if the instance aborts the stream, because the status is more informative. */
-async function* messagesOf({ stream }: GrpcAnswer, bytesMax?: number): AsyncGenerator<Buffer, void, undefined> {
+async function* messagesOf({ stream }: GrpcResponse, bytesMax?: number): AsyncGenerator<Buffer, void, undefined> {
   try {
     yield* messagesIn(stream, bytesMax);
   } catch (error) {
@@ -184,7 +184,7 @@ async function* messagesOf({ stream }: GrpcAnswer, bytesMax?: number): AsyncGene
   }
 }
 
-async function statusOf(answer: GrpcAnswer): Promise<GrpcStatus> {
+async function statusOf(answer: GrpcResponse): Promise<GrpcStatus> {
   await answer.ended;
   const status = statusIn(answer.trailers ?? {});
   if (status === undefined) throw new Problem(502, 'the instance aborted its response');

@@ -4,13 +4,13 @@ import { failureText } from '../../client/traffic/failure-text.ts';
 import type { ServiceResolver } from '../../client/resolve/service-resolver.ts';
 import type { Instance } from '../../client/types.ts';
 import { aggregate } from './aggregate.ts';
-import { shownBody } from '../http/answer-body.ts';
+import { embeddedBody } from '../http/response-body.ts';
 import type { GatewayConfig } from '../config.ts';
-import { Dispatcher, type InstanceAnswer } from '../dispatcher.ts';
+import { Dispatcher, type DispatchResult } from '../dispatcher.ts';
 import { FormFields } from './form-fields.ts';
-import { type PlainAnswer, type PlainCall, type PlainForward, speaksGrpcAlone } from '../listener/gateway-server.ts';
+import { type PlainResponse, type PlainCall, type PlainForward, isGrpcOnly } from '../listener/gateway-server.ts';
 import type { GrpcJson } from '../grpc/grpc-json.ts';
-import { overHttp } from '../http/instance-answer.ts';
+import { overHttp } from '../http/instance-response.ts';
 import { Problem } from '../problem.ts';
 import { Registration } from './registration-routes.ts';
 import { conditionNames, Selection } from '../selection.ts';
@@ -40,7 +40,7 @@ export class PlainRoutes {
   }
 
   /** Rejects with Problem or ClientError. */
-  async answer(call: PlainCall): Promise<PlainAnswer | PlainForward> {
+  async answer(call: PlainCall): Promise<PlainResponse | PlainForward> {
     switch (call.route) {
       case 'register':
         return this.#registration.answer(call, this.#options.resolvers);
@@ -61,7 +61,7 @@ export class PlainRoutes {
     }
   }
 
-  async #query(call: PlainCall): Promise<PlainAnswer> {
+  async #query(call: PlainCall): Promise<PlainResponse> {
     const { method } = call.request;
     if (method !== 'GET' && method !== 'HEAD') throw new Problem(405, 'use GET for /query', { allow: 'GET, HEAD' });
     const fields = new FormFields(call.query, ['name', ...conditionNames, 'all']);
@@ -97,7 +97,7 @@ export class PlainRoutes {
     return { service: resolver.service, resolver, path: pathOf(fields) };
   }
 
-  async #dispatch(call: PlainCall, fields: FormFields): Promise<readonly InstanceAnswer[]> {
+  async #dispatch(call: PlainCall, fields: FormFields): Promise<readonly DispatchResult[]> {
     const path = pathOf(fields);
     const resolver = withCallable(await this.#select(call, fields), fields);
     const { clock, config, grpcJson } = this.#options;
@@ -105,7 +105,7 @@ export class PlainRoutes {
     const { timeoutMs = 0 } = config.services[name] ?? {};
     const { describeFailure, request, response } = call;
     const shared = { ...call.forwarded(name), request, path };
-    const prepare = speaksGrpcAlone(resolver)
+    const prepare = isGrpcOnly(resolver)
       ? (await grpcJson()).toEach({ ...shared, service: { name, resolver } })
       : overHttp(shared, clock);
     // Fallbacks apply only to single calls. A dispatch stays in the local cluster.
@@ -155,8 +155,8 @@ function hindrance({ condition, status }: Instance): string {
   ].join('; ');
 }
 
-function shownAnswer(answer: InstanceAnswer): unknown {
+function shownAnswer(answer: DispatchResult): unknown {
   if ('error' in answer) return answer;
   const { body, id, status, type } = answer;
-  return { id, status, ...shownBody(body, type) };
+  return { id, status, ...embeddedBody(body, type) };
 }

@@ -9,7 +9,7 @@ import type { Endpoint, Instance, InstanceInput } from '../../client/types.ts';
 import { targetProblem } from '../../daemon/net/targets.ts';
 import { formatHostPort, parseHostPort } from '../../daemon/config/config-fields.ts';
 import { FormFields, parametersOf, shown } from './form-fields.ts';
-import type { PlainAnswer, PlainCall } from '../listener/gateway-server.ts';
+import type { PlainResponse, PlainCall } from '../listener/gateway-server.ts';
 import { Problem } from '../problem.ts';
 import { bodyText, readBody } from '../http/request-body.ts';
 
@@ -21,7 +21,7 @@ const ttlDefault = '30s';
 const noticeMsMax = 1_000;
 const noticeStepMs = 5;
 
-interface Change extends PlainAnswer {
+interface Change extends PlainResponse {
   /** Undefined: nothing has changed. */
   readonly revision: number | undefined;
 }
@@ -39,7 +39,7 @@ export class Registration {
   }
 
   /** Rejects with Problem or ClientError. */
-  async answer(call: PlainCall, resolvers: ReadonlyMap<string, ServiceResolver>): Promise<PlainAnswer> {
+  async answer(call: PlainCall, resolvers: ReadonlyMap<string, ServiceResolver>): Promise<PlainResponse> {
     const { method } = call.request;
     if (method !== 'POST' && method !== 'DELETE') {
       const next = 'POST to /register to register an instance, DELETE to remove it';

@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts';
 import { RollcallError } from '../../base/errors.ts';
 import { anonymous, type Identity } from '../auth/identity.ts';
 import { quotaKeyOf, type QuotaUsage } from '../../base/limits/shared-quota.ts';
-import { apiBounds } from '../../base/limits/bounds.ts';
+import { apiLimits } from '../../base/limits/api-limits.ts';
 
 /**
  * Multiplier of the limit for each kind of call. Reads are shed first and renewals last, because without renewals
@@ -13,7 +13,7 @@ const reserves = { read: 1, write: 1.1, renewal: 1.25 } as const;
 export type CallKind = keyof typeof reserves;
 
 export interface AdmissionOptions {
-  /** Reads in flight. Default `apiBounds.callsInFlightMax`. */
+  /** Reads in flight. Default `apiLimits.callsInFlightMax`. */
   readonly callsMax?: number | undefined;
   /** Calls of one identity; an address without a credential may borrow more. Default: half of `callsMax`. */
   readonly callsPerIdentityMax?: number | undefined;
@@ -30,7 +30,7 @@ export class Admission implements QuotaUsage {
   #borrowed = 0;
   #rejections = 0;
 
-  constructor({ callsMax = apiBounds.callsInFlightMax, callsPerIdentityMax }: AdmissionOptions = {}) {
+  constructor({ callsMax = apiLimits.callsInFlightMax, callsPerIdentityMax }: AdmissionOptions = {}) {
     this.#callsMax = callsMax;
     this.#perIdentityMax = callsPerIdentityMax ?? Math.ceil(callsMax / 2);
   }
@@ -83,6 +83,6 @@ export class Admission implements QuotaUsage {
 
   #rejected(message: string): RollcallError {
     this.#rejections++;
-    return new RollcallError('OVERLOADED', message, { retryAfterMs: apiBounds.overloadedRetryAfterMs });
+    return new RollcallError('OVERLOADED', message, { retryAfterMs: apiLimits.overloadedRetryAfterMs });
   }
 }

@@ -3,11 +3,17 @@ import type { GuardedMethod, MethodName } from '../auth/permissions.ts';
 import { must } from '../../base/assert.ts';
 import { RollcallError } from '../../base/errors.ts';
 import type { Replica } from '../../core/replica/types.ts';
-import type { Command, CommandBody, CommandResult, InstanceName, Refusal } from '../../core/state-machine/types.ts';
+import type {
+  Command,
+  CommandBody,
+  CommandResult,
+  InstanceName,
+  CommandRejection,
+} from '../../core/state-machine/types.ts';
 import { hasAlias } from './alias-marker.ts';
 import { needFeature } from './caught-up.ts';
 import { instancesIn, neededFeature } from './needed-feature.ts';
-import { printedName, refusal } from './refusal.ts';
+import { printedName, rejectionError } from './rejection.ts';
 import type { Caller } from './types.ts';
 
 /** The API method behind each client command; absent for internal commands. */
@@ -96,11 +102,11 @@ export async function writeAllowed(
   access: Access | undefined,
   replica: Replica,
   command: CallerCommand,
-): Promise<Exclude<CommandResult, Refusal>> {
+): Promise<Exclude<CommandResult, CommandRejection>> {
   for (let attempt = 1; ; attempt++) {
     const result = await executeAllowed(access, replica, command);
     if (result.kind !== 'refused') return result;
-    if (result.reason !== 'RIGHTS_CHANGED' || attempt === attemptsMax) throw refusal(command.body, result);
+    if (result.reason !== 'RIGHTS_CHANGED' || attempt === attemptsMax) throw rejectionError(command.body, result);
     // This member checks again once it has the rules by which the command was rejected.
     await replica.waitForRevision(result.revision);
   }

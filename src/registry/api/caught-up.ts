@@ -1,7 +1,7 @@
 import { invalidField, RollcallError } from '../../base/errors.ts';
 import { type Feature, featureLevels, levelAllows } from '../../base/feature-levels.ts';
 import type { Replica } from '../../core/replica/types.ts';
-import { apiBounds } from '../../base/limits/bounds.ts';
+import { apiLimits } from '../../base/limits/api-limits.ts';
 
 /**
  * Runs a check against the applied state. The member may be lagging, especially after a start, so a failed check is
@@ -31,7 +31,7 @@ export function needFeature(replica: Replica, field: string, feature: Feature, v
     if (isOlder) throw invalidField(field, `${needed}; upgrade all members, then it rises by itself`);
     // A new cluster begins at the first level.
     throw new RollcallError('NOT_SERVING', `${field}: ${needed}; it rises once all members are connected`, {
-      retryAfterMs: apiBounds.overloadedRetryAfterMs,
+      retryAfterMs: apiLimits.overloadedRetryAfterMs,
     });
   });
 }

@@ -5,6 +5,6 @@ import type { Replica } from '../../core/replica/types.ts';
  * addresses: every cluster counts them from 1. False if the client or this member does not know its cluster; such a
  * member serves nothing.
  */
-export function isOfAnother({ clusterId: own }: Pick<Replica, 'clusterId'>, clusterId: string): boolean {
+export function isForeignCluster({ clusterId: own }: Pick<Replica, 'clusterId'>, clusterId: string): boolean {
   return clusterId !== '' && own !== '' && clusterId !== own;
 }

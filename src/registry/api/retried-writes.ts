@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.ts';
 import { RollcallError } from '../../base/errors.ts';
 import type { Random } from '../../base/random.ts';
 import type { Replica } from '../../core/replica/types.ts';
-import type { CommandResult, Refusal } from '../../core/state-machine/types.ts';
+import type { CommandResult, CommandRejection } from '../../core/state-machine/types.ts';
 import type { Admission } from './admission.ts';
 import { type CallerCommand, writeAllowed } from './allowed-commands.ts';
 
@@ -48,13 +48,13 @@ export class RetriedWrites {
     this.#options = options;
   }
 
-  execute({ hasLargeResult = false, ...write }: RetriedWrite): Promise<Exclude<CommandResult, Refusal>> {
+  execute({ hasLargeResult = false, ...write }: RetriedWrite): Promise<Exclude<CommandResult, CommandRejection>> {
     const { access, admission, clock, random, replica } = this.#options;
     const requestId = hasLargeResult ? '' : Buffer.from(random.bytes('request-id', 15)).toString('base64url');
     // A member that was paused must not propose the write after its request id has expired.
     const caller = { ...write.caller, deadlineMs: clock.monotonicMs() + retryMsMax };
     let isInDoubt = false;
-    const attempt = async (): Promise<Exclude<CommandResult, Refusal>> => {
+    const attempt = async (): Promise<Exclude<CommandResult, CommandRejection>> => {
       try {
         checkCredential(access, caller);
         return await writeAllowed(access, replica, { reason: '', requestId, ...write, caller });

@@ -1,5 +1,5 @@
 import { invalidField } from '../../base/errors.ts';
-import { commandBounds } from '../../core/state-machine/codecs/command-shapes.ts';
+import { commandLimits } from '../../core/state-machine/codecs/command-shapes.ts';
 import type { CommandBody } from '../../core/state-machine/types.ts';
 
 /**
@@ -15,7 +15,7 @@ export function tableChange(
   command: Uint8Array,
   field: string,
 ): Extract<CommandBody, { readonly kind: 'change-table' }> {
-  const { specBytesMax } = commandBounds;
+  const { specBytesMax } = commandLimits;
   if (command.length <= specBytesMax) return { kind: 'change-table', table, command };
   const problem = `makes a change of ${command.length} bytes, at most ${specBytesMax} are allowed`;
   throw invalidField(field, `${problem}; split it into several requests`);

@@ -1,5 +1,5 @@
 import type {
-  MembershipOrder,
+  MembershipOperation,
   RecordedMember,
   RecordedMembership,
 } from '../../core/replica/membership/cluster-admin.ts';
@@ -66,7 +66,7 @@ export interface RegisterRequest {
   readonly ifIncarnation: number;
   readonly requestId: string;
 }
-export interface RegisterAnswer {
+export interface RegisterResponse {
   readonly header: Header;
   readonly incarnation: number;
   readonly leaseId: number;
@@ -86,7 +86,7 @@ export interface BatchRegisterRequest {
   readonly lifetime: Lifetime;
   readonly requestId: string;
 }
-export interface BatchRegisterAnswer {
+export interface BatchRegisterResponse {
   readonly header: Header;
   readonly leaseId: number;
   readonly ttlMs: number;
@@ -106,7 +106,7 @@ export interface SetStatusRequest {
   readonly incarnation: number;
   readonly requestId: string;
 }
-export interface UpdateAnswer {
+export interface UpdateResponse {
   readonly header: Header;
   readonly changed: boolean;
 }
@@ -116,7 +116,7 @@ export interface DeregisterRequest {
   readonly requestId: string;
   readonly reason: string;
 }
-export interface DeregisterAnswer {
+export interface DeregisterResponse {
   readonly header: Header;
   readonly existed: boolean;
 }
@@ -124,7 +124,7 @@ export interface GrantLeaseRequest {
   readonly ttlMs: number;
   readonly requestId: string;
 }
-export interface GrantLeaseAnswer {
+export interface GrantLeaseResponse {
   readonly header: Header;
   readonly leaseId: number;
   readonly ttlMs: number;
@@ -134,7 +134,7 @@ export interface RevokeLeaseRequest {
   readonly requestId: string;
   readonly reason: string;
 }
-export interface RevokeLeaseAnswer {
+export interface RevokeLeaseResponse {
   readonly header: Header;
   readonly existed: boolean;
   readonly instances: number;
@@ -149,13 +149,13 @@ export interface GetLeaseRequest {
   readonly consistency: Consistency;
   readonly minRevision: number;
 }
-export interface GetLeaseAnswer {
+export interface GetLeaseResponse {
   readonly header: Header;
   readonly ttlMs: number;
   readonly instances: number;
   readonly isSession: boolean;
 }
-export interface RenewAnswer {
+export interface RenewResponse {
   readonly leaseId: number;
   readonly status: 'renewed' | 'unknown' | 'unavailable';
   readonly ttlMs: number;
@@ -170,7 +170,7 @@ export interface DiscoverRequest {
   readonly pageToken: string;
   readonly matcher: ViewMatcher;
 }
-export interface DiscoverAnswer {
+export interface DiscoverResponse {
   readonly header: Header;
   readonly known: boolean;
   /** Encoded InstanceViews, in byte order of ids. They belong to the state: do not change them. */
@@ -186,14 +186,14 @@ export interface ListServicesRequest {
   readonly pageSize: number;
   readonly pageToken: string;
 }
-export interface ListServicesAnswer {
+export interface ListServicesResponse {
   readonly header: Header;
   readonly services: readonly ServiceSummary[];
   readonly nextPageToken: string;
   readonly firstRevision: number;
 }
 export type ListNamespacesRequest = Omit<ListServicesRequest, 'namespace'>;
-export interface ListNamespacesAnswer {
+export interface ListNamespacesResponse {
   readonly header: Header;
   readonly namespaces: readonly NamespaceSummary[];
   readonly nextPageToken: string;
@@ -210,7 +210,7 @@ export interface ListChangesRequest {
   /** 0: the latest. */
   readonly beforeRevision: number;
 }
-export interface ListChangesAnswer {
+export interface ListChangesResponse {
   readonly header: Header;
   /** The latest first. */
   readonly changes: readonly ChangeEvent[];
@@ -278,7 +278,7 @@ export type CheckedOperation =
   | { readonly kind: 'deregister'; readonly name: InstanceName; readonly incarnation: number; readonly reason: string };
 
 /** A message to a session's client. */
-export type SessionAnswer =
+export type SessionResponse =
   | {
       readonly kind: 'opened';
       readonly header: Header;
@@ -306,7 +306,7 @@ export interface SessionResult extends SessionOutcome {
 
 /** Receives a session's responses. */
 export interface SessionSink {
-  send(answer: SessionAnswer): void;
+  send(answer: SessionResponse): void;
   /** The stream is over: with an error, or undefined after the client's half-close was carried out. Called once. */
   end(error: RollcallError | undefined): void;
 }
@@ -331,24 +331,24 @@ export interface SessionCall {
  * invariant.
  */
 export interface RegistryApi {
-  register(request: RegisterRequest, caller: Caller): Promise<RegisterAnswer>;
-  batchRegister(request: BatchRegisterRequest, caller: Caller): Promise<BatchRegisterAnswer>;
-  update(request: UpdateRequest, caller: Caller): Promise<UpdateAnswer>;
-  setStatus(request: SetStatusRequest, caller: Caller): Promise<UpdateAnswer>;
-  deregister(request: DeregisterRequest, caller: Caller): Promise<DeregisterAnswer>;
-  grantLease(request: GrantLeaseRequest, caller: Caller): Promise<GrantLeaseAnswer>;
-  revokeLease(request: RevokeLeaseRequest, caller: Caller): Promise<RevokeLeaseAnswer>;
+  register(request: RegisterRequest, caller: Caller): Promise<RegisterResponse>;
+  batchRegister(request: BatchRegisterRequest, caller: Caller): Promise<BatchRegisterResponse>;
+  update(request: UpdateRequest, caller: Caller): Promise<UpdateResponse>;
+  setStatus(request: SetStatusRequest, caller: Caller): Promise<UpdateResponse>;
+  deregister(request: DeregisterRequest, caller: Caller): Promise<DeregisterResponse>;
+  grantLease(request: GrantLeaseRequest, caller: Caller): Promise<GrantLeaseResponse>;
+  revokeLease(request: RevokeLeaseRequest, caller: Caller): Promise<RevokeLeaseResponse>;
   /** Never rejects for a single lease: says 'unavailable' for it. */
-  renew(leaseIds: readonly number[], caller: Caller): Promise<readonly RenewAnswer[]>;
+  renew(leaseIds: readonly number[], caller: Caller): Promise<readonly RenewResponse[]>;
   /** Renews one lease and resolves with its time to live. Rejects if it does not exist or no leader confirms it. */
   renewLease(request: RenewLeaseRequest, caller: Caller): Promise<number>;
-  getLease(request: GetLeaseRequest, caller: Caller): Promise<GetLeaseAnswer>;
+  getLease(request: GetLeaseRequest, caller: Caller): Promise<GetLeaseResponse>;
   /** Whether this is the id of another cluster; false if either is unknown. */
   isOfAnother(clusterId: string): boolean;
-  discover(request: DiscoverRequest, caller: Caller): Promise<DiscoverAnswer>;
-  listServices(request: ListServicesRequest, caller: Caller): Promise<ListServicesAnswer>;
-  listNamespaces(request: ListNamespacesRequest, caller: Caller): Promise<ListNamespacesAnswer>;
-  listChanges(request: ListChangesRequest, caller: Caller): Promise<ListChangesAnswer>;
+  discover(request: DiscoverRequest, caller: Caller): Promise<DiscoverResponse>;
+  listServices(request: ListServicesRequest, caller: Caller): Promise<ListServicesResponse>;
+  listNamespaces(request: ListNamespacesRequest, caller: Caller): Promise<ListNamespacesResponse>;
+  listChanges(request: ListChangesRequest, caller: Caller): Promise<ListChangesResponse>;
   openSession(request: SessionOpenRequest, sink: SessionSink, caller: Caller): SessionCall;
   openWatch(sink: WatchSink, caller: Caller): WatchSession;
 }
@@ -403,7 +403,7 @@ export interface ClusterApi {
 }
 
 export interface ChangeMembershipRequest {
-  readonly order: MembershipOrder;
+  readonly order: MembershipOperation;
   readonly force: boolean;
   /** Free text; may be empty. */
   readonly reason: string;
@@ -414,7 +414,7 @@ export interface WhoAmIRequest {
   readonly right: ({ readonly verb: Verb } & Pick<Rule, 'kind' | 'name'>) | undefined;
 }
 
-export interface WhoAmIAnswer {
+export interface WhoAmIResponse {
   readonly clusterId: string;
   readonly actor: string;
   /** Unix ms; 0: never. */
@@ -439,7 +439,7 @@ export type RevokeTokenRequest = { readonly name: string } | { readonly id: stri
 
 /** The access control API. All calls except `whoAmI` are for administrators. */
 export interface AccessApi {
-  whoAmI(request: WhoAmIRequest, caller: Caller): Promise<WhoAmIAnswer>;
+  whoAmI(request: WhoAmIRequest, caller: Caller): Promise<WhoAmIResponse>;
   listRoles(caller: Caller): Promise<{ readonly roles: readonly NamedRole[]; readonly enforcement: Enforcement }>;
   /** Resolves with whether it changed. */
   putRole(role: NamedRole, caller: Caller): Promise<boolean>;

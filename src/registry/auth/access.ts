@@ -29,7 +29,7 @@ export interface AccessChange {
 }
 
 /** A call that was denied, or would be under enforcement. */
-export interface AccessRefusal {
+export interface AccessDenial {
   readonly method: MethodName;
   readonly actor: string;
   readonly origin: string;
@@ -51,7 +51,7 @@ export interface AccessOptions {
   readonly isRemoved?: (memberId: string) => boolean;
   /** Unix ms. */
   readonly wallMs: () => number;
-  readonly onRefused: (refusal: AccessRefusal) => void;
+  readonly onRefused: (refusal: AccessDenial) => void;
   readonly onChanged: (change: AccessChange) => void;
 }
 

@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import type { Clock } from '../../base/clock.ts';
-import { isInForce, type ClientTlsOptions, mayBePlaintext } from '../../daemon/net/tls.ts';
+import { isWithinValidity, type ClientTlsOptions, mayBePlaintext } from '../../daemon/net/tls.ts';
 import { anonymous, type Identity } from './identity.ts';
 
 type Judged = Identity | { readonly refusal: string };
@@ -70,7 +70,7 @@ export class ClientIdentities {
 
   #judgeCertificate(certificate: X509Certificate, isAuthorised: boolean, problem: string): Judged {
     const expiresMs = Date.parse(certificate.validTo);
-    if (!isInForce(certificate, this.#clock.wallMs())) return { refusal: expired(expiresMs) };
+    if (!isWithinValidity(certificate, this.#clock.wallMs())) return { refusal: expired(expiresMs) };
     const { memberAuthorities } = this.#tls.source.material;
     const member = memberIn(certificate.subjectAltName);
     // Members call the client port to join the cluster.

@@ -20,7 +20,7 @@ export interface CredentialsOptions {
 }
 
 /** A token's identity, or why the token is invalid. */
-export type Verdict = Identity | RollcallError;
+export type TokenResult = Identity | RollcallError;
 
 /** The limit of the actor field in a log entry. */
 const actorBytesMax = 256;
@@ -41,7 +41,7 @@ export class Credentials {
   }
 
   /** Verifies an external token. Returns undefined for other tokens, which `identityOf` checks synchronously. */
-  verify(token: string | undefined): Promise<Verdict> | undefined {
+  verify(token: string | undefined): Promise<TokenResult> | undefined {
     const { access, jwt } = this.#options;
     if (jwt === undefined || token === undefined || this.#isOurs(token)) return undefined;
     return jwt.verify(token).then(
@@ -59,7 +59,7 @@ export class Credentials {
    * @param connectionId The result of `connectionIdOf`.
    * @param verified The result of `verify` for the token.
    */
-  identityOf(connectionId: string, token: string | undefined, verified: Verdict | undefined): Identity {
+  identityOf(connectionId: string, token: string | undefined, verified: TokenResult | undefined): Identity {
     const refusal = this.refusalOf(connectionId);
     const connected = this.#options.connections?.identityOf(connectionId) ?? { actor: anonymous };
     // A member that joins may have the token of some client in its environment.
@@ -80,7 +80,7 @@ export class Credentials {
     return token.startsWith(tokenPrefix) || this.#options.access?.knows(token) === true;
   }
 
-  #ofToken(token: string | undefined): Verdict | undefined {
+  #ofToken(token: string | undefined): TokenResult | undefined {
     const { access } = this.#options;
     if (token === undefined) return undefined;
     if (access === undefined || !this.#isOurs(token)) {
@@ -102,7 +102,7 @@ export function bearerToken(header: string | undefined): string | undefined {
   return header === undefined ? undefined : /^bearer +(\S+)$/i.exec(header)?.[1];
 }
 
-function jwtIdentity(issuer: string, subject: string, expiresMs: number): Verdict {
+function jwtIdentity(issuer: string, subject: string, expiresMs: number): TokenResult {
   const actor = `jwt:${issuer}:${subject}`;
   if (Buffer.byteLength(actor) <= actorBytesMax) return { actor, expiresMs };
   const what = `issuer and subject of the token have more than ${actorBytesMax} bytes together`;

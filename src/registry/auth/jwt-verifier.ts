@@ -8,7 +8,7 @@ export const jwtAlgorithms: readonly string[] = 'RS256 RS384 RS512 PS256 PS384 P
   ' ',
 );
 
-export interface JwtBounds {
+export interface JwtLimits {
   /** Characters of a token. */
   readonly tokenUnitsMax: number;
   /** Verified tokens that are cached. */
@@ -19,7 +19,7 @@ export interface JwtBounds {
   readonly atOnceMax: number;
 }
 
-export const jwtBounds: JwtBounds = { tokenUnitsMax: 8_192, verifiedMax: 10_000, underWayMax: 1_024, atOnceMax: 4 };
+export const jwtLimits: JwtLimits = { tokenUnitsMax: 8_192, verifiedMax: 10_000, underWayMax: 1_024, atOnceMax: 4 };
 
 /** Tolerated clock skew, in seconds, of an issuer whose clock is ahead. */
 const aheadMax = 30;
@@ -63,7 +63,7 @@ interface Remembered {
 export class JwtVerifier {
   readonly #jose: typeof Jose;
   readonly #clock: Clock;
-  readonly #limits: JwtBounds;
+  readonly #limits: JwtLimits;
   readonly #issuers: ReadonlyMap<string, JwtIssuer>;
   readonly #finders = new WeakMap<Jose.JSONWebKeySet, Jose.JWTVerifyGetKey>();
   /** By the hash of the token, the oldest first. */
@@ -72,7 +72,7 @@ export class JwtVerifier {
   readonly #waiting: (() => void)[] = [];
   #atOnce = 0;
 
-  private constructor(jose: typeof Jose, issuers: readonly JwtIssuer[], clock: Clock, bounds: JwtBounds) {
+  private constructor(jose: typeof Jose, issuers: readonly JwtIssuer[], clock: Clock, bounds: JwtLimits) {
     this.#jose = jose;
     this.#clock = clock;
     this.#limits = bounds;
@@ -80,7 +80,7 @@ export class JwtVerifier {
   }
 
   /** Loads jose, which a member without issuers need not wait for. */
-  static async open(issuers: readonly JwtIssuer[], clock: Clock, bounds = jwtBounds): Promise<JwtVerifier> {
+  static async open(issuers: readonly JwtIssuer[], clock: Clock, bounds = jwtLimits): Promise<JwtVerifier> {
     return new JwtVerifier(await import('jose'), issuers, clock, bounds);
   }
 

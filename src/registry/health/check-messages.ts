@@ -1,13 +1,13 @@
 import { peerMessage } from '../../base/encoding/peer-message.ts';
 import { fields, flag, listOf, type Shape, text, varint } from '../../base/encoding/record-shape.ts';
 import type { MemberId } from '../../core/raft/types.ts';
-import type { Saying } from './sayings.ts';
+import type { KeyDelta } from './delta-buffer.ts';
 
 // Every second, a member with checked instances sends the leader a `checks` request to learn who checks what. Instances
 // are identified by their keys.
 
 /** Maximum local statuses per request, and suspected instances per response. The rest follows at once. */
-export const sayingsMax = 1_000;
+export const deltasMax = 1_000;
 /** Far more than a cluster has. */
 const membersMax = 1_000;
 /** Per member. */
@@ -20,24 +20,24 @@ export interface Listener {
 }
 
 /** A member's local status of an instance, reported only if it differs from the replicated state. */
-export interface SaidOpinion {
+export interface ReportedStatus {
   readonly incarnation: number;
   readonly specRevision: number;
   /** A rollcall.v1.CheckFailure; 0: healthy. */
   readonly failure: number;
 }
 
-export interface ChecksQuestion {
+export interface ChecksRequest {
   /** The sequence number of the last response received. */
   readonly mark: number;
   /** This member checks instances. */
   readonly checks: boolean;
   /** Where this member listens: no member checks these addresses. */
   readonly listeners: readonly Listener[];
-  readonly opinions: readonly Saying<SaidOpinion>[];
+  readonly opinions: readonly KeyDelta<ReportedStatus>[];
 }
 
-export interface ChecksAnswer {
+export interface ChecksResponse {
   readonly mark: number;
   /** The leader has no state for this member, so both sides resend everything. */
   readonly isNew: boolean;
@@ -46,16 +46,16 @@ export interface ChecksAnswer {
   /** The listen addresses of all members. */
   readonly listeners: readonly Listener[];
   /** Instances that another member finds failing. */
-  readonly doubts: readonly Saying<true>[];
+  readonly doubts: readonly KeyDelta<true>[];
 }
 
-const opinion = fields<SaidOpinion>({ incarnation: varint, specRevision: varint, failure: varint });
+const opinion = fields<ReportedStatus>({ incarnation: varint, specRevision: varint, failure: varint });
 const listener = fields<Listener>({ host: text, port: varint });
 const doubt: Shape<true> = { write: () => undefined, read: () => true };
 
-export const checksQuestion = peerMessage(
+export const checksRequest = peerMessage(
   'question for checks',
-  fields<ChecksQuestion>({
+  fields<ChecksRequest>({
     mark: varint,
     checks: flag,
     listeners: listOf(listener, listenersMax),
@@ -63,9 +63,9 @@ export const checksQuestion = peerMessage(
   }),
 );
 
-export const checksAnswer = peerMessage(
+export const checksResponse = peerMessage(
   'answer for checks',
-  fields<ChecksAnswer>({
+  fields<ChecksResponse>({
     mark: varint,
     isNew: flag,
     members: listOf(text, membersMax),
@@ -74,7 +74,7 @@ export const checksAnswer = peerMessage(
   }),
 );
 
-function said<Value>(shape: Shape<Value>): Shape<readonly Saying<Value>[]> {
+function said<Value>(shape: Shape<Value>): Shape<readonly KeyDelta<Value>[]> {
   const value: Shape<Value | undefined> = {
     write: (writer, one) => {
       flag.write(writer, one !== undefined);
@@ -82,5 +82,5 @@ function said<Value>(shape: Shape<Value>): Shape<readonly Saying<Value>[]> {
     },
     read: (reader) => (flag.read(reader) ? shape.read(reader) : undefined),
   };
-  return listOf(fields<Saying<Value>>({ key: text, value }), sayingsMax);
+  return listOf(fields<KeyDelta<Value>>({ key: text, value }), deltasMax);
 }

@@ -1,4 +1,4 @@
-import { checkBounds } from '../../base/limits/check-bounds.ts';
+import { checkLimits } from '../../base/limits/check-limits.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import { WireReader } from '../../base/encoding/wire-reader.ts';
 import { specOf } from '../../core/state-machine/codecs/view-codec.ts';
@@ -79,7 +79,7 @@ function hasCheck(spec: Uint8Array): boolean {
 }
 
 function completed({ check, endpoints, moreChecks }: rollcall.v1.InstanceSpec): Check | undefined {
-  const checks = [check ?? {}, ...moreChecks.slice(0, checkBounds.moreMax)];
+  const checks = [check ?? {}, ...moreChecks.slice(0, checkLimits.moreMax)];
   const silences = checks.filter(({ kind }) => kind === CheckKind.CHECK_KIND_TTL);
   // Checks that this version does not understand are left out.
   const probed = checks.flatMap((one) => {
@@ -88,7 +88,7 @@ function completed({ check, endpoints, moreChecks }: rollcall.v1.InstanceSpec): 
   });
   if (silences.length + probed.length === 0) return undefined;
   const limits = checks.flatMap(({ removeAfterMs }) => removeAfterMs || []);
-  const { countDefault, countMax, intervalMsDefault, silenceMsDefault } = checkBounds;
+  const { countDefault, countMax, intervalMsDefault, silenceMsDefault } = checkLimits;
   const countOf = (field: 'rise' | 'fall'): number =>
     within(1, Math.max(...probed.map(({ one }) => one[field] || countDefault)), countMax);
   return {
@@ -113,7 +113,7 @@ function targetOf(check: HealthCheck, endpoints: readonly rollcall.v1.Endpoint.$
   const kind = kinds.get(check.kind ?? 0);
   const endpoint = endpoints.find(({ name }) => !check.endpoint || name === check.endpoint);
   if (kind === undefined || !endpoint) return undefined;
-  const { intervalMsDefault, timeoutMsDefault, timeoutMsMax, timeoutMsMin } = checkBounds;
+  const { intervalMsDefault, timeoutMsDefault, timeoutMsMax, timeoutMsMin } = checkLimits;
   const timeoutMsHighest = Math.min(timeoutMsMax, intervalOf(check, intervalMsDefault));
   return {
     kind,
@@ -134,7 +134,7 @@ function targetOf(check: HealthCheck, endpoints: readonly rollcall.v1.Endpoint.$
 }
 
 function intervalOf({ intervalMs }: HealthCheck, otherwiseMs: number): number {
-  return within(checkBounds.intervalMsMin, intervalMs || otherwiseMs, checkBounds.intervalMsMax);
+  return within(checkLimits.intervalMsMin, intervalMs || otherwiseMs, checkLimits.intervalMsMax);
 }
 
 function within(min: number, value: number, max: number): number {

@@ -5,10 +5,10 @@ import type { Random } from '../../base/random.ts';
 import type { MemberId } from '../../core/raft/types.ts';
 import type { Probes } from './check.ts';
 import { type CheckedInstance, type CheckedInstances, instanceKey } from './checked-instances.ts';
-import { CheckOrder } from './check-order.ts';
-import { type Opinion, opinionAfter } from './opinion.ts';
+import { CheckAssignment } from './check-assignment.ts';
+import { type LocalStatus, nextLocalStatus } from './local-status.ts';
 import type { Probe, ProbeResult } from './probe.ts';
-import { hasAnswered, probeAll, together } from './probe-all.ts';
+import { hasHostResponded, probeAll, combineProbeResults } from './probe-all.ts';
 import type { CheckReport, ChecksReport } from './types.ts';
 
 export interface CheckerOptions {
@@ -21,7 +21,7 @@ export interface CheckerOptions {
   readonly onOpinion: (instance: CheckedInstance, failure: number | undefined) => void;
 }
 
-export const checkerBounds = {
+export const checkerLimits = {
   /** Concurrent probes; further ones are queued. */
   probesMax: 500,
   /** Checks that begin in one turn of the event loop: about 8 ms. */
@@ -38,7 +38,7 @@ interface Checking extends DueEntry {
   readonly probes: Probes;
   readonly addedMs: number;
   dueMs: number;
-  opinion: Opinion | undefined;
+  opinion: LocalStatus | undefined;
   last: { readonly atMs: number; readonly failure: number; readonly refused: string } | undefined;
   running: AbortController | undefined;
   /** The host has responded to this member at least once. Always true without a HOST check. */
@@ -59,7 +59,7 @@ export class Checker implements ChecksReport {
   readonly #waiting = new Set<Checking>();
   #running = 0;
   #isStarting = false;
-  #order = new CheckOrder([]);
+  #order = new CheckAssignment([]);
 
   constructor(options: CheckerOptions) {
     this.#options = options;
@@ -78,7 +78,7 @@ export class Checker implements ChecksReport {
 
   /** Sets the members that run checks. */
   setMembers(members: readonly MemberId[]): void {
-    if (members.join() !== this.#order.members.join()) this.#order = new CheckOrder(members);
+    if (members.join() !== this.#order.members.join()) this.#order = new CheckAssignment(members);
   }
 
   /** Records whether another member finds the instance failing. */
@@ -133,7 +133,7 @@ export class Checker implements ChecksReport {
       hasAnswered: probes.targets.every(({ kind }) => kind !== 'host'),
     };
     this.#checkings.set(instance, checking);
-    this.#schedule(checking, this.#drawn(isNews ? checkerBounds.confirmMs : probes.intervalMs));
+    this.#schedule(checking, this.#drawn(isNews ? checkerLimits.confirmMs : probes.intervalMs));
   }
 
   #remove(instance: CheckedInstance): void {
@@ -177,11 +177,11 @@ export class Checker implements ChecksReport {
 
   /** Starts checks in batches, so that thousands of them do not block client calls. */
   #startSoon(): void {
-    if (this.#isStarting || this.#waiting.size === 0 || this.#running >= checkerBounds.probesMax) return;
+    if (this.#isStarting || this.#waiting.size === 0 || this.#running >= checkerLimits.probesMax) return;
     this.#isStarting = true;
     this.#options.clock.nextTurn(() => {
       this.#isStarting = false;
-      let left = Math.min(checkerBounds.startsPerTurnMax, checkerBounds.probesMax - this.#running);
+      let left = Math.min(checkerLimits.startsPerTurnMax, checkerLimits.probesMax - this.#running);
       for (const checking of this.#waiting) {
         if (left <= 0) break;
         left -= checking.probes.targets.length;
@@ -202,17 +202,17 @@ export class Checker implements ChecksReport {
     const found = await probeAll(this.#options, targets, running.signal);
     this.#running -= targets.length;
     checking.running = undefined;
-    checking.hasAnswered ||= hasAnswered(found);
+    checking.hasAnswered ||= hasHostResponded(found);
     // If another member reports a failure, the host has responded to that member before.
     const isHostKnown = checking.hasAnswered || this.#doubted.has(checking.instance.key);
-    if (!running.signal.aborted) this.#judge(checking, together(found, isHostKnown));
+    if (!running.signal.aborted) this.#judge(checking, combineProbeResults(found, isHostKnown));
     this.#startSoon();
   }
 
   #judge(checking: Checking, probed: ProbeResult): void {
     const { instance, probes } = checking;
     const { intervalMs } = probes;
-    const { confirmMs, newMs } = checkerBounds;
+    const { confirmMs, newMs } = checkerLimits;
     // Keep the normal interval, so that an overloaded member does not check more often.
     if ('unknown' in probed) return this.#schedule(checking, this.#varied(intervalMs));
     const { failure, refused } = 'refused' in probed ? { ...probed, failure: 0 } : { ...probed, refused: '' };
@@ -221,7 +221,7 @@ export class Checker implements ChecksReport {
     checking.last = { atMs, failure, refused };
     const isNew = atMs - checking.addedMs <= newMs;
     const before = checking.opinion ?? (isNew ? undefined : { failure: instance.failure, against: 0 });
-    checking.opinion = opinionAfter(before, failure, probes);
+    checking.opinion = nextLocalStatus(before, failure, probes);
     this.#notify(instance);
     if (checking.opinion.against > 0) this.#schedule(checking, this.#varied(Math.min(intervalMs, confirmMs) * 0.9));
     // Spread out first checks, which come in bursts after a start or a bulk registration.

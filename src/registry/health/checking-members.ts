@@ -2,21 +2,21 @@ import { isDeepStrictEqual } from 'node:util';
 import { must } from '../../base/assert.ts';
 import type { MemberId } from '../../core/raft/types.ts';
 import {
-  type ChecksAnswer,
-  type ChecksQuestion,
+  type ChecksResponse,
+  type ChecksRequest,
   type Listener,
-  type SaidOpinion,
-  sayingsMax,
+  type ReportedStatus,
+  deltasMax,
 } from './check-messages.ts';
-import { CheckOrder } from './check-order.ts';
-import { Sayings } from './sayings.ts';
+import { CheckAssignment } from './check-assignment.ts';
+import { DeltaBuffer } from './delta-buffer.ts';
 
 /** The leader's state for one member. */
 interface HeardMember {
   heardTick: number;
   checks: boolean;
   listeners: readonly Listener[];
-  readonly doubts: Sayings<true>;
+  readonly doubts: DeltaBuffer<true>;
   /** The member's last request started a new exchange. */
   isNew: boolean;
   /** Sequence numbers of the last response sent and the last one acknowledged. */
@@ -38,10 +38,10 @@ export class CheckingMembers {
   readonly #options: CheckingMembersOptions;
   readonly #members = new Map<MemberId, HeardMember>();
   /** By the key of the instance. */
-  readonly #opinions = new Map<string, Map<MemberId, SaidOpinion>>();
+  readonly #opinions = new Map<string, Map<MemberId, ReportedStatus>>();
   #nextMark: number;
   #firstHeardTick: number | undefined;
-  #order = new CheckOrder([]);
+  #order = new CheckAssignment([]);
   #listeners: readonly Listener[] = [];
 
   constructor(options: CheckingMembersOptions) {
@@ -49,7 +49,7 @@ export class CheckingMembers {
     this.#nextMark = options.firstMark;
   }
 
-  get order(): CheckOrder {
+  get order(): CheckAssignment {
     return this.#order;
   }
 
@@ -71,7 +71,7 @@ export class CheckingMembers {
     });
   }
 
-  opinionOf(member: MemberId | undefined, key: string): SaidOpinion | undefined {
+  opinionOf(member: MemberId | undefined, key: string): ReportedStatus | undefined {
     return member === undefined ? undefined : this.#opinions.get(key)?.get(member);
   }
 
@@ -84,13 +84,13 @@ export class CheckingMembers {
   count(nowTick: number): boolean {
     const isHeard = ({ heardTick }: HeardMember): boolean => nowTick - heardTick <= this.#options.silentTicksMax;
     const members = [...this.#members].filter(([, member]) => member.checks && isHeard(member)).map(([id]) => id);
-    const order = new CheckOrder(members);
+    const order = new CheckAssignment(members);
     if (order.members.join() === this.#order.members.join()) return false;
     this.#order = order;
     return true;
   }
 
-  hear(from: MemberId, { checks, listeners, mark, opinions }: ChecksQuestion, nowTick: number): void {
+  hear(from: MemberId, { checks, listeners, mark, opinions }: ChecksRequest, nowTick: number): void {
     const known = this.#members.get(from);
     const isNew = known === undefined || (mark !== known.sentMark && mark !== known.heardMark);
     const member = isNew ? this.#meet(from) : known;
@@ -112,7 +112,7 @@ export class CheckingMembers {
    *
    * @param isReady Enough members have reported to assign the checks.
    */
-  answer(to: MemberId, isReady: boolean): ChecksAnswer {
+  answer(to: MemberId, isReady: boolean): ChecksResponse {
     const member = must(this.#members.get(to), 'member that was heard');
     const { doubts, isNew } = member;
     member.sentMark = this.#nextMark;
@@ -122,7 +122,7 @@ export class CheckingMembers {
       isNew,
       members: isReady ? this.#order.members : [],
       listeners: isReady ? this.#listeners : [],
-      doubts: doubts.next(sayingsMax),
+      doubts: doubts.next(deltasMax),
     };
   }
 
@@ -133,7 +133,7 @@ export class CheckingMembers {
       heardTick: 0,
       checks: false,
       listeners: [],
-      doubts: new Sayings<true>((a, b) => a === b),
+      doubts: new DeltaBuffer<true>((a, b) => a === b),
       isNew: true,
       sentMark: -1,
       heardMark: -1,
@@ -142,7 +142,7 @@ export class CheckingMembers {
     return member;
   }
 
-  #hear(from: MemberId, key: string, opinion: SaidOpinion | undefined): void {
+  #hear(from: MemberId, key: string, opinion: ReportedStatus | undefined): void {
     let opinions = this.#opinions.get(key);
     if (opinion !== undefined) {
       if (opinions === undefined) this.#opinions.set(key, (opinions = new Map()));

@@ -7,7 +7,7 @@ export interface Conclusion {
 }
 
 /** The local statuses from an instance's two assigned members, where they differ from the replicated state. */
-export interface Opinions {
+export interface LocalStatuses {
   /** A rollcall.v1.CheckFailure; 0: healthy. */
   readonly first: number | undefined;
   readonly second: number | undefined;
@@ -21,7 +21,7 @@ export interface Opinions {
  *
  * @param recorded The failure in the state; 0: healthy.
  */
-export function conclude(recorded: number, { first, members, second }: Opinions): Conclusion {
+export function conclude(recorded: number, { first, members, second }: LocalStatuses): Conclusion {
   if (recorded > 0) {
     // If no member runs checks, a recovery would never be detected.
     return first === 0 || second === 0 || members === 0 ? { verdict: 0 } : {};

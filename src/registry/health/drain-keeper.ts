@@ -1,6 +1,6 @@
 import { RollcallError } from '../../base/errors.ts';
 import { levelAllows } from '../../base/feature-levels.ts';
-import type { Duty, DutyParts } from '../../core/replica/duty.ts';
+import type { LeaderTask, LeaderTaskContext } from '../../core/replica/leader-task.ts';
 import { markDrained } from '../../core/replica/mark-drained.ts';
 import {
   allDrains,
@@ -18,7 +18,7 @@ import {
 } from '../../core/state-machine/tables/policy-table.ts';
 import { type DrainedServices, serviceKey } from './drained-services.ts';
 
-export interface DrainKeeperOptions extends DutyParts {
+export interface DrainKeeperOptions extends LeaderTaskContext {
   readonly drained: DrainedServices;
 }
 
@@ -44,7 +44,7 @@ interface Kept {
  * Removes expired drains, and marks the instances of each service whose drains or route have changed: the
  * member that has changed them may have stopped before it was done.
  */
-export class DrainKeeper implements Duty {
+export class DrainKeeper implements LeaderTask {
   readonly #options: DrainKeeperOptions;
   readonly #services = new Map<string, Kept>();
   /** The last local tick of each drain that has an expiry. */

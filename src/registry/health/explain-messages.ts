@@ -7,7 +7,7 @@ import type { CheckReport } from './types.ts';
 /** Ids per request; the response has at most one lease and one check for each. */
 export const explainedIdsMax = 1_000;
 
-export interface ExplainQuestion {
+export interface ExplainPeerRequest {
   readonly namespace: string;
   readonly service: string;
   readonly ids: readonly string[];
@@ -21,21 +21,21 @@ export interface ExplainedLease {
   readonly ageMs: number;
 }
 
-export interface ExplainAnswer {
+export interface ExplainPeerResponse {
   /** Only the leader has any. */
   readonly leases: readonly ExplainedLease[];
   /** Results for the instances that the responding member checks. */
   readonly checks: readonly CheckReport[];
 }
 
-export const explainQuestion = peerMessage(
+export const explainPeerRequest = peerMessage(
   'question for an explanation',
-  fields<ExplainQuestion>({ namespace: text, service: text, ids: listOf(text, explainedIdsMax) }),
+  fields<ExplainPeerRequest>({ namespace: text, service: text, ids: listOf(text, explainedIdsMax) }),
 );
 
-export const explainAnswer = peerMessage(
+export const explainPeerResponse = peerMessage(
   'explanation',
-  fields<ExplainAnswer>({
+  fields<ExplainPeerResponse>({
     leases: listOf(fields<ExplainedLease>({ id: text, ttlMs: varint, ageMs: varint }), explainedIdsMax),
     checks: listOf(fields<CheckReport>({ id: text, ageMs: varint, failure: varint, refused: text }), explainedIdsMax),
   }),

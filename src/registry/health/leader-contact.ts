@@ -4,15 +4,15 @@ import type { MemberId } from '../../core/raft/types.ts';
 import type { Replica } from '../../core/replica/types.ts';
 import type { CheckedInstance } from './checked-instances.ts';
 import {
-  type ChecksAnswer,
-  checksAnswer,
-  checksQuestion,
+  type ChecksResponse,
+  checksResponse,
+  checksRequest,
   type Listener,
   listenersMax,
-  type SaidOpinion,
-  sayingsMax,
+  type ReportedStatus,
+  deltasMax,
 } from './check-messages.ts';
-import { Sayings } from './sayings.ts';
+import { DeltaBuffer } from './delta-buffer.ts';
 
 export interface LeaderContactOptions {
   readonly clock: Clock;
@@ -23,7 +23,7 @@ export interface LeaderContactOptions {
   readonly checks: boolean;
   /** No requests are sent while this returns false. */
   readonly isNeeded: () => boolean;
-  readonly onAnswer: (answer: ChecksAnswer) => void;
+  readonly onAnswer: (answer: ChecksResponse) => void;
 }
 
 const everyMs = 1_000;
@@ -36,7 +36,7 @@ const newsEveryMs = 200;
  */
 export class LeaderContact {
   readonly #options: LeaderContactOptions;
-  readonly #opinions = new Sayings<SaidOpinion>(
+  readonly #opinions = new DeltaBuffer<ReportedStatus>(
     (a, b) => a.failure > 0 === b.failure > 0 && a.incarnation === b.incarnation && a.specRevision === b.specRevision,
   );
   #mark = 0;
@@ -85,20 +85,20 @@ export class LeaderContact {
     this.#askIn(answer !== undefined && this.#opinions.hasMore ? newsEveryMs : everyMs);
   }
 
-  async #answer(): Promise<ChecksAnswer | undefined> {
+  async #answer(): Promise<ChecksResponse | undefined> {
     const { checks, listeners, replica } = this.#options;
     const leader: MemberId = levelAllows(replica.state.featureLevel, 'callable') ? replica.status().leader : '';
     if (leader === '') return undefined;
-    const question = checksQuestion.encode({
+    const question = checksRequest.encode({
       mark: this.#mark,
       checks,
       listeners: listeners().slice(0, listenersMax),
-      opinions: this.#opinions.next(sayingsMax),
+      opinions: this.#opinions.next(deltasMax),
     });
-    return checksAnswer.answerIn(await replica.ask(leader, 'checks', question));
+    return checksResponse.answerIn(await replica.ask(leader, 'checks', question));
   }
 
-  #hear(answer: ChecksAnswer): void {
+  #hear(answer: ChecksResponse): void {
     this.#mark = answer.mark;
     if (answer.isNew) this.#opinions.startAnew();
     else this.#opinions.heard();

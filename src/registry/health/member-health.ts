@@ -1,9 +1,9 @@
 import type { Clock } from '../../base/clock.ts';
 import { RollcallError } from '../../base/errors.ts';
 import type { Random } from '../../base/random.ts';
-import type { Duty, DutyParts } from '../../core/replica/duty.ts';
+import type { LeaderTask, LeaderTaskContext } from '../../core/replica/leader-task.ts';
 import type { Replica } from '../../core/replica/types.ts';
-import { type ChecksAnswer, checksAnswer, checksQuestion, type Listener } from './check-messages.ts';
+import { type ChecksResponse, checksResponse, checksRequest, type Listener } from './check-messages.ts';
 import { CheckedInstances } from './checked-instances.ts';
 import { Checker } from './checker.ts';
 import { DrainKeeper } from './drain-keeper.ts';
@@ -11,11 +11,11 @@ import { DrainedServices } from './drained-services.ts';
 import { LeaderContact } from './leader-contact.ts';
 import type { Probe } from './probe.ts';
 import { Removals } from './removals.ts';
-import { reportAnswer, reportQuestion } from './report-messages.ts';
+import { reportResponse, reportRequest } from './report-messages.ts';
 import { type InstanceReader, StateFollower } from './state-follower.ts';
-import { takeReport } from './take-report.ts';
+import { forwardReport } from './forward-report.ts';
 import type { CheckReport, ChecksReport, HealthReport, HealthReports } from './types.ts';
-import { Verdicts } from './verdicts.ts';
+import { StatusAggregator } from './status-aggregator.ts';
 
 export interface MemberHealthOptions {
   readonly replica: Replica;
@@ -26,7 +26,7 @@ export interface MemberHealthOptions {
   /** Where this member listens. */
   readonly listeners: () => readonly Listener[];
   /** Further leader tasks that follow the instances with checks. */
-  readonly tasks?: readonly (Duty & InstanceReader)[];
+  readonly tasks?: readonly (LeaderTask & InstanceReader)[];
 }
 
 /** Wires up a member's health checking: its own probes, and its tasks as the leader. */
@@ -36,7 +36,7 @@ export class MemberHealth implements ChecksReport, HealthReports {
   readonly #drained = new DrainedServices();
   readonly #checker: Checker;
   readonly #contact: LeaderContact;
-  #verdicts: Verdicts | undefined;
+  #verdicts: StatusAggregator | undefined;
   #listeners: readonly Listener[] = [];
 
   constructor(options: MemberHealthOptions) {
@@ -61,18 +61,18 @@ export class MemberHealth implements ChecksReport, HealthReports {
     this.#instances.listen({ added: () => this.#contact.start() });
     new StateFollower({ replica, clock, readers: [this.#instances, this.#drained, ...(options.tasks ?? [])] });
     replica.onQuestion('checks', async (from, question) =>
-      checksAnswer.encode(this.#leader().answer(from, checksQuestion.decode(question))),
+      checksResponse.encode(this.#leader().answer(from, checksRequest.decode(question))),
     );
     replica.onQuestion('health', async (_from, question) =>
-      reportAnswer.encode(await this.#leader().report(reportQuestion.decode(question))),
+      reportResponse.encode(await this.#leader().report(reportRequest.decode(question))),
     );
   }
 
   /** The leader tasks. */
-  duties(parts: DutyParts): readonly Duty[] {
+  duties(parts: LeaderTaskContext): readonly LeaderTask[] {
     const { random, replica } = this.#options;
     const members = (): string[] => [replica.memberId, ...replica.status().peers.map(({ memberId }) => memberId)];
-    this.#verdicts = new Verdicts({ ...parts, random, instances: this.#instances, members });
+    this.#verdicts = new StatusAggregator({ ...parts, random, instances: this.#instances, members });
     return [
       this.#verdicts,
       new Removals({ ...parts, instances: this.#instances }),
@@ -91,7 +91,7 @@ export class MemberHealth implements ChecksReport, HealthReports {
   }
 
   report(report: HealthReport): Promise<{ readonly ttlMs: number }> {
-    return takeReport(this.#options.replica, report);
+    return forwardReport(this.#options.replica, report);
   }
 
   /** Ends all checks. */
@@ -100,7 +100,7 @@ export class MemberHealth implements ChecksReport, HealthReports {
     this.#checker.stop();
   }
 
-  #hear({ doubts, isNew, listeners, members }: ChecksAnswer): void {
+  #hear({ doubts, isNew, listeners, members }: ChecksResponse): void {
     if (isNew) this.#checker.forgetDoubts();
     for (const { key, value } of doubts) this.#checker.setDoubted(key, value === true);
     if (members.length === 0) return;
@@ -108,7 +108,7 @@ export class MemberHealth implements ChecksReport, HealthReports {
     this.#checker.setMembers(members);
   }
 
-  #leader(): Verdicts {
+  #leader(): StatusAggregator {
     if (this.#verdicts === undefined) throw new RollcallError('NOT_SERVING', 'this member is starting');
     return this.#verdicts;
   }

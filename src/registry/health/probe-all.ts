@@ -27,7 +27,7 @@ export function probeAll(
 }
 
 /** Whether a host probe got a response. */
-export function hasAnswered(probed: readonly Probed[]): boolean {
+export function hasHostResponded(probed: readonly Probed[]): boolean {
   return probed.some(({ kind, result }) => kind === 'host' && 'failure' in result && result.failure === 0);
 }
 
@@ -37,7 +37,7 @@ export function hasAnswered(probed: readonly Probed[]): boolean {
  * @param isHostKnown The host has responded before. If not, a failed host probe is ignored, since a firewall may block
  * all members.
  */
-export function together(probed: readonly Probed[], isHostKnown: boolean): ProbeResult {
+export function combineProbeResults(probed: readonly Probed[], isHostKnown: boolean): ProbeResult {
   const results = probed
     .filter(({ kind, result }) => kind !== 'host' || isHostKnown || !isFailure(result))
     .map(({ result }) => result);

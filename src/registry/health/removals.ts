@@ -1,8 +1,8 @@
 import { RollcallError } from '../../base/errors.ts';
-import type { Duty, DutyParts } from '../../core/replica/duty.ts';
+import type { LeaderTask, LeaderTaskContext } from '../../core/replica/leader-task.ts';
 import type { CheckedInstance, CheckedInstances } from './checked-instances.ts';
 
-export interface RemovalsOptions extends Pick<DutyParts, 'propose' | 'tickMs'> {
+export interface RemovalsOptions extends Pick<LeaderTaskContext, 'propose' | 'tickMs'> {
   readonly instances: CheckedInstances;
 }
 
@@ -13,7 +13,7 @@ const instancesMin = 10;
 const removedMax = 100;
 
 /** Removes persistent instances whose check has failed for their `removeAfterMs`. */
-export class Removals implements Duty {
+export class Removals implements LeaderTask {
   readonly #options: RemovalsOptions;
   /** The tick at which this leader first saw each instance failing. */
   readonly #failing = new Map<CheckedInstance, number>();

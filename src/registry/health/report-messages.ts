@@ -13,9 +13,9 @@ export type ReportProblem =
   | { readonly kind: 'other-check' }
   | { readonly kind: 'other-incarnation'; readonly incarnation: number };
 
-export type ReportAnswer = { readonly kind: 'taken'; readonly ttlMs: number } | ReportProblem;
+export type ReportResponse = { readonly kind: 'taken'; readonly ttlMs: number } | ReportProblem;
 
-export const reportQuestion = peerMessage(
+export const reportRequest = peerMessage(
   'report of a service',
   fields<HealthReport>({
     name: fields<InstanceName>({ namespace: text, service: text, id: text }),
@@ -24,9 +24,9 @@ export const reportQuestion = peerMessage(
   }),
 );
 
-export const reportAnswer = peerMessage(
+export const reportResponse = peerMessage(
   'answer to a report',
-  variant<ReportAnswer>('answer to a report', {
+  variant<ReportResponse>('answer to a report', {
     taken: fields({ ttlMs: varint }),
     absent: fields({}),
     'other-check': fields({}),

@@ -47,7 +47,7 @@ export class TtlReports {
 }
 
 /** Whether only a report can end the recorded failure, so that no check of a member matters. */
-export function isForService({ check, failure }: CheckedInstance): boolean {
+export function awaitsTtlReport({ check, failure }: CheckedInstance): boolean {
   if (check?.silenceMs === undefined) return false;
   return check.probes === undefined || failure === reportedFailure || failure === silentFailure;
 }

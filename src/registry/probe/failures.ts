@@ -39,7 +39,7 @@ export function isRefusal(result: ProbeResult): boolean {
  * The more informative of two results for a name with several addresses. An address that this machine cannot even try
  * (usually IPv6) must not mask the result of another.
  */
-export function mostTelling(earlier: ProbeResult | undefined, latest: ProbeResult): ProbeResult {
+export function mostInformative(earlier: ProbeResult | undefined, latest: ProbeResult): ProbeResult {
   return earlier !== undefined && weight(earlier) > weight(latest) ? earlier : latest;
 }
 

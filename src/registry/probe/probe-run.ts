@@ -2,7 +2,7 @@ import { isIP, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls';
 import type { ProbeResult, ProbeTarget } from '../health/probe.ts';
-import { breakFailure, dialFailure, failures, isRefusal, mostTelling } from './failures.ts';
+import { breakFailure, dialFailure, failures, isRefusal, mostInformative } from './failures.ts';
 import { checkGrpc } from './grpc-check.ts';
 import { checkHttp } from './http-check.ts';
 
@@ -65,7 +65,7 @@ export class ProbeRun {
     const socket = this.#dial(address, this.#target.port);
     this.#socket = socket;
     let result: ProbeResult = { failure: failures.timeout };
-    const tryNext = (): void => this.check(others, mostTelling(earlier, result));
+    const tryNext = (): void => this.check(others, mostInformative(earlier, result));
     socket.on('error', (error) => {
       result = dialFailure(error);
       if (this.#target.kind === 'host' && isRefusal(result)) this.#fail(failures.none);

@@ -34,7 +34,7 @@ export function checkedView(
     route?.percent,
     meta?.createTimeMs,
     meta?.modifyTimeMs,
-  ].map((number) => whole(number ?? 0));
+  ].map((number) => checkedUint(number ?? 0));
   if (incarnation > modifyRevision || percent > 100) throw new Error('an instance with impossible numbers');
   writer.reset();
   const mark = route
@@ -49,7 +49,7 @@ export function checkedView(
   return { id: name.id, view: writer.finish() };
 }
 
-export function whole(number: number): number {
+export function checkedUint(number: number): number {
   if (Number.isSafeInteger(number) && number >= 0) return number;
   throw new Error(`the number ${number}`);
 }

@@ -6,9 +6,15 @@ import type { Holding, SharedQuota } from '../../base/limits/shared-quota.ts';
 import { TokenBucket } from '../../base/limits/token-bucket.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import type { ServiceName } from '../../core/state-machine/interfaces.ts';
-import { remoteBounds } from './bounds.ts';
+import { remoteLimits } from './limits.ts';
 import { RemoteCopy } from './remote-copy.ts';
-import { type LineListener, type LineOptions, ownClusterProblem, RemoteLine, textOf } from './remote-line.ts';
+import {
+  type RemoteConnectionListener,
+  type RemoteConnectionOptions,
+  ownClusterProblem,
+  RemoteConnection,
+  textOf,
+} from './remote-connection.ts';
 
 export interface ClusterHost {
   /** The local cluster's id. */
@@ -42,11 +48,11 @@ interface Followed {
 }
 
 /** Instances are stale after this long without contact. Failover to another remote member is faster. */
-const staleMs = remoteBounds.askEveryMs + remoteBounds.answerMsMax;
+const staleMs = remoteLimits.askEveryMs + remoteLimits.answerMsMax;
 const refusals: ReadonlySet<string> = new Set(['PERMISSION_DENIED', 'UNAUTHENTICATED']);
 
 /** The services that this member watches in one remote cluster, over a single stream. */
-export class RemoteCluster implements LineListener {
+export class RemoteCluster implements RemoteConnectionListener {
   readonly #clock: Clock;
   readonly #host: ClusterHost;
   readonly #replacements: TokenBucket;
@@ -58,23 +64,23 @@ export class RemoteCluster implements LineListener {
   readonly #queued = new Set<Followed>();
   #failingSinceMs: number | undefined;
   #isLost = false;
-  #line: RemoteLine;
+  #line: RemoteConnection;
   #lastWatchId = 0;
   #clusterId = '';
   #bytes = 0;
 
-  constructor(options: Omit<LineOptions, 'listener'>, host: ClusterHost) {
+  constructor(options: Omit<RemoteConnectionOptions, 'listener'>, host: ClusterHost) {
     this.#clock = options.clock;
     this.#host = host;
-    this.#replacements = new TokenBucket(remoteBounds.replacementsPerSecondMax, options.clock);
-    this.#line = new RemoteLine({ ...options, listener: this });
+    this.#replacements = new TokenBucket(remoteLimits.replacementsPerSecondMax, options.clock);
+    this.#line = new RemoteConnection({ ...options, listener: this });
   }
 
   /** Reconnects with new options, and keeps the cached instances meanwhile. */
-  reconnect(options: Omit<LineOptions, 'listener'>): void {
+  reconnect(options: Omit<RemoteConnectionOptions, 'listener'>): void {
     const { heardMs } = this.#line;
     this.#line.close();
-    this.#line = new RemoteLine({ ...options, listener: this });
+    this.#line = new RemoteConnection({ ...options, listener: this });
     this.#line.heardMs = heardMs;
   }
 
@@ -137,7 +143,7 @@ export class RemoteCluster implements LineListener {
   }
 
   asked(): void {
-    const { againMs, keptMs, progressMs } = remoteBounds;
+    const { againMs, keptMs, progressMs } = remoteLimits;
     const nowMs = this.#clock.monotonicMs();
     this.#reportContact(nowMs);
     for (const followed of this.#followed.values()) {
@@ -171,16 +177,16 @@ export class RemoteCluster implements LineListener {
     let hasChanged: boolean;
     try {
       hasChanged = this.#counted(followed, (copy) => copy.take(response));
-      if (this.#bytes > remoteBounds.bytesMax && more)
-        throw new Error(`more than ${remoteBounds.bytesMax} bytes in all`);
+      if (this.#bytes > remoteLimits.bytesMax && more)
+        throw new Error(`more than ${remoteLimits.bytesMax} bytes in all`);
     } catch (error) {
       return this.#refuse(followed, `it sends ${textOf(error)}`);
     }
     followed.eventMs = this.#clock.monotonicMs();
     if (more) return;
-    if (this.#bytes > remoteBounds.bytesMax) {
+    if (this.#bytes > remoteLimits.bytesMax) {
       this.#counted(followed, (copy) => copy.forget());
-      return this.#refuse(followed, `it sends more than ${remoteBounds.bytesMax} bytes in all`);
+      return this.#refuse(followed, `it sends more than ${remoteLimits.bytesMax} bytes in all`);
     }
     this.#clusterId = header?.clusterId ?? '';
     followed.problem = '';
@@ -216,7 +222,7 @@ export class RemoteCluster implements LineListener {
     this.#admit(followed, name.quotaKey);
     // Callers do not wait for a cluster that is known to be unreachable.
     if (this.#line.problem === '')
-      followed.pending = this.#clock.setTimer(remoteBounds.answerMsMax, () => this.#notify(followed), { unref: true });
+      followed.pending = this.#clock.setTimer(remoteLimits.answerMsMax, () => this.#notify(followed), { unref: true });
     this.#followed.set(key, followed);
     this.#watch(followed);
     this.#line.wake();
@@ -271,7 +277,7 @@ export class RemoteCluster implements LineListener {
   #watch(followed: Followed): void {
     if (!this.#line.isOpen) return;
     this.#byWatch.delete(followed.watchId);
-    if (this.#byWatch.size + this.#cancelled.size >= remoteBounds.servicesMax) return void this.#queued.add(followed);
+    if (this.#byWatch.size + this.#cancelled.size >= remoteLimits.servicesMax) return void this.#queued.add(followed);
     this.#queued.delete(followed);
     followed.watchId = ++this.#lastWatchId;
     followed.eventMs = this.#clock.monotonicMs();

@@ -1,8 +1,8 @@
 import type { RemoteInstances } from '../api/traffic/remote-types.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import type { ServiceName } from '../../core/state-machine/interfaces.ts';
-import { remoteBounds } from './bounds.ts';
-import { checkedView, whole } from './checked-view.ts';
+import { remoteLimits } from './limits.ts';
+import { checkedView, checkedUint } from './checked-view.ts';
 
 const { WatchBatchKind: kinds, WatchEventKind } = rollcall.v1;
 
@@ -41,7 +41,7 @@ export class RemoteCopy {
       watchId,
       resumeRevision,
       clusterId,
-      progressIntervalMs: remoteBounds.progressMs,
+      progressIntervalMs: remoteLimits.progressMs,
       obeysRoutes: true,
     };
   }
@@ -66,7 +66,7 @@ export class RemoteCopy {
     const clusterId = header?.clusterId ?? '';
     if (!(isWhole || fits) || !/^(?:[0-9a-f]{32})?$/.test(clusterId))
       throw new Error('a batch that does not follow the last one');
-    whole(toRevision);
+    checkedUint(toRevision);
     for (const event of events) this.#note(event);
     if (more) return false;
     this.#resume = { revision: toRevision, clusterId };
@@ -91,7 +91,7 @@ export class RemoteCopy {
     this.#coming.set(id, view);
     // An entry costs memory even if it is empty.
     this.#bytes.coming += (view?.length ?? id.length) + 32;
-    const { serviceBytesMax } = remoteBounds;
+    const { serviceBytesMax } = remoteLimits;
     const isOver = this.#bytes.coming > serviceBytesMax || (isPut && this.#bytes.kept > serviceBytesMax);
     if (isOver) throw new Error(`more than ${serviceBytesMax} bytes of instances`);
   }

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { access } from 'node:fs/promises';
 import { join } from 'node:path';
-import { unlessRefused } from '../api/traffic/cluster-view.ts';
+import { unlessRejected } from '../api/traffic/cluster-view.ts';
 import type { RemoteReport, RemoteRequest, RemoteService, RemoteSource } from '../api/traffic/remote-types.ts';
 import type { Clock } from '../../base/clock.ts';
 import { pemParts } from '../../base/security/pem.ts';
@@ -14,7 +14,7 @@ import {
   policyTableName,
   type RemotePolicy,
 } from '../../core/state-machine/tables/policy-table.ts';
-import { remoteBounds } from './bounds.ts';
+import { remoteLimits } from './limits.ts';
 import { type ClusterHost, RemoteCluster } from './remote-cluster.ts';
 
 export interface RemotesOptions {
@@ -104,7 +104,7 @@ export class Remotes implements RemoteSource {
     const named = [...policiesOf(table, 'fallback')].filter(({ service }) => service !== allServices);
     this.#standing = named.flatMap((name) =>
       name.policy.clusters.flatMap((cluster) =>
-        unlessRefused(() => this.#known.get(cluster)?.cluster.pin(name) ?? []).flat(),
+        unlessRejected(() => this.#known.get(cluster)?.cluster.pin(name) ?? []).flat(),
       ),
     );
   }
@@ -113,7 +113,7 @@ export class Remotes implements RemoteSource {
     const { onContact, quotas, replica } = this.#options;
     return {
       ownId: () => replica.clusterId,
-      quota: quotas().create(`remote_services:${name}`, remoteBounds.servicesMax),
+      quota: quotas().create(`remote_services:${name}`, remoteLimits.servicesMax),
       onContact: (problem) => onContact?.(name, problem),
     };
   }

@@ -23,14 +23,14 @@ export interface AuditEvent {
 export interface AuditLogOptions {
   /** A full file is rotated to `<file>.previous`. */
   readonly file: string;
-  /** Size limit for each of the two files; at least auditBounds.maxBytesMin. */
+  /** Size limit for each of the two files; at least auditLimits.maxBytesMin. */
   readonly maxBytes: number;
   readonly clock: Clock;
   /** Called on the first write failure, and not again until a write has succeeded. */
   readonly onFailed: (error: Error) => void;
 }
 
-export const auditBounds = {
+export const auditLimits = {
   /** Also the maximum size of one write, so that it always fits in a new file. */
   maxBytesMin: 64 * 1_024,
   /** Maximum characters per string field. */
@@ -56,7 +56,7 @@ interface Line {
  */
 export class AuditLog {
   readonly #options: AuditLogOptions;
-  readonly #file: TurnedFile;
+  readonly #file: RotatingFile;
   /** Keyed by actor, method, target and outcome. `count` is the number of repeats not yet written. */
   readonly #refusals = new Map<string, { readonly event: Partial<AuditEvent>; count: number }>();
   readonly #waiting: Line[] = [];
@@ -66,9 +66,9 @@ export class AuditLog {
   #hasFailed = false;
 
   constructor(options: AuditLogOptions) {
-    assert(options.maxBytes >= auditBounds.maxBytesMin, () => `an audit log of ${options.maxBytes} bytes`);
+    assert(options.maxBytes >= auditLimits.maxBytesMin, () => `an audit log of ${options.maxBytes} bytes`);
     this.#options = options;
-    this.#file = new TurnedFile(options.file, options.maxBytes);
+    this.#file = new RotatingFile(options.file, options.maxBytes);
   }
 
   /** Opens the file eagerly, so that an unwritable file is reported immediately. */
@@ -81,7 +81,7 @@ export class AuditLog {
   write(event: AuditEvent): void {
     const entries = fields.map((name) => {
       const value = event[name];
-      return [name, typeof value === 'string' ? shortened(value, auditBounds.textUnitsMax) : value];
+      return [name, typeof value === 'string' ? shortened(value, auditLimits.textUnitsMax) : value];
     });
     const brief = Object.fromEntries(entries) as AuditEvent;
     if (brief.outcome === 'OK' || this.#isNew(brief)) this.#add(brief);
@@ -101,14 +101,14 @@ export class AuditLog {
 
   #isNew(event: AuditEvent): boolean {
     const own = JSON.stringify([event.actor, event.method, event.target, event.outcome]);
-    const isTold = this.#refusals.has(own) || this.#refusals.size < auditBounds.refusalsMax;
+    const isTold = this.#refusals.has(own) || this.#refusals.size < auditLimits.refusalsMax;
     const key = isTold ? own : 'others';
     const known = this.#refusals.get(key);
     if (known !== undefined) {
       known.count += 1;
       return false;
     }
-    const message = `other refusals, after ${auditBounds.refusalsMax} different ones within a minute`;
+    const message = `other refusals, after ${auditLimits.refusalsMax} different ones within a minute`;
     this.#refusals.set(key, isTold ? { event, count: 0 } : { event: { outcome: 'REFUSED', message }, count: 1 });
     this.#options.clock.setTimer(repeatMs, () => this.#endMinute(key), { unref: true });
     return isTold;
@@ -124,7 +124,7 @@ export class AuditLog {
     const time = new Date(this.#options.clock.wallMs()).toISOString();
     const text = `${printableJson(JSON.stringify({ time, ...event, count }))}\n`;
     const events = count ?? 1;
-    if (this.#waitingUnits + text.length > auditBounds.waitingUnitsMax) {
+    if (this.#waitingUnits + text.length > auditLimits.waitingUnitsMax) {
       this.#dropped += events;
       return;
     }
@@ -154,7 +154,7 @@ export class AuditLog {
 
   #nextLines(): Line[] {
     let bytes = 0;
-    const end = this.#waiting.findIndex(({ text }) => (bytes += Buffer.byteLength(text)) > auditBounds.maxBytesMin);
+    const end = this.#waiting.findIndex(({ text }) => (bytes += Buffer.byteLength(text)) > auditLimits.maxBytesMin);
     return this.#waiting.splice(0, end < 0 ? this.#waiting.length : end);
   }
 
@@ -169,7 +169,7 @@ export class AuditLog {
  * A file that is rotated to `<file>.previous` when full. Other programs may rename or truncate it at any time.
  * logrotate does not use this suffix, so its files are never overwritten.
  */
-class TurnedFile {
+class RotatingFile {
   readonly #path: string;
   readonly #maxBytes: number;
   #handle: FileHandle | undefined;

@@ -1,9 +1,9 @@
 import { allMethods } from '../../registry/api/methods/all.ts';
 import type { Clock } from '../../base/clock.ts';
-import type { CallOutcome, GrpcObserver, MethodName, RefusalCause } from '../../frontends/grpc/observer.ts';
+import type { CallOutcome, GrpcObserver, MethodName, RejectionCause } from '../../frontends/grpc/observer.ts';
 import type { Logger } from '../../daemon/telemetry/logger.ts';
 import type { MemberMetrics } from './metrics.ts';
-import { RateGate } from './rate-gate.ts';
+import { LogThrottle } from './log-throttle.ts';
 
 export interface GrpcTelemetryOptions {
   readonly metrics: MemberMetrics;
@@ -24,11 +24,11 @@ const lasting: ReadonlySet<MethodName> = new Set(
 /** Records gRPC metrics, and logs slow calls and rejections. Never logs request contents. */
 export class GrpcTelemetry implements GrpcObserver {
   readonly #options: GrpcTelemetryOptions;
-  readonly #gate: RateGate;
+  readonly #gate: LogThrottle;
 
   constructor(options: GrpcTelemetryOptions) {
     this.#options = options;
-    this.#gate = new RateGate(options.clock, lineEveryMs);
+    this.#gate = new LogThrottle(options.clock, lineEveryMs);
   }
 
   callEnded(method: MethodName, outcome: CallOutcome, durationMs: number): void {
@@ -47,7 +47,7 @@ export class GrpcTelemetry implements GrpcObserver {
     this.#options.metrics.connections.set(open);
   }
 
-  connectionRefused(cause: RefusalCause, address: string): void {
+  connectionRefused(cause: RejectionCause, address: string): void {
     this.#options.metrics.connectionsRefused.inc({ cause });
     // TCP health checks from load balancers connect without sending anything.
     const level = cause === 'connections' || cause === 'address' ? 'warn' : 'debug';

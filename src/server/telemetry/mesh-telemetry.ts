@@ -3,7 +3,7 @@ import type { QueryOutcome } from '../../frontends/dns/dns-server.ts';
 import type { XdsObserver } from '../../frontends/xds/xds-server.ts';
 import type { Logger } from '../../daemon/telemetry/logger.ts';
 import type { MemberMetrics } from './metrics.ts';
-import { RateGate } from './rate-gate.ts';
+import { LogThrottle } from './log-throttle.ts';
 
 export interface MeshTelemetryOptions {
   readonly metrics: MemberMetrics;
@@ -23,11 +23,11 @@ const unanswered: Partial<Readonly<Record<QueryOutcome, string>>> = {
 /** Metrics and logs for xDS, DNS and connections to remote clusters. */
 export class MeshTelemetry implements XdsObserver {
   readonly #options: MeshTelemetryOptions;
-  readonly #gate: RateGate;
+  readonly #gate: LogThrottle;
 
   constructor(options: MeshTelemetryOptions) {
     this.#options = options;
-    this.#gate = new RateGate(options.clock, lineEveryMs);
+    this.#gate = new LogThrottle(options.clock, lineEveryMs);
   }
 
   readonly rejected: XdsObserver['rejected'] = (type, { id: node }, { actor: identity, origin }, why) => {

@@ -1,17 +1,17 @@
 import * as z from 'zod';
 import { pause } from '../../client/connection/backoff.ts';
-import { type Found, type News, noNews, type Source } from '../connector.ts';
-import { inLanes } from '../lanes.ts';
+import { type SourceRecord, type SourceUpdate, emptyUpdate, type Source } from '../connector.ts';
+import { mapConcurrently } from '../map-concurrently.ts';
 import {
-  askConsul,
+  queryConsul,
   checkAnonymous,
-  type ConsulAnswer,
+  type ConsulResponse,
   consulCheck,
   consulService,
   copyNodePrefix,
-} from './consul-answers.ts';
+} from './consul-responses.ts';
 import { described, maybeList } from './fields.ts';
-import { type Remote, remoteBounds } from './remote-http.ts';
+import { type Remote, remoteHttpLimits } from './remote-http.ts';
 
 const entry = z.object({
   Node: z.object({ Node: z.string(), Address: z.string() }),
@@ -29,8 +29,8 @@ const restMs = 250;
 
 /** Two responses that change whenever an instance is added, removed or fails. */
 interface Overview {
-  readonly services: ConsulAnswer<z.output<typeof serviceList>>;
-  readonly failing: ConsulAnswer<z.output<typeof failingChecks>>;
+  readonly services: ConsulResponse<z.output<typeof serviceList>>;
+  readonly failing: ConsulResponse<z.output<typeof failingChecks>>;
 }
 
 /**
@@ -44,9 +44,9 @@ export class ConsulSource implements Source {
     this.#remote = remote;
   }
 
-  async *follow(signal: AbortSignal): AsyncGenerator<News> {
+  async *follow(signal: AbortSignal): AsyncGenerator<SourceUpdate> {
     const { clock } = this.#remote;
-    let known = new Map<string, ConsulAnswer<readonly Found[]>>();
+    let known = new Map<string, ConsulResponse<readonly SourceRecord[]>>();
     let lastIndex = 0;
     for (;;) {
       const beganMs = clock.monotonicMs();
@@ -66,7 +66,7 @@ export class ConsulSource implements Source {
         next = await this.#next(next, signal)
       ) {
         overview = next;
-        yield noNews;
+        yield emptyUpdate;
         await pause(clock, restMs, signal);
       }
     }
@@ -74,16 +74,16 @@ export class ConsulSource implements Source {
 
   async #round(
     listed: readonly string[],
-    before: ReadonlyMap<string, ConsulAnswer<readonly Found[]>>,
+    before: ReadonlyMap<string, ConsulResponse<readonly SourceRecord[]>>,
     signal: AbortSignal,
-  ): Promise<Map<string, ConsulAnswer<readonly Found[]>>> {
+  ): Promise<Map<string, ConsulResponse<readonly SourceRecord[]>>> {
     const { names } = this.#remote;
     // Consul's service names are case-insensitive. Its own service is skipped.
     const all = new Set((names.exact ?? listed).map((name) => name.toLowerCase()));
     const wanted = [...all].filter((name) => name !== 'consul' && names.wants(name));
-    const answers = await inLanes(wanted, async (name) => {
+    const answers = await mapConcurrently(wanted, async (name) => {
       const path = `/v1/health/service/${encodeURIComponent(name)}`;
-      const { index, value } = await askConsul(this.#remote, { path, signal }, z.array(entry));
+      const { index, value } = await queryConsul(this.#remote, { path, signal }, z.array(entry));
       const known = before.get(name);
       const isKnown = known !== undefined && known.index === index && index > 0 && value.length > 0;
       return [name, isKnown ? known : { index, value: foundIn(value) }] as const;
@@ -110,16 +110,16 @@ export class ConsulSource implements Source {
 
   #services(index: number, signal: AbortSignal): Promise<Overview['services']> {
     const needsAll = this.#remote.names.exact === undefined;
-    return askConsul(this.#remote, { path: servicesPath, signal, ...waitFor(index) }, serviceList, !needsAll);
+    return queryConsul(this.#remote, { path: servicesPath, signal, ...waitFor(index) }, serviceList, !needsAll);
   }
 
   #failing(index: number, signal: AbortSignal): Promise<Overview['failing']> {
-    return askConsul(this.#remote, { path: failingPath, signal, ...waitFor(index) }, failingChecks, true);
+    return queryConsul(this.#remote, { path: failingPath, signal, ...waitFor(index) }, failingChecks, true);
   }
 }
 
 function waitFor(index: number): { query?: Record<string, string | number>; waitMs?: number } {
-  const waitMs = remoteBounds.watchMs;
+  const waitMs = remoteHttpLimits.watchMs;
   return index === 0 ? {} : { query: { index, wait: `${waitMs}ms` }, waitMs };
 }
 
@@ -129,7 +129,7 @@ function isSame(next: Overview, before: Overview): boolean {
   return next.services.index === before.services.index && textOf(next) === textOf(before);
 }
 
-function foundIn(entries: readonly Entry[]): readonly Found[] {
+function foundIn(entries: readonly Entry[]): readonly SourceRecord[] {
   // The node name identifies a copy even if its metadata was lost.
   const originals = entries.filter(({ Node: node }) => !node.Node.startsWith(copyNodePrefix));
   const counts = new Map<string, number>();
@@ -141,7 +141,7 @@ function foundIn(entries: readonly Entry[]): readonly Found[] {
   });
 }
 
-function foundOf(id: string, { Checks: checks, Node: node, Service: service }: Entry): Found {
+function foundOf(id: string, { Checks: checks, Node: node, Service: service }: Entry): SourceRecord {
   if (service.Kind !== '' && service.Kind !== 'typical') return { id, reason: "it is a part of Consul's service mesh" };
   const { Address: address, Meta: metadata, Port: port, Tags: tags, Weights: weights } = service;
   const failing = checks.filter(({ Status: status }) => status === 'critical');

@@ -1,9 +1,9 @@
 import * as z from 'zod';
 import { idHashOf } from '../../base/instances/choose-instances.ts';
 import { clusterKey, syncKey } from '../../base/instances/copy-marks.ts';
-import type { Copy, Original, RefusedCopy, Target, Unusable } from '../connector.ts';
-import { inLanes } from '../lanes.ts';
-import { askConsul, checkAnonymous, consulCheck, consulService, copyNodePrefix } from './consul-answers.ts';
+import type { Copy, Original, RejectedCopy, Target, Unusable } from '../connector.ts';
+import { mapConcurrently } from '../map-concurrently.ts';
+import { queryConsul, checkAnonymous, consulCheck, consulService, copyNodePrefix } from './consul-responses.ts';
 import { maybeList } from './fields.ts';
 import { type Remote, StatusError } from './remote-http.ts';
 
@@ -29,9 +29,9 @@ export class ConsulTarget implements Target {
 
   async read(signal: AbortSignal): Promise<readonly Copy[]> {
     const remote = this.#remote;
-    const copies = await inLanes(await this.#nodes(signal), async (node) => {
-      const services = await askConsul(remote, { path: `/v1/catalog/node-services/${node}`, signal }, nodeServices);
-      const checks = await askConsul(remote, { path: `/v1/health/node/${node}`, signal }, z.array(consulCheck));
+    const copies = await mapConcurrently(await this.#nodes(signal), async (node) => {
+      const services = await queryConsul(remote, { path: `/v1/catalog/node-services/${node}`, signal }, nodeServices);
+      const checks = await queryConsul(remote, { path: `/v1/health/node/${node}`, signal }, z.array(consulCheck));
       const statuses = new Map(checks.value.map((check) => [check.ServiceID, check.Status]));
       // A copy that has lost its check compares as different, and is rewritten.
       return (services.value?.Services ?? []).map((service) => copyOf(service, statuses.get(service.ID) ?? ''));
@@ -66,8 +66,8 @@ export class ConsulTarget implements Target {
     );
   }
 
-  async write(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RefusedCopy[]> {
-    const results = await inLanes(copies, async (copy) => {
+  async write(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
+    const results = await mapConcurrently(copies, async (copy) => {
       const { service, status } = JSON.parse(copy.content) as { readonly service: Service; readonly status: string };
       const output = 'A copy. `rollcall explain` says why the original can be called, or why not.';
       const registration = {
@@ -96,19 +96,23 @@ export class ConsulTarget implements Target {
   }
 
   async remove(copies: readonly Copy[], signal: AbortSignal): Promise<void> {
-    await inLanes(copies, (copy) =>
+    await mapConcurrently(copies, (copy) =>
       this.#change('deregister', { Node: this.#nodeOf(copy), ServiceID: copy.id }, signal),
     );
   }
 
   async hasOthers(service: string, signal: AbortSignal): Promise<boolean> {
     const call = { path: `/v1/health/service/${encodeURIComponent(service)}`, query: { passing: 'true' }, signal };
-    const { value } = await askConsul(this.#remote, call, z.array(z.object({ Node: z.object({ Node: z.string() }) })));
+    const { value } = await queryConsul(
+      this.#remote,
+      call,
+      z.array(z.object({ Node: z.object({ Node: z.string() }) })),
+    );
     return value.some(({ Node: node }) => !this.#isOwn(node.Node));
   }
 
   async clear(signal: AbortSignal): Promise<void> {
-    await inLanes(await this.#nodes(signal), (node) => this.#change('deregister', { Node: node }, signal));
+    await mapConcurrently(await this.#nodes(signal), (node) => this.#change('deregister', { Node: node }, signal));
   }
 
   async #nodes(signal: AbortSignal): Promise<readonly string[]> {
@@ -117,7 +121,7 @@ export class ConsulTarget implements Target {
       query: { 'node-meta': `${syncKey}:${this.#remote.config.name}` },
       signal,
     };
-    const { value } = await askConsul(this.#remote, call, z.array(z.object({ Node: z.string() })));
+    const { value } = await queryConsul(this.#remote, call, z.array(z.object({ Node: z.string() })));
     return value.map(({ Node: node }) => node).filter((node) => this.#isOwn(node));
   }
 

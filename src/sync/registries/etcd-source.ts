@@ -1,8 +1,8 @@
 import * as z from 'zod';
-import { type Found, type News, type Source, SyncError } from '../connector.ts';
+import { type SourceRecord, type SourceUpdate, type Source, SyncError } from '../connector.ts';
 import { described, endpointAt, maybeList, maybeText, pairs } from './fields.ts';
-import { FoundRecords } from './found-records.ts';
-import { type Call, jsonIn, type Remote, remoteBounds, secretIn } from './remote-http.ts';
+import { SourceRecords } from './source-records.ts';
+import { type Call, jsonIn, type Remote, remoteHttpLimits, secretIn } from './remote-http.ts';
 
 const pageSize = 2_000;
 
@@ -42,8 +42,8 @@ export class EtcdSource implements Source {
     this.#keys = { key: Buffer.from(first).toString('base64'), range_end: Buffer.from(end).toString('base64') };
   }
 
-  async *follow(signal: AbortSignal): AsyncGenerator<News> {
-    const records = new FoundRecords();
+  async *follow(signal: AbortSignal): AsyncGenerator<SourceUpdate> {
+    const records = new SourceRecords();
     let known = await this.#list(records, await this.#sender(signal), signal);
     yield records.list();
     while (!signal.aborted) {
@@ -70,7 +70,7 @@ export class EtcdSource implements Source {
     const send = await this.#sender(signal);
     const end = new AbortController();
     const stop = (): void => end.abort();
-    const timer = clock.setTimer(remoteBounds.watchMs, stop);
+    const timer = clock.setTimer(remoteHttpLimits.watchMs, stop);
     signal.addEventListener('abort', stop);
     try {
       signal.throwIfAborted();
@@ -79,7 +79,7 @@ export class EtcdSource implements Source {
         { create_request: { ...this.#keys, start_revision: `${known + 1n}` } },
         end.signal,
       );
-      yield* http.lines({ ...call, waitMs: remoteBounds.watchMs }, watched);
+      yield* http.lines({ ...call, waitMs: remoteHttpLimits.watchMs }, watched);
       throw new SyncError('etcd has ended the watch');
     } catch (error) {
       if (!end.signal.aborted) throw error;
@@ -90,7 +90,7 @@ export class EtcdSource implements Source {
   }
 
   /** The current revision if no key was written or removed since the known one; otherwise the known one. */
-  async #unchangedTo(known: bigint, records: FoundRecords, signal: AbortSignal): Promise<bigint> {
+  async #unchangedTo(known: bigint, records: SourceRecords, signal: AbortSignal): Promise<bigint> {
     const send = await this.#sender(signal);
     const body = { ...this.#keys, keys_only: true, limit: 1, min_mod_revision: `${known + 1n}` };
     const shape = range.extend({ count: z.coerce.number().default(0) });
@@ -101,7 +101,7 @@ export class EtcdSource implements Source {
   }
 
   /** Resolves with the revision of all pages. */
-  async #list(records: FoundRecords, send: Send, signal: AbortSignal): Promise<bigint> {
+  async #list(records: SourceRecords, send: Send, signal: AbortSignal): Promise<bigint> {
     for (let [key, at] = [this.#keys.key, 0n]; ; ) {
       const body = { ...this.#keys, key, limit: pageSize, revision: `${at}` };
       const { value } = await this.#remote.http.json(send('/v3/kv/range', body, signal), range);
@@ -114,7 +114,7 @@ export class EtcdSource implements Source {
     }
   }
 
-  #take(records: FoundRecords, { key, value }: z.output<typeof pair>, isRemoved: boolean): void {
+  #take(records: SourceRecords, { key, value }: z.output<typeof pair>, isRemoved: boolean): void {
     if (isRemoved) return records.delete(key);
     const [service = '', ...rest] = Buffer.from(key, 'base64').subarray(this.#prefix.length).toString().split('/');
     const id = rest.join('/');
@@ -136,7 +136,7 @@ export class EtcdSource implements Source {
   }
 }
 
-function foundOf(id: string, value: unknown): Found {
+function foundOf(id: string, value: unknown): SourceRecord {
   const named = grpcNaming.safeParse(value).data;
   if (named !== undefined) {
     const endpoint = endpointAt(named.Addr.includes('://') ? named.Addr : `grpc://${named.Addr}`);

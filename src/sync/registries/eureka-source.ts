@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { byService, type Found, type Original, type Source } from '../connector.ts';
+import { byService, type SourceRecord, type Original, type Source } from '../connector.ts';
 import { described, pairs, webEndpoints } from './fields.ts';
 import { polled } from './polled.ts';
 import type { Remote } from './remote-http.ts';
@@ -41,7 +41,7 @@ export function eurekaSource(remote: Remote): Source {
   });
 }
 
-function foundOf(given: z.output<typeof instance>): Found {
+function foundOf(given: z.output<typeof instance>): SourceRecord {
   const { hostName, instanceId = hostName, ipAddr, metadata, port: plain, securePort, status } = given;
   // Certificates name the host. Otherwise the address is safer: names of containers mean nothing elsewhere.
   const endpoints = webEndpoints(securePort === undefined ? ipAddr : hostName, plain, securePort);

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { pause } from '../../client/connection/backoff.ts';
-import { type Found, isUnusable, type News, noNews, type Source, SyncError } from '../connector.ts';
-import { FoundRecords } from './found-records.ts';
+import { type SourceRecord, isUnusable, type SourceUpdate, emptyUpdate, type Source, SyncError } from '../connector.ts';
+import { SourceRecords } from './source-records.ts';
 import {
   type EndpointSlice,
   endpointSlice,
@@ -11,7 +11,7 @@ import {
   serviceLabel,
   slicesPath,
 } from './kubernetes-objects.ts';
-import { type Remote, remoteBounds } from './remote-http.ts';
+import { type Remote, remoteHttpLimits } from './remote-http.ts';
 
 const event = z.union([
   z.object({ type: z.enum(['ADDED', 'MODIFIED', 'DELETED']), object: endpointSlice }),
@@ -32,10 +32,10 @@ export class KubernetesSource implements Source {
     this.#remote = remote;
   }
 
-  async *follow(signal: AbortSignal): AsyncGenerator<News> {
+  async *follow(signal: AbortSignal): AsyncGenerator<SourceUpdate> {
     const path = slicesPath(this.#remote);
     for (;;) {
-      const records = new FoundRecords();
+      const records = new SourceRecords();
       const { items, version } = await listObjects(this.#remote, { path, labelSelector, signal }, endpointSlice);
       for (const slice of items) this.#put(records, slice);
       yield onceEach(records.list());
@@ -44,9 +44,9 @@ export class KubernetesSource implements Source {
   }
 
   /** Returns if the server no longer has the changes after the version. */
-  async *#watch(records: FoundRecords, version: string, signal: AbortSignal): AsyncGenerator<News> {
+  async *#watch(records: SourceRecords, version: string, signal: AbortSignal): AsyncGenerator<SourceUpdate> {
     const { clock, http } = this.#remote;
-    const { watchMs } = remoteBounds;
+    const { watchMs } = remoteHttpLimits;
     const watch = { watch: 'true', labelSelector, allowWatchBookmarks: 'true', timeoutSeconds: watchMs / 1_000 };
     for (let resourceVersion = version; ; await pause(clock, restMs, signal)) {
       const call = { path: slicesPath(this.#remote), query: { ...watch, resourceVersion }, waitMs: watchMs, signal };
@@ -60,11 +60,11 @@ export class KubernetesSource implements Source {
         }
         yield onceEach(records.events());
       }
-      yield noNews;
+      yield emptyUpdate;
     }
   }
 
-  #put(records: FoundRecords, slice: EndpointSlice): void {
+  #put(records: SourceRecords, slice: EndpointSlice): void {
     const service = slice.metadata.labels[serviceLabel] ?? '';
     const { config, names } = this.#remote;
     const isWanted = service !== '' && names.wants(service);
@@ -72,7 +72,7 @@ export class KubernetesSource implements Source {
   }
 }
 
-function foundIn({ addressType, endpoints, ports }: EndpointSlice, place: string): readonly Found[] {
+function foundIn({ addressType, endpoints, ports }: EndpointSlice, place: string): readonly SourceRecord[] {
   return endpoints.map(({ addresses: [address = ''], conditions, targetRef, zone }) => {
     const pod = targetRef?.name ?? '';
     // A dual-stack pod appears in one slice per address family.
@@ -95,9 +95,9 @@ function protocolOf({ appProtocol, name, protocol }: EndpointSlice['ports'][numb
 }
 
 /** A pod may be in two slices for a while. It counts once, and as ready if one of them says so. */
-function onceEach({ kind, services }: News): News {
-  const once = (all: readonly Found[]): readonly Found[] => {
-    const byId = new Map<string, Found>();
+function onceEach({ kind, services }: SourceUpdate): SourceUpdate {
+  const once = (all: readonly SourceRecord[]): readonly SourceRecord[] => {
+    const byId = new Map<string, SourceRecord>();
     for (const each of all)
       if (!byId.has(each.id) || (!isUnusable(each) && each.status === 'up')) byId.set(each.id, each);
     return [...byId.values()];

@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
 import * as z from 'zod';
 import { clusterKey, syncKey } from '../../base/instances/copy-marks.ts';
-import type { Copy, Original, RefusedCopy, Target, Unusable } from '../connector.ts';
-import { inLanes } from '../lanes.ts';
+import type { Copy, Original, RejectedCopy, Target, Unusable } from '../connector.ts';
+import { mapConcurrently } from '../map-concurrently.ts';
 import { maybeList, maybeText, pairs } from './fields.ts';
 import {
   type EndpointSlice,
@@ -90,12 +90,15 @@ export class KubernetesTarget implements Target {
     });
   }
 
-  async write(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RefusedCopy[]> {
+  async write(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
     const firsts = new Map(copies.map((copy) => [copy.service, copy]));
     const hindrances = new Map(
-      await inLanes([...firsts], async ([name, copy]) => [name, await refusal(this.#prepare(copy, signal))] as const),
+      await mapConcurrently(
+        [...firsts],
+        async ([name, copy]) => [name, await refusal(this.#prepare(copy, signal))] as const,
+      ),
     );
-    const results = await inLanes(copies, async (copy) => {
+    const results = await mapConcurrently(copies, async (copy) => {
       const reason = hindrances.get(copy.service) ?? (await refusal(this.#put(copy, signal)));
       return reason === undefined ? [] : [{ copy, reason }];
     });
@@ -103,7 +106,7 @@ export class KubernetesTarget implements Target {
   }
 
   async remove(copies: readonly Copy[], signal: AbortSignal): Promise<void> {
-    await inLanes(copies, async ({ id }) => {
+    await mapConcurrently(copies, async ({ id }) => {
       await this.#delete(`${slicesPath(this.#remote)}/${id}`, signal);
       this.#versions.delete(id);
     });
@@ -114,7 +117,9 @@ export class KubernetesTarget implements Target {
     const own = [...this.#services.values()].filter(
       (each) => each.metadata.labels[syncKey] === this.#remote.config.name && whyOnlyRead(each) === undefined,
     );
-    await inLanes(own, ({ metadata }) => this.#delete(`${servicesPath(this.#remote)}/${metadata.name}`, signal));
+    await mapConcurrently(own, ({ metadata }) =>
+      this.#delete(`${servicesPath(this.#remote)}/${metadata.name}`, signal),
+    );
   }
 
   /** Reads or creates the Service. Resolves to the reason why it must not get copies, if any. */

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { formatHostPort } from '../../daemon/config/config-fields.ts';
-import { type Found, type Source, SyncError } from '../connector.ts';
-import { inLanes } from '../lanes.ts';
+import { type SourceRecord, type Source, SyncError } from '../connector.ts';
+import { mapConcurrently } from '../map-concurrently.ts';
 import { described, maybeList, maybeText, pairs } from './fields.ts';
 import { polled } from './polled.ts';
 import { type Remote, secretIn } from './remote-http.ts';
@@ -26,7 +26,7 @@ export function nacosSource(remote: Remote): Source {
   const { clock, config, http, names } = remote;
   const [namespaceId = '', group = ''] = config.scope.split('/');
   let token = { accessToken: '', untilMs: 0 };
-  const list = async (signal: AbortSignal): Promise<ReadonlyMap<string, readonly Found[]>> => {
+  const list = async (signal: AbortSignal): Promise<ReadonlyMap<string, readonly SourceRecord[]>> => {
     if (config.user !== '' && clock.monotonicMs() >= token.untilMs) {
       const body = new URLSearchParams({ username: config.user, password: await secretIn(config.passwordFile) });
       const { value } = await http.json({ method: 'POST', path: '/v1/auth/login', body, signal }, login);
@@ -34,7 +34,7 @@ export function nacosSource(remote: Remote): Source {
     }
     const query = { namespaceId, groupName: group || 'DEFAULT_GROUP', accessToken: token.accessToken };
     const wanted = (await servicesOf(remote, query, signal)).filter((name) => names.wants(name));
-    const found = await inLanes(wanted, async (serviceName) => {
+    const found = await mapConcurrently(wanted, async (serviceName) => {
       const { value } = await http.json(
         { path: '/v1/ns/instance/list', query: { ...query, serviceName }, signal },
         hosts,
@@ -68,7 +68,7 @@ async function servicesOf(
   }
 }
 
-function foundOf({ clusterName, enabled, healthy, ip, metadata, port, weight }: z.output<typeof host>): Found {
+function foundOf({ clusterName, enabled, healthy, ip, metadata, port, weight }: z.output<typeof host>): SourceRecord {
   const protocol = metadata['protocol'] ?? (metadata['secure'] === 'true' ? 'https' : 'http');
   const server = formatHostPort({ host: ip, port });
   return {

@@ -1,14 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
 import { pause } from '../../client/connection/backoff.ts';
-import type { Found, News, Source } from '../connector.ts';
+import type { SourceRecord, SourceUpdate, Source } from '../connector.ts';
 import type { Remote } from './remote-http.ts';
 
-type Services = ReadonlyMap<string, readonly Found[]>;
+type Services = ReadonlyMap<string, readonly SourceRecord[]>;
 
 /** Polls a source that has no change notifications. */
 export function polled({ clock, config }: Remote, list: (signal: AbortSignal) => Promise<Services>): Source {
   return {
-    async *follow(signal): AsyncGenerator<News> {
+    async *follow(signal): AsyncGenerator<SourceUpdate> {
       for (let before: Services = new Map(); !signal.aborted; ) {
         const beganMs = clock.monotonicMs();
         const services = new Map(await list(signal));

@@ -62,7 +62,7 @@ export function unlessStatus(...statuses: readonly number[]): (error: unknown) =
   };
 }
 
-export const remoteBounds = {
+export const remoteHttpLimits = {
   /** The size limit per response, or per line of a stream. */
   answerBytesMax: 256 * 1024 * 1024,
   connectMs: 3_000,
@@ -161,8 +161,8 @@ export class RemoteHttp {
         ...headers,
       },
       body: body === undefined ? null : isForm ? body.toString() : JSON.stringify(body),
-      headersTimeout: waitMs + remoteBounds.silentMsMax,
-      bodyTimeout: waitMs + remoteBounds.silentMsMax,
+      headersTimeout: waitMs + remoteHttpLimits.silentMsMax,
+      bodyTimeout: waitMs + remoteHttpLimits.silentMsMax,
     }).catch(failed);
     async function* chunksOf(): AsyncGenerator<Buffer> {
       try {
@@ -188,7 +188,7 @@ export class RemoteHttp {
   async #newAgent(): Promise<Agent> {
     const { ca, certificate, key } = this.#config;
     const connect = {
-      timeout: remoteBounds.connectMs,
+      timeout: remoteHttpLimits.connectMs,
       ...(ca === '' ? {} : { ca: await fileOf(ca) }),
       ...(certificate === '' ? {} : { cert: await fileOf(certificate), key: await fileOf(key) }),
     };
@@ -209,8 +209,10 @@ export class RemoteHttp {
 }
 
 function checkSize(what: string, bytes: number): void {
-  if (bytes <= remoteBounds.answerBytesMax) return;
-  throw new SyncError(`${what} was answered with more than ${remoteBounds.answerBytesMax} bytes; copy fewer services`);
+  if (bytes <= remoteHttpLimits.answerBytesMax) return;
+  throw new SyncError(
+    `${what} was answered with more than ${remoteHttpLimits.answerBytesMax} bytes; copy fewer services`,
+  );
 }
 
 function shaped<Shape extends z.ZodType>(what: string, bytes: Buffer, shape: Shape): z.output<Shape> {

@@ -1,6 +1,6 @@
 // Converts a foreign instance to a Rollcall instance. Data beyond the limits is dropped, so that it stays callable.
 import { createHash } from 'node:crypto';
-import { apiBounds } from '../../base/limits/bounds.ts';
+import { apiLimits } from '../../base/limits/api-limits.ts';
 import { checkAddress, checkService } from '../../base/limits/field-checks.ts';
 import { originKey, syncKey } from '../../base/instances/copy-marks.ts';
 import { RollcallError } from '../../base/errors.ts';
@@ -36,14 +36,14 @@ export function copyInRollcall(original: Original, { from, name, service }: Nami
     id,
     endpoints,
     status,
-    version: fitting(original.version, apiBounds.versionBytesMax),
-    weight: Math.max(0, Math.min(Math.round(weight), apiBounds.weightMax)),
-    tags: [...new Set(tags.map((tag) => fitting(tag, apiBounds.tagBytesMax)))]
+    version: fitting(original.version, apiLimits.versionBytesMax),
+    weight: Math.max(0, Math.min(Math.round(weight), apiLimits.weightMax)),
+    tags: [...new Set(tags.map((tag) => fitting(tag, apiLimits.tagBytesMax)))]
       .filter(Boolean)
-      .slice(0, apiBounds.tagsMax),
+      .slice(0, apiLimits.tagsMax),
     metadata: metadataOf({ [syncKey]: name, [originKey]: origin }, original.metadata ?? {}),
-    region: fitting(original.region, apiBounds.localityBytesMax),
-    zone: fitting(original.zone, apiBounds.localityBytesMax),
+    region: fitting(original.region, apiLimits.localityBytesMax),
+    zone: fitting(original.zone, apiLimits.localityBytesMax),
   });
 }
 
@@ -60,7 +60,7 @@ export function copyOfInstance(instance: Fields): Copy {
 
 function idOf(id: string, name: string): string {
   const whole = placedId(id, name);
-  if (whole.length <= apiBounds.idBytesMax) return whole;
+  if (whole.length <= apiLimits.idBytesMax) return whole;
   return `${whole.slice(0, 128)}~${createHash('sha256').update(id).digest('hex').slice(0, 32)}@${name}`;
 }
 
@@ -72,14 +72,14 @@ function endpointsOf(given: readonly Endpoint[]): readonly Endpoint[] {
       .slice(0, unitsMax);
   const names = new Set<string>();
   return given
-    .filter(({ port }) => Number.isInteger(port) && port > 0 && port <= apiBounds.portMax)
-    .slice(0, apiBounds.endpointsMax)
+    .filter(({ port }) => Number.isInteger(port) && port > 0 && port <= apiLimits.portMax)
+    .slice(0, apiLimits.endpointsMax)
     .map(({ address, name, port, protocol }) => {
-      const first = plain(name, apiBounds.endpointNameBytesMax - 8) || 'main';
+      const first = plain(name, apiLimits.endpointNameBytesMax - 8) || 'main';
       let own = first;
       for (let count = 2; names.has(own); count++) own = `${first}-${count}`;
       names.add(own);
-      return { name: own, protocol: plain(protocol, apiBounds.protocolBytesMax) || 'tcp', address, port };
+      return { name: own, protocol: plain(protocol, apiLimits.protocolBytesMax) || 'tcp', address, port };
     });
 }
 
@@ -95,11 +95,11 @@ function fitting(text: string | undefined, bytesMax: number): string {
 /** Merges metadata up to Rollcall's limits. Earlier entries take precedence. */
 function metadataOf(...groups: readonly Readonly<Record<string, string>>[]): Readonly<Record<string, string>> {
   const metadata = new Map<string, string>();
-  let room: number = apiBounds.metadataBytesMax;
+  let room: number = apiLimits.metadataBytesMax;
   for (const [given, value] of groups.flatMap((group) => Object.entries(group))) {
-    const key = fitting(given, apiBounds.metadataKeyBytesMax);
+    const key = fitting(given, apiLimits.metadataKeyBytesMax);
     const bytes = Buffer.byteLength(key) + Buffer.byteLength(value);
-    if (key === '' || metadata.has(key) || bytes > room || metadata.size === apiBounds.metadataPairsMax) continue;
+    if (key === '' || metadata.has(key) || bytes > room || metadata.size === apiLimits.metadataPairsMax) continue;
     metadata.set(key, wellFormed(value));
     room -= bytes;
   }

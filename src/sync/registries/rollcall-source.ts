@@ -3,7 +3,7 @@ import { callableSet } from '../../base/instances/choose-instances.ts';
 import { choosableOf } from '../../client/resolve/choosable.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { Instance, WatchBatch } from '../../client/types.ts';
-import { type Found, type News, type Source, SyncError } from '../connector.ts';
+import { type SourceRecord, type SourceUpdate, type Source, SyncError } from '../connector.ts';
 
 /** Rollcall: the instances of one namespace. */
 export class RollcallSource implements Source {
@@ -18,12 +18,12 @@ export class RollcallSource implements Source {
     this.#cluster = cluster;
   }
 
-  async *follow(signal: AbortSignal): AsyncGenerator<News> {
+  async *follow(signal: AbortSignal): AsyncGenerator<SourceUpdate> {
     const options = { namespace: this.#namespace, progressIntervalMs: 5_000, firstBatchTimeoutMs: 60_000, signal };
     const watch = this.#client.watch(options);
     const services = new Map<string, Map<string, Instance>>();
     const changed = new Set<string>();
-    let kind: News['kind'] = 'events';
+    let kind: SourceUpdate['kind'] = 'events';
     for await (const batch of watch) {
       if (batch.header.clusterId !== this.#cluster) throw new SyncError('another cluster answers at these addresses');
       if (batch.kind === 'snapshot' || batch.kind === 'reset') {
@@ -58,12 +58,12 @@ function apply({ events }: WatchBatch, services: Map<string, Map<string, Instanc
 }
 
 /** Marks as `up` the instances that Rollcall's own callers would use, including in degraded mode. */
-function foundIn(instances: readonly Instance[]): readonly Found[] {
+function foundIn(instances: readonly Instance[]): readonly SourceRecord[] {
   const set = callableSet(
     instances.flatMap((each) => each.endpoints.slice(0, 1).map((main) => choosableOf(each, main))),
   );
   const called = new Set(set.instances.map(({ id }) => id));
-  return instances.map((instance): Found => {
+  return instances.map((instance): SourceRecord => {
     const { endpoints, id, metadata, region, tags, version, weight, zone } = instance;
     const reachable = endpoints.filter(({ port }) => port !== 0);
     if (reachable.length === 0) return { id, reason: 'it has no port' };

@@ -1,15 +1,15 @@
-import { apiBounds } from '../../base/limits/bounds.ts';
+import { apiLimits } from '../../base/limits/api-limits.ts';
 import { syncKey } from '../../base/instances/copy-marks.ts';
 import { ClientError, type ClientReason } from '../../client/client-error.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { InstanceInput, Lifetime } from '../../client/types.ts';
 import type { RegistryConfig } from '../config.ts';
-import type { Copy, Original, RefusedCopy, Target, Unusable } from '../connector.ts';
-import { inLanes } from '../lanes.ts';
+import type { Copy, Original, RejectedCopy, Target, Unusable } from '../connector.ts';
+import { mapConcurrently } from '../map-concurrently.ts';
 import { copyInRollcall, copyOfInstance } from './rollcall-copies.ts';
 
 /** If the sync dies, there is a day to repair it, and nothing stays for ever. */
-const leaseMs = apiBounds.ttlMsMax;
+const leaseMs = apiLimits.ttlMsMax;
 const readMsMax = 120_000;
 /** In UTF-16 code units. Each takes up to three bytes, and the request limit is 1 MiB. */
 const batchUnitsMax = 256 * 1024;
@@ -69,15 +69,15 @@ export class RollcallTarget implements Target {
     return copyInRollcall(original, { name: this.#name, service, from });
   }
 
-  async write(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RefusedCopy[]> {
+  async write(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
     if (!this.#isPersistent) this.#leaseId ||= (await this.#client.grantLease({ ttlMs: leaseMs, signal })).leaseId;
     // An update keeps the incarnation, so that callers do not take the instance for a new one.
     const isChange = (copy: Copy): boolean => this.#registered.get(keyOf(copy))?.leaseId === this.#leaseId;
     const changes = copies.filter(isChange);
-    const refusals: RefusedCopy[] = [];
+    const refusals: RejectedCopy[] = [];
     for (const batch of batchesOf(copies.filter((copy) => !isChange(copy))))
       await this.#register(batch, refusals, signal);
-    await inLanes(changes, async (copy) => {
+    await mapConcurrently(changes, async (copy) => {
       const incarnation = this.#registered.get(keyOf(copy))?.incarnation ?? 0;
       try {
         await this.#client.update({ instance: this.#instanceOf(copy), incarnation, signal });
@@ -92,7 +92,7 @@ export class RollcallTarget implements Target {
   }
 
   async remove(copies: readonly Copy[], signal: AbortSignal): Promise<void> {
-    await inLanes(copies, async (copy) => {
+    await mapConcurrently(copies, async (copy) => {
       const { incarnation } = this.#registered.get(keyOf(copy)) ?? {};
       if (incarnation === undefined) return;
       const key = { namespace: this.#namespace, service: copy.service, id: copy.id };
@@ -135,7 +135,7 @@ export class RollcallTarget implements Target {
   }
 
   /** Registers a batch. A batch is rejected as a whole, so bisect it to find the offending instances. */
-  async #register(batch: readonly Copy[], refusals: RefusedCopy[], signal: AbortSignal): Promise<void> {
+  async #register(batch: readonly Copy[], refusals: RejectedCopy[], signal: AbortSignal): Promise<void> {
     const lifetime: Lifetime = this.#isPersistent ? { persistent: true } : { leaseId: this.#leaseId };
     const instances = batch.map((copy) => {
       const ifIncarnation = this.#registered.get(keyOf(copy))?.incarnation;
@@ -160,7 +160,7 @@ export class RollcallTarget implements Target {
 }
 
 /** Rethrows errors that are not specific to this copy. */
-function refusalOf(copy: Copy, error: unknown): RefusedCopy {
+function refusalOf(copy: Copy, error: unknown): RejectedCopy {
   if (!(error instanceof ClientError) || !reasons.has(error.reason)) throw error;
   return { copy, reason: reasons.get(error.reason) || `Rollcall refuses it: ${error.message}` };
 }
@@ -169,8 +169,8 @@ function batchesOf(copies: readonly Copy[]): readonly (readonly Copy[])[] {
   const batches: Copy[][] = [];
   let units = Number.POSITIVE_INFINITY;
   for (const copy of copies) {
-    const own = copy.content.length + copy.service.length + copy.id.length + apiBounds.namespaceBytesMax;
-    if (units + own > batchUnitsMax || batches.at(-1)?.length === apiBounds.batchItemsMax) {
+    const own = copy.content.length + copy.service.length + copy.id.length + apiLimits.namespaceBytesMax;
+    if (units + own > batchUnitsMax || batches.at(-1)?.length === apiLimits.batchItemsMax) {
       batches.push([]);
       units = 0;
     }

@@ -1,7 +1,7 @@
 // How programs register in ZooKeeper: a node for each service below a base, and below it a node for each instance.
 import * as z from 'zod';
 import { formatHostPort } from '../../daemon/config/config-fields.ts';
-import type { Found } from '../connector.ts';
+import type { SourceRecord } from '../connector.ts';
 import { described, endpointAt, maybeList, pairs, webEndpoints } from './fields.ts';
 import { jsonIn } from './remote-http.ts';
 
@@ -14,7 +14,7 @@ export interface Layout {
   readonly below: string;
   /** False if the node name holds all the data. */
   readonly readsData: boolean;
-  foundOf(node: string, data: string): Found;
+  foundOf(node: string, data: string): SourceRecord;
 }
 
 const maybePort = z

@@ -3,7 +3,7 @@ import { type Client, createClient, Exception } from 'node-zookeeper-client';
 import type { Clock } from '../../base/clock.ts';
 import { serversIn } from '../config.ts';
 import { SyncError } from '../connector.ts';
-import { remoteBounds } from './remote-http.ts';
+import { remoteHttpLimits } from './remote-http.ts';
 
 export interface SessionOptions {
   /** host:port of the servers, with commas. */
@@ -30,7 +30,7 @@ export class ZooKeeperSession {
 
   constructor(options: SessionOptions) {
     this.#options = options;
-    this.#client = createClient(serversIn(options.url).join(), { sessionTimeout: remoteBounds.silentMsMax });
+    this.#client = createClient(serversIn(options.url).join(), { sessionTimeout: remoteHttpLimits.silentMsMax });
     if (options.digest !== undefined) this.#client.addAuthInfo('digest', Buffer.from(options.digest));
     for (const event of ['disconnected', 'expired', 'authenticationFailed']) {
       this.#client.once(event, () => this.#fail(`has ended the connection (${event})`));
@@ -84,7 +84,7 @@ export class ZooKeeperSession {
     const { signal } = this.#ended;
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
-      const timer = this.#options.clock.setTimer(remoteBounds.silentMsMax, () => this.#fail('does not answer'));
+      const timer = this.#options.clock.setTimer(remoteHttpLimits.silentMsMax, () => this.#fail('does not answer'));
       const end = (): void => {
         timer.cancel();
         signal.removeEventListener('abort', end);

@@ -1,8 +1,8 @@
 import { setMaxListeners } from 'node:events';
 import { pause } from '../../client/connection/backoff.ts';
-import type { News, Source } from '../connector.ts';
-import { inLanes } from '../lanes.ts';
-import { FoundRecords } from './found-records.ts';
+import type { SourceUpdate, Source } from '../connector.ts';
+import { mapConcurrently } from '../map-concurrently.ts';
+import { SourceRecords } from './source-records.ts';
 import { type Remote, secretIn } from './remote-http.ts';
 import type { Layout } from './zookeeper-layouts.ts';
 import { ZooKeeperSession } from './zookeeper-session.ts';
@@ -21,7 +21,7 @@ export class ZooKeeperSource implements Source {
     this.#layout = layout;
   }
 
-  async *follow(signal: AbortSignal): AsyncGenerator<News> {
+  async *follow(signal: AbortSignal): AsyncGenerator<SourceUpdate> {
     const { clock, config } = this.#remote;
     const digest = config.user === '' ? undefined : `${config.user}:${await secretIn(config.passwordFile)}`;
     signal.throwIfAborted();
@@ -60,7 +60,7 @@ export class ZooKeeperSource implements Source {
 /** The nodes of services and instances, each with a watch. */
 class ServiceTree {
   readonly base: string;
-  readonly records = new FoundRecords();
+  readonly records = new SourceRecords();
   readonly #session: ZooKeeperSession;
   readonly #layout: Layout;
   readonly #remote: Remote;
@@ -85,8 +85,8 @@ class ServiceTree {
         if (isService && !this.#services.has(name)) services.add(name);
       }
     }
-    const nodes = await inLanes([...services], (service) => this.#readService(service, stale));
-    await inLanes(nodes.flat(), async ({ node, path, service }) => {
+    const nodes = await mapConcurrently([...services], (service) => this.#readService(service, stale));
+    await mapConcurrently(nodes.flat(), async ({ node, path, service }) => {
       const data = this.#layout.readsData ? await this.#session.data(path) : '';
       if (data === undefined) this.records.delete(path);
       else this.records.set(path, service, [this.#layout.foundOf(node, data)]);

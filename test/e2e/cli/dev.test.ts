@@ -3,14 +3,14 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { freeRow } from '../../kit/processes/free-ports.ts';
+import { freePortRange } from '../../kit/processes/free-ports.ts';
 import { root } from '../../kit/project/project.ts';
 import { devDocument, RollcallProcess, Scratch, startDev } from '../../kit/support/cli/rollcall-process.ts';
 
 const addressesIn = (text: string): object => JSON.parse(devDocument.exec(text)?.[0] ?? '{}') as object;
 
 it('`dev` uses consecutive ports, and skips the web port if it is in use', async () => {
-  const first = await freeRow(4);
+  const first = await freePortRange(4);
   const at = (port: number): string => `127.0.0.1:${port}`;
   const whole = await startDev(first);
   expect(addressesIn(whole.process.stdout)).toMatchObject({

@@ -3,7 +3,7 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { memberUri } from '../../../src/base/security/certificate-names.ts';
-import { authorityDays, issue, newAuthority } from '../../../src/cli/serve/authority.ts';
+import { caDays, issue, createCa } from '../../../src/cli/serve/certificate-authority.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
 import { cli } from '../../kit/support/cli/run-cli.ts';
@@ -97,7 +97,7 @@ it('adding a member adds its address to client.env', async () => {
 
 it('a certificate never outlives its CA', async () => {
   const nowMs = Date.now();
-  const authority = await newAuthority('old', nowMs - (authorityDays - 10) * 86_400_000);
+  const authority = await createCa('old', nowMs - (caDays - 10) * 86_400_000);
   const { certificate } = await issue(authority, { name: 'a', uri: memberUri('a'), hosts: [], nowMs });
   expect(new X509Certificate(certificate).validTo).toBe(new X509Certificate(authority.certificate).validTo);
 });

@@ -1,7 +1,7 @@
 import { syncBuiltinESMExports } from 'node:module';
 import os from 'node:os';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { forgetLogin, readLogin, storeLogin } from '../../../src/cli/access/stored-login.ts';
+import { removeLogin, readLogin, storeLogin } from '../../../src/cli/access/stored-login.ts';
 import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
 
 it('a user without a home directory is told which variable to set, and can then log in', () => {
@@ -19,7 +19,7 @@ it('a user without a home directory is told which variable to set, and can then 
   const refusal = expect.objectContaining({ hint: 'set HOME or XDG_CONFIG_HOME' });
   expect(readLogin({})).toBeUndefined();
   expect(() => storeLogin({}, 'token', login)).toThrow(refusal);
-  expect(() => forgetLogin({})).toThrow(refusal);
+  expect(() => removeLogin({})).toThrow(refusal);
 
   const environment = { XDG_CONFIG_HOME: scratch.path };
   storeLogin(environment, 'token', login);

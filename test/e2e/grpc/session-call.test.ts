@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:http2';
 import { afterEach, describe, expect, it } from 'vitest';
-import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 import { must } from '../../../src/base/assert.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
@@ -208,7 +208,7 @@ describe('a Session stream', () => {
     stream.pause();
     stream.write(framed(SessionRequest.encode({ open: { ttlMs: 10_000 } }).finish()));
     const session = await firstSession();
-    const results = Array.from({ length: apiBounds.sessionOperationsMax }, () => ({
+    const results = Array.from({ length: apiLimits.sessionOperationsMax }, () => ({
       status: 'refused' as const,
       incarnation: 1,
       reason: 'SUPERSEDED' as const,

@@ -6,7 +6,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { SystemRandom } from '../../../src/base/system-random.ts';
 import { gatewayConfigOf } from '../../../src/gateway/config.ts';
@@ -183,26 +183,26 @@ it('a cluster behind a gateway is called only through the local gateway, with TL
 describe('limits', () => {
   it('serves more queries than remoteSetsMax, and lists at most remoteListedMax services', async () => {
     await us.put('many', 1, { zone: 'z7' });
-    for (let i = 0; i <= apiBounds.remoteSetsMax; i++) {
+    for (let i = 0; i <= apiLimits.remoteSetsMax; i++) {
       const { endpoints } = await here.client.resolve('many', { cluster: 'us', filter: { zones: [`z${i}`] } });
       expect(endpoints).toHaveLength(i === 7 ? 1 : 0);
     }
-    await Promise.all(Array.from({ length: apiBounds.remoteListedMax + 1 }, (_, i) => idsOf(`s${i}`, 'us')));
+    await Promise.all(Array.from({ length: apiLimits.remoteListedMax + 1 }, (_, i) => idsOf(`s${i}`, 'us')));
     const { remotes } = await here.client.listRemotes();
-    expect(remotes.find(({ name }) => name === 'us')?.services).toHaveLength(apiBounds.remoteListedMax);
+    expect(remotes.find(({ name }) => name === 'us')?.services).toHaveLength(apiLimits.remoteListedMax);
   });
 
   it('accepts records at remotesMax and remoteCaBytesMax, and keeps them across a restart', async () => {
     const one = readFileSync(eu.caFile, 'utf8');
-    const ca = one.repeat(Math.floor(apiBounds.remoteCaBytesMax / one.length)).padEnd(apiBounds.remoteCaBytesMax, '\n');
+    const ca = one.repeat(Math.floor(apiLimits.remoteCaBytesMax / one.length)).padEnd(apiLimits.remoteCaBytesMax, '\n');
     const servers = Array.from({ length: 9 }, () => eu.address);
     await expect(us.client.setRemote('r', { servers, ca: `${ca}\n` })).rejects.toMatchObject({ field: 'ca' });
     await expect(us.client.setRemote('r', { servers, ca: 'a key' })).rejects.toMatchObject({ field: 'ca' });
-    for (let i = 0; i < apiBounds.remotesMax; i++) await us.client.setRemote(`r${i}`, { servers, ca });
+    for (let i = 0; i < apiLimits.remotesMax; i++) await us.client.setRemote(`r${i}`, { servers, ca });
     await expect(us.client.setRemote('r', { servers })).rejects.toMatchObject({ field: 'name' });
     await us.cluster.kill('a', 'SIGKILL');
     us.cluster.startAll();
-    await expect.poll(async () => (await us.client.listRemotes()).remotes, soon).toHaveLength(apiBounds.remotesMax);
+    await expect.poll(async () => (await us.client.listRemotes()).remotes, soon).toHaveLength(apiLimits.remotesMax);
   });
 });
 

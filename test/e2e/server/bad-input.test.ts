@@ -6,7 +6,7 @@ import type { ServiceError } from '@grpc/grpc-js';
 import { Client, credentials, status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
-import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 import { must } from '../../../src/base/assert.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
@@ -318,7 +318,7 @@ function damaged(valid: Uint8Array, random: SeededRandom): Uint8Array {
 
 /** Sends several kinds of worst-case invalid requests of 1 MiB each. */
 async function flood(totalBytes: number): Promise<void> {
-  const room = apiBounds.requestBytesMax - 16;
+  const room = apiLimits.requestBytesMax - 16;
   const instance = (bytes: Uint8Array): Uint8Array => new WireWriter().bytesPresent(1, bytes).finish();
   const repeated = (unit: readonly number[]): Uint8Array =>
     Buffer.alloc(room - (room % unit.length), Uint8Array.from(unit));
@@ -330,7 +330,7 @@ async function flood(totalBytes: number): Promise<void> {
     instance(repeated([0xa0, 0x06, 1])),
     instance(new WireWriter().bytesPresent(100, new Uint8Array(room - 16)).finish()),
     instance(new WireWriter().bytesPresent(2, Buffer.alloc(room - 16, 'a')).finish()),
-    Buffer.alloc(apiBounds.requestBytesMax + 1, 0x0a),
+    Buffer.alloc(apiLimits.requestBytesMax + 1, 0x0a),
     Buffer.alloc(room),
   ];
   const client = connect();

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { devDocument, type RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
 import { until } from '../../kit/doubles/fake-member.ts';
-import { freeRow } from '../../kit/processes/free-ports.ts';
+import { freePortRange } from '../../kit/processes/free-ports.ts';
 
 let dev: RollcallProcess;
 let url: string;
@@ -218,7 +218,7 @@ describe('a service registered through the Consul API', () => {
   });
 
   it('accepts calls while the member is starting, since many clients do not retry', async () => {
-    const first = await freeRow(4);
+    const first = await freePortRange(4);
     const starting = startDev(first);
     const at = `http://127.0.0.1:${first + 3}/v1`;
     const firstStatus = async (path: string, body: object): Promise<number | undefined> => {

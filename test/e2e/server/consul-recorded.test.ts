@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { play, type RecordedCall } from '../../kit/processes/recorded-calls.ts';
 import { Comparison } from '../../kit/processes/recorded-differences.ts';
 import { devDocument, type RollcallProcess, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { wanted } from './consul-wanted.ts';
+import { wanted } from './consul-differences.ts';
 
 const directory = new URL('../consul/recorded/', import.meta.url);
 /** One for each file: each was recorded by a server of its own. */

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
-import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 import { must } from '../../../src/base/assert.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { instanceOf, RegistryCaller } from './registry-caller.ts';
@@ -46,7 +46,7 @@ describe('a service of 10,000 instances', () => {
     do {
       const page = await caller.discover({ service: 'large', pageToken });
       const bytes = rollcall.v1.DiscoverResponse.encode(page).finish().length;
-      expect(bytes).toBeLessThanOrEqual(apiBounds.pageBytesMax);
+      expect(bytes).toBeLessThanOrEqual(apiLimits.pageBytesMax);
       found.push(...page.instances.map(({ spec }) => spec?.id));
       pageToken = page.nextPageToken;
       pages += 1;

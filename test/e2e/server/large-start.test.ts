@@ -17,11 +17,11 @@ import { must } from '../../../src/base/assert.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { loadRegistry } from '../../../src/core/replica/recovery.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
-import { flatMarkName, flatName } from '../../../src/core/storage/state/flat-file.ts';
+import { cacheCheckpointName, startupCacheName } from '../../../src/core/storage/state/startup-cache.ts';
 import { LevelStateStore } from '../../../src/core/storage/state/level-state-store.ts';
-import { markKey, openValue, sealValue } from '../../../src/core/storage/state/state-envelope.ts';
-import { decodeStateMark, encodeStateMark } from '../../../src/core/storage/state/state-mark.ts';
-import type { StateMark } from '../../../src/core/storage/state/state-store.ts';
+import { checkpointKey, decodeEnvelope, encodeEnvelope } from '../../../src/core/storage/state/state-envelope.ts';
+import { decodeStateCheckpoint, encodeStateCheckpoint } from '../../../src/core/storage/state/state-checkpoint.ts';
+import type { StateCheckpoint } from '../../../src/core/storage/state/state-store.ts';
 import { fillLarge } from '../../kit/processes/large-state.ts';
 import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
 
@@ -52,7 +52,7 @@ async function stop(id: string): Promise<string> {
   const states = join(cluster.dataDirectoryOf(id), 'state');
   const name = readdirSync(states).find((one) => one.startsWith('data-'));
   const path = join(states, must(name, 'state'));
-  expect(existsSync(join(path, flatName))).toBe(true);
+  expect(existsSync(join(path, startupCacheName))).toBe(true);
   return path;
 }
 
@@ -77,10 +77,12 @@ it('a member loses nothing with an intact or torn startup cache, and repairs a s
   await startFilled(3);
   for (const isTorn of [false, true]) {
     const path = await stop('c');
-    if (isTorn) truncateSync(join(path, flatName), 5_000_000);
+    if (isTorn) truncateSync(join(path, startupCacheName), 5_000_000);
     cluster.start('c');
     await expectWhole();
-    await waitFor('the verification', 60_000, async () => (existsSync(join(path, flatName)) ? undefined : true));
+    await waitFor('the verification', 60_000, async () =>
+      existsSync(join(path, startupCacheName)) ? undefined : true,
+    );
   }
   expect(logOf('c')).not.toContain(lostText);
   const damaged = await stop('c');
@@ -135,7 +137,7 @@ it('a sole voter with a compacted log rebuilds a corrupt store from its cache, o
     [corruptFiles(/\.(?:ldb|log)$/)],
     [corruptFiles(/\.log$/)],
     [remove('CURRENT')],
-    [deleteRecord, remove(flatMarkName)],
+    [deleteRecord, remove(cacheCheckpointName)],
   ];
   for (const [i, corruptions] of repairable.entries()) {
     await startAfter(...corruptions);
@@ -144,13 +146,13 @@ it('a sole voter with a compacted log rebuilds a corrupt store from its cache, o
     expect(await stop('a')).not.toBe(path);
   }
 
-  const writeMark = (change: Partial<StateMark>): void => {
-    const file = join(path, flatMarkName);
-    const mark = must(decodeStateMark(openValue(markKey, readFileSync(file), file)), 'mark');
-    writeFileSync(file, sealValue(markKey, encodeStateMark({ ...mark, ...change })));
+  const writeMark = (change: Partial<StateCheckpoint>): void => {
+    const file = join(path, cacheCheckpointName);
+    const mark = must(decodeStateCheckpoint(decodeEnvelope(checkpointKey, readFileSync(file), file)), 'mark');
+    writeFileSync(file, encodeEnvelope(checkpointKey, encodeStateCheckpoint({ ...mark, ...change })));
   };
   const failures: [string, () => void][] = [
-    ['does not match its checksum', () => invertBytes(join(path, flatName))],
+    ['does not match its checksum', () => invertBytes(join(path, startupCacheName))],
     ['its state hash is', () => writeMark({ stateHash: '1'.repeat(32) })],
     ['but the log begins after', () => writeMark({ index: 1 })],
   ];
@@ -158,7 +160,7 @@ it('a sole voter with a compacted log rebuilds a corrupt store from its cache, o
     await startAfter(deleteRecord, corrupt);
     await waitFor('the end of the member', 60_000, async () => (cluster.isRunning('a') ? undefined : true));
     expect(cluster.logTail('a', 3)).toMatch(new RegExp(`${problem}.*rollcall snapshot restore`));
-    expect(existsSync(join(path, flatName))).toBe(true);
+    expect(existsSync(join(path, startupCacheName))).toBe(true);
     expect(readdirSync(join(data, 'state'))).toEqual(readdirSync(join(copy, 'state')));
   }
 }, 180_000);
@@ -166,7 +168,7 @@ it('a sole voter with a compacted log rebuilds a corrupt store from its cache, o
 /** Stops a member, and leaves its state as a kill does. */
 async function stopWithoutFlat(id: string): Promise<string> {
   const path = await stop(id);
-  rmSync(join(path, flatName));
+  rmSync(join(path, startupCacheName));
   return path;
 }
 

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { endsWithUs, planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { killOnExit, planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
 import { effort } from '../../kit/project/effort.ts';
 import { root } from '../../kit/project/project.ts';
 
@@ -68,7 +68,7 @@ function startWorker(): void {
   const environment = { ROLLCALL_SERVER: cluster.clientAddresses.join(','), RESOURCE: `http://127.0.0.1:${port}/` };
   const env = { ...process.env, ...environment };
   const worker = spawn(process.execPath, ['-e', program], { stdio: ['ignore', 'inherit', 'inherit'], env });
-  endsWithUs(worker);
+  killOnExit(worker);
   workers.add(worker);
   worker.once('exit', () => workers.delete(worker));
 }

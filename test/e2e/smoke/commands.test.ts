@@ -3,7 +3,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { Reason } from '../../../src/base/errors.ts';
 import { reasonCodes } from '../../../src/base/errors.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
-import { troubleOf } from '../../../src/cli/output/trouble.ts';
+import { failureSummary } from '../../../src/cli/output/retry-text.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 import type { rollcall } from '../../../src/gen/rollcall.js';
 import type { Behaviour } from '../../kit/doubles/fake-member.ts';
@@ -333,7 +333,7 @@ describe('the command line', () => {
 
   it("reports a problem with the member's address, and omits advice that it already follows", () => {
     const text = (message: string, address?: string) =>
-      troubleOf(new ClientError('UNAVAILABLE', 'NOT_SERVING', message, { address }));
+      failureSummary(new ClientError('UNAVAILABLE', 'NOT_SERVING', message, { address }));
     expect(text('this member is stopping; go on with another one', 'h:1')).toBe('h:1: this member is stopping');
     expect(text('h:1: no connection', 'h:1')).toBe('h:1: no connection');
     expect(text('no leader confirmed the read in time; try another member or read stale')).toBe(

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 import type { CallDigest } from '../../../src/registry/api/traffic/map-types.ts';
 import { encode } from '../../../src/registry/api/methods/encode.ts';
 import { parseReportCalls } from '../../../src/registry/api/traffic/parse-map.ts';
@@ -45,8 +45,8 @@ describe('the service map', () => {
 
   it('forgets a program that stops reporting', async () => {
     const { clock, map, report } = open();
-    expect(await report(1, 'shop', [digest('pay')])).toBe(apiBounds.mapReportMsMin);
-    clock.advance(apiBounds.mapReportMsMin);
+    expect(await report(1, 'shop', [digest('pay')])).toBe(apiLimits.mapReportMsMin);
+    clock.advance(apiLimits.mapReportMsMin);
     expect((await map()).arrows).toHaveLength(1);
     clock.advance(5_000);
     expect((await map()).arrows).toEqual([]);
@@ -54,14 +54,14 @@ describe('the service map', () => {
 
   it('lengthens the report interval when there are many programs', async () => {
     const { report } = open();
-    const programs = 10 * apiBounds.mapReportsPerSecond;
+    const programs = 10 * apiLimits.mapReportsPerSecond;
     for (let port = 0; port < programs; port++) await report(port, 'shop', [digest('pay')]);
     expect(await report(programs, 'shop', [digest('pay')])).toBe(10_000);
   });
 
   it('limits the number of digests, and prefers edges with errors', async () => {
     const { clock, map, report } = open();
-    const { mapArrowsMax, mapDigestsMax, mapDigestsPerReportMax: each } = apiBounds;
+    const { mapArrowsMax, mapDigestsMax, mapDigestsPerReportMax: each } = apiLimits;
     await report(0, 'zoo', [digest('sick', { calls: 1, errors: 1 }), ...many(each - 1)]);
     for (let port = 1; port < mapDigestsMax / each; port++) await report(port, `c${port % 11}`, many(each));
     await expect(report(-1, 'shop', many(1))).rejects.toMatchObject({ reason: 'OVERLOADED' });
@@ -87,7 +87,7 @@ describe('the service map', () => {
     double.register('web-1', {}, lifetime);
     double.callers.addFollowers(() => [{ identity: 'anonymous', origin: 'host:0', target: 'default/pay' }]);
     const renew = (port: number) => double.callers.renewed({ actor: 'anonymous', origin: `host:${port}` }, 1);
-    for (let port = 0; port < apiBounds.mapRenewersMax; port++) renew(port);
+    for (let port = 0; port < apiLimits.mapRenewersMax; port++) renew(port);
     expect((await map()).arrows).toMatchObject([{ caller: 'default/web', reporting: 0 }]);
     renew(-1);
     expect((await map()).arrows).toMatchObject([{ caller: '' }]);

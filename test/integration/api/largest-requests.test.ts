@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { ReplicatedAccessApi } from '../../../src/registry/api/access/access-api.ts';
 import { Admission } from '../../../src/registry/api/admission.ts';
-import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 import { ReplicaClusterApi } from '../../../src/registry/api/cluster/cluster-api.ts';
 import { ReplicatedLocksApi } from '../../../src/registry/api/locks/locks-api.ts';
 import { permissions } from '../../../src/registry/api/methods/all.ts';
@@ -30,7 +30,7 @@ import { localCallers, loneCluster } from '../../kit/doubles/traffic-double.ts';
 import { plainEndpoint } from '../../kit/support/api/requests.ts';
 
 const { v1 } = rollcall;
-const { configValueBytesMax, requestBytesMax, specBytesMax } = apiBounds;
+const { configValueBytesMax, requestBytesMax, specBytesMax } = apiLimits;
 const longest = 'x'.repeat(256);
 const caller = { actor: `cert:${longest}`.slice(0, 256), origin: longest, address: () => '10.0.0.1' };
 const place = { namespace: 'n'.repeat(128), service: 's'.repeat(128) };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Admission } from '../../../src/registry/api/admission.ts';
-import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 import { fittingPage } from '../../../src/registry/api/traffic/list-watchers.ts';
 import { encode } from '../../../src/registry/api/methods/encode.ts';
 import { parseExplain, parseListWatchers } from '../../../src/registry/api/traffic/parse-traffic.ts';
@@ -9,7 +9,7 @@ import { LocalCallers } from '../../../src/registry/api/traffic/local-callers.ts
 import { noRemotes } from '../../../src/registry/api/traffic/remote-types.ts';
 import { ServiceView } from '../../../src/registry/api/traffic/service-view.ts';
 import { ReplicatedTrafficApi } from '../../../src/registry/api/traffic/traffic-api.ts';
-import type { ListWatchersAnswer } from '../../../src/registry/api/traffic/traffic-types.ts';
+import type { ListWatchersResponse } from '../../../src/registry/api/traffic/traffic-types.ts';
 import { must } from '../../../src/base/assert.ts';
 import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { writeListWatchersResponse } from '../../../src/gen/responses.ts';
@@ -102,7 +102,7 @@ function list(api: ReplicatedTrafficApi, wish: rollcall.v1.ListWatchersRequest.$
 }
 
 /** Formats each watcher as `member identity revision`. */
-function printed({ watchers }: ListWatchersAnswer): string[] {
+function printed({ watchers }: ListWatchersResponse): string[] {
   return watchers.map((one) => `${one.member} ${one.identity} ${one.acknowledgedRevision}`);
 }
 
@@ -129,7 +129,7 @@ describe('ListWatchers', () => {
 
   it('returns at most watchersPerMemberMax per member, preferring lagging ones', async () => {
     const { api, replica } = new TrafficDouble();
-    const { watchersPerMemberMax } = apiBounds;
+    const { watchersPerMemberMax } = apiLimits;
     replica.driver.register('s', 'i1');
     replica.hub.applied(replica.driver.takeTurn());
     const streams = Array.from({ length: watchersPerMemberMax + 1 }, (_, i) => watch(replica.hub, `cert:${i}`));
@@ -174,5 +174,5 @@ it('keeps the most lagging watchers if the response would exceed 4 MiB', () => {
   expect(watchers.length).toBeGreaterThan(8_000);
   expect(watchers.map(({ acknowledgedRevision }) => acknowledgedRevision)).toEqual(watchers.map((_, i) => i + 1));
   const bytes = encode(writeListWatchersResponse, { header, watchers, silentMembers: [] });
-  expect(bytes.length).toBeLessThanOrEqual(apiBounds.pageBytesMax);
+  expect(bytes.length).toBeLessThanOrEqual(apiLimits.pageBytesMax);
 });

@@ -19,7 +19,7 @@ import {
 } from '../../../src/registry/api/registry/parse-writes.ts';
 import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
 import { SessionHub } from '../../../src/registry/api/sessions/session-hub.ts';
-import type { SessionAnswer } from '../../../src/registry/api/types.ts';
+import type { SessionResponse } from '../../../src/registry/api/types.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
@@ -52,7 +52,7 @@ function doubleAt(level: number): Double {
 function writeOf(
   { replica }: TrafficDouble,
   operation: rollcall.v1.SessionOperation.$Properties,
-): Promise<SessionAnswer> {
+): Promise<SessionResponse> {
   const hub = new SessionHub({
     replica,
     clock: replica.clock,
@@ -67,7 +67,7 @@ function writeOf(
   return new Promise((resolve, reject) => {
     const open = { sessionId: 0, ttlMs: 5_000, requestId: '', attachment: 0, clusterId: '' };
     const sink = {
-      send: (answer: SessionAnswer) => void (answer.kind === 'written' && resolve(answer)),
+      send: (answer: SessionResponse) => void (answer.kind === 'written' && resolve(answer)),
       end: (error: RollcallError | undefined) => reject(error ?? new Error('the session was closed')),
     };
     hub.open(open, sink, caller).receive(command);

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { permissions } from '../../../src/registry/api/methods/all.ts';
-import { serviceCountBounds, ServiceCounts } from '../../../src/registry/api/registry/service-counts.ts';
+import { serviceCountLimits, ServiceCounts } from '../../../src/registry/api/registry/service-counts.ts';
 import { Access } from '../../../src/registry/auth/access.ts';
 import { anonymous } from '../../../src/registry/auth/identity.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
@@ -40,7 +40,7 @@ class TestClock extends SystemClock {
 }
 
 /** The counts of a member that has just started with this state. */
-function started(bounds = serviceCountBounds): ServiceCounts {
+function started(bounds = serviceCountLimits): ServiceCounts {
   const replica = {
     get state() {
       return state;
@@ -153,13 +153,13 @@ describe('the counts of a service', () => {
     expect(await shown(counts)).toEqual({ 'default/web': '1/1' });
     remove('web', 'a');
     expect(await shown(counts)).toEqual({ 'default/web': '0/0' });
-    nowMs += serviceCountBounds.goneMsMax - 1;
+    nowMs += serviceCountLimits.goneMsMax - 1;
     expect(await shown(counts)).toEqual({ 'default/web': '0/0' });
     add('web', 'b');
     expect(await shown(counts)).toEqual({ 'default/web': '1/1' });
     remove('web', 'b');
     expect(await shown(counts)).toEqual({ 'default/web': '0/0' });
-    nowMs += serviceCountBounds.goneMsMax;
+    nowMs += serviceCountLimits.goneMsMax;
     expect(await shown(counts)).toEqual({});
   });
 
@@ -167,7 +167,7 @@ describe('the counts of a service', () => {
     add('web', 'a');
     add('old', 'a');
     remove('old', 'a');
-    nowMs += serviceCountBounds.goneMsMax;
+    nowMs += serviceCountLimits.goneMsMax;
     remove('web', 'a');
     expect(await shown(started())).toEqual({ 'default/web': '0/0' });
   });
@@ -186,7 +186,7 @@ describe('the counts of a service', () => {
 });
 
 it('reports only the most recently emptied services, up to a limit', async () => {
-  const counts = started({ ...serviceCountBounds, goneMax: 2 });
+  const counts = started({ ...serviceCountLimits, goneMax: 2 });
   for (const service of ['a', 'b', 'c']) add(service, 'a');
   await counts.of(caller);
   remove('a', 'a');

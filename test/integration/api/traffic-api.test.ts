@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { parseExplain, parseResolve } from '../../../src/registry/api/traffic/parse-traffic.ts';
-import type { ExplainAnswer, ResolveAnswer } from '../../../src/registry/api/traffic/traffic-types.ts';
+import type { ExplainResult, ResolveResult } from '../../../src/registry/api/traffic/traffic-types.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { caller, TrafficDouble } from '../../kit/doubles/traffic-double.ts';
 
@@ -8,7 +8,7 @@ const { v1 } = rollcall;
 const statusDown = v1.InstanceStatus.INSTANCE_STATUS_DOWN;
 const timeout = v1.CheckFailure.CHECK_FAILURE_TIMEOUT;
 
-function resolve(double: TrafficDouble, wish: rollcall.v1.ResolveRequest.$Properties = {}): Promise<ResolveAnswer> {
+function resolve(double: TrafficDouble, wish: rollcall.v1.ResolveRequest.$Properties = {}): Promise<ResolveResult> {
   return double.api.resolve(parseResolve(v1.ResolveRequest.encode({ service: 'web', ...wish }).finish()), caller);
 }
 
@@ -19,7 +19,7 @@ async function resolvedIds(
   return (await resolve(double, wish)).endpoints.map(({ id }) => id);
 }
 
-function explain(double: TrafficDouble, wish: rollcall.v1.ExplainRequest.$Properties = {}): Promise<ExplainAnswer> {
+function explain(double: TrafficDouble, wish: rollcall.v1.ExplainRequest.$Properties = {}): Promise<ExplainResult> {
   return double.api.explain(parseExplain(v1.ExplainRequest.encode({ service: 'web', ...wish }).finish()), caller);
 }
 
@@ -127,7 +127,7 @@ describe('Explain', () => {
   it('supports pagination and selecting a single instance', async () => {
     const double = new TrafficDouble();
     for (const id of ['a', 'b', 'c']) double.register(id);
-    const idsOf = ({ instances }: ExplainAnswer) => instances.map(({ view }) => v1.InstanceView.decode(view).spec?.id);
+    const idsOf = ({ instances }: ExplainResult) => instances.map(({ view }) => v1.InstanceView.decode(view).spec?.id);
     const first = await explain(double, { pageSize: 2 });
     expect([idsOf(first), first.more]).toEqual([['a', 'b'], true]);
     const second = await explain(double, { pageSize: 2, afterId: 'b' });

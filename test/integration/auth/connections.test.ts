@@ -5,12 +5,12 @@ import { expect, it } from 'vitest';
 import { ClientIdentities, connectionIdOf } from '../../../src/registry/auth/connections.ts';
 import { clientUri } from '../../../src/base/security/certificate-names.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
-import { issue, newAuthority } from '../../../src/cli/serve/authority.ts';
-import { TlsDoor, type ClientTlsOptions } from '../../../src/daemon/net/tls.ts';
+import { issue, createCa } from '../../../src/cli/serve/certificate-authority.ts';
+import { TlsAcceptor, type ClientTlsOptions } from '../../../src/daemon/net/tls.ts';
 import { freePorts } from '../../kit/processes/free-ports.ts';
 
 const nowMs = Date.now();
-const authority = await newAuthority('clients', nowMs);
+const authority = await createCa('clients', nowMs);
 const own = await issue(authority, { name: 'a', uri: clientUri('a'), hosts: ['localhost'], nowMs });
 const operator = await issue(authority, { name: 'operator', uri: clientUri('operator'), hosts: [], nowMs });
 const material = { ...own, memberAuthorities: [], clientAuthorities: [authority.certificate] };
@@ -34,7 +34,7 @@ it('two connections from the same source port have separate identities', async (
     taken.push(socket);
     socket.write('taken');
   };
-  const door = new TlsDoor({ source: tls.source, callers: 'clients', protocol: 'h2', onConnection });
+  const door = new TlsAcceptor({ source: tls.source, callers: 'clients', protocol: 'h2', onConnection });
   // Two ports stand in for two addresses.
   const servers = [0, 0].map((port) => createServer((socket) => door.take(socket)).listen(port, '127.0.0.1'));
   await Promise.all(servers.map((server) => once(server, 'listening')));

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { JwtKeys, type JwtKeysPlace, openJwtVerifier } from '../../../src/server/jwt-keys.ts';
+import { JwtKeys, type JwtKeysLocation, openJwtVerifier } from '../../../src/server/jwt-keys.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import { type KeysServer, keysServer } from './keys-server.ts';
 import { issuerName, newKey, setOf, signed } from '../../kit/support/auth/tokens.ts';
@@ -47,7 +47,7 @@ afterEach(() => {
 
 const onFailed = (problem: string): void => void problems.push(problem);
 
-async function keysOf(place: Partial<JwtKeysPlace> = {}): Promise<JwtKeys> {
+async function keysOf(place: Partial<JwtKeysLocation> = {}): Promise<JwtKeys> {
   const keys = new JwtKeys({ from: server.url, ca: join(folder, 'ca.crt'), ...place, clock, onFailed });
   await keys.reload();
   return keys;

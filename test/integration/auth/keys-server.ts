@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import type { RequestListener } from 'node:http';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { issue, newAuthority } from '../../../src/cli/serve/authority.ts';
+import { issue, createCa } from '../../../src/cli/serve/certificate-authority.ts';
 
 /** A JWKS server on 127.0.0.1, with its own CA. */
 export interface KeysServer {
@@ -15,7 +15,7 @@ export interface KeysServer {
 
 export async function keysServer(answer: RequestListener): Promise<KeysServer> {
   const nowMs = Date.now();
-  const authority = await newAuthority('keys', nowMs);
+  const authority = await createCa('keys', nowMs);
   const names = { name: 'keys', uri: 'https://issuer.example', hosts: ['127.0.0.1'], nowMs };
   const { certificate, key } = await issue(authority, names);
   const server = createServer({ cert: certificate, key }, (request, response) => started.answer(request, response));

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Pack, packOf, tellPosition } from '../../../src/base/system-pack.ts';
+import { Pack, packOf, writePackOffset } from '../../../src/base/system-pack.ts';
 
 const contents = { 'dist/a.cjs': 'first', empty: '', 'proto/ä.proto': 'last' };
 const packed = packOf(Object.entries(contents).map(([name, text]) => [name, Buffer.from(text)]));
@@ -19,7 +19,7 @@ describe('the pack of an executable', () => {
     folder = mkdtempSync(join(tmpdir(), 'rollcall-pack-'));
     file = join(folder, 'rollcall');
     writeFileSync(file, Buffer.concat([before, packed]));
-    tellPosition(file, packed);
+    writePackOffset(file, packed);
     mapped = readFileSync(file).subarray(before.length);
     pack = new Pack(mapped, file);
   });

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { healthOf } from '../../../src/cli/cluster/cluster-health.ts';
-import type { Answer } from '../../../src/cli/cluster/cluster-status.ts';
+import type { StatusResult } from '../../../src/cli/cluster/cluster-status.ts';
 import { viewOf } from '../../../src/cli/cluster/cluster-status.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
@@ -23,12 +23,12 @@ function peer(memberId: string, more: Peer = {}): Peer {
   return { memberId, clientAddress: `${memberId}:1`, reachable: true, kind: MEMBER_KIND_VOTER, ...more };
 }
 
-function answer(memberId: string, status: Status): Answer {
+function answer(memberId: string, status: Status): StatusResult {
   const report = fromStatus(v1.StatusResponse.create({ ...usual, memberId, ...status }));
   return { address: `${memberId}:1`, expected: true, report, error: undefined };
 }
 
-function silent(memberId: string): Answer {
+function silent(memberId: string): StatusResult {
   const address = `${memberId}:1`;
   return { address, expected: true, report: undefined, error: `${address}: no connection (refused)` };
 }
@@ -36,15 +36,15 @@ function silent(memberId: string): Answer {
 const three = [peer('a'), peer('b'), peer('c')];
 
 /** Member a, which leads; `peers` is what it knows of the members. */
-function leader(peers: readonly Peer[] = three, more: Status = {}): Answer {
+function leader(peers: readonly Peer[] = three, more: Status = {}): StatusResult {
   return answer('a', { role: MEMBER_ROLE_LEADER, term: 3, members: [...peers], services: 4, instances: 30, ...more });
 }
 
-function follower(memberId: string, more: Status = {}): Answer {
+function follower(memberId: string, more: Status = {}): StatusResult {
   return answer(memberId, { role: MEMBER_ROLE_FOLLOWER, leaderId: 'a', members: three, ...more });
 }
 
-function found(...answers: readonly Answer[]): string[] {
+function found(...answers: readonly StatusResult[]): string[] {
   return healthOf(viewOf(answers), ['x:1'], 0).problems.map(({ kind, memberId }) => `${kind} ${memberId}`);
 }
 

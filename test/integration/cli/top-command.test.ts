@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { Answer } from '../../../src/cli/cluster/cluster-status.ts';
+import type { StatusResult } from '../../../src/cli/cluster/cluster-status.ts';
 import { viewOf } from '../../../src/cli/cluster/cluster-status.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { runCli } from '../../../src/cli/program.ts';
-import { topFigures, topLines, topRow } from '../../../src/cli/cluster/top-figures.ts';
+import { topStats, topLines, topRow } from '../../../src/cli/cluster/top-stats.ts';
 import { fromStatus } from '../../../src/client/convert.ts';
 import type { rollcall } from '../../../src/gen/rollcall.js';
 import { deadAddress, FakeMember, until, v1 } from '../../kit/doubles/fake-member.ts';
@@ -15,16 +15,16 @@ type Status = rollcall.v1.StatusResponse.$Properties;
 
 const { MEMBER_ROLE_FOLLOWER, MEMBER_ROLE_LEADER } = v1.MemberRole;
 
-function answer(status: Status): Answer {
+function answer(status: Status): StatusResult {
   const report = fromStatus(v1.StatusResponse.create({ clusterId: 'c1', ...status }));
   return { address: `${report.memberId}:1`, expected: true, report, error: undefined };
 }
 
-function silentAt(address: string): Answer {
+function silentAt(address: string): StatusResult {
   return { address, expected: true, report: undefined, error: 'gone' };
 }
 
-function sample(atMs: number, ...answers: readonly Answer[]) {
+function sample(atMs: number, ...answers: readonly StatusResult[]) {
   return { atMs, view: viewOf(answers) };
 }
 
@@ -51,7 +51,7 @@ describe('top statistics', () => {
       }),
       answer({ ...follower, revision: 1_500, appliedIndex: 43, watches: 4, sessionStreams: 5, uptimeMs: 61_999 }),
     );
-    const figures = topFigures(before, now);
+    const figures = topStats(before, now);
     expect(figures).toMatchObject({ intervalMs: 2_000, writesPerSecond: 800, watches: 7, sessionStreams: 7 });
     expect(figures.members.map(({ appliedPerSecond }) => appliedPerSecond)).toEqual([200, 1.5]);
     const rows = figures.members.map((member) => topRow(member).join(' '));
@@ -64,7 +64,7 @@ describe('top statistics', () => {
     const members = [{ memberId: 'c', clientAddress: 'c:1' }];
     const other = answer({ ...leader, directoryId: 'other', appliedIndex: 20, members });
     const now = sample(1_000, other, restarted, silentAt('c:1'));
-    const figures = topFigures(before, now).members;
+    const figures = topStats(before, now).members;
     expect(figures.map(({ appliedPerSecond }) => appliedPerSecond)).toEqual([undefined, undefined, undefined]);
     expect(figures.map((each) => topRow(each).slice(0, 3))).toEqual([
       ['a', 'leader', ''],
@@ -72,11 +72,11 @@ describe('top statistics', () => {
       ['c', 'silent', ''],
     ]);
     // There is no rate for a zero interval, a lower revision, or a different cluster.
-    expect(topFigures(now, now).writesPerSecond).toBeUndefined();
+    expect(topStats(now, now).writesPerSecond).toBeUndefined();
     const back = sample(2_000, answer({ ...leader, revision: 5 }));
-    expect(topFigures(sample(1_000, answer({ ...leader, revision: 6 })), back).writesPerSecond).toBeUndefined();
+    expect(topStats(sample(1_000, answer({ ...leader, revision: 6 })), back).writesPerSecond).toBeUndefined();
     const elsewhere = sample(2_000, answer({ ...leader, clusterId: 'c2', revision: 9 }));
-    expect(topFigures(sample(1_000, answer({ ...leader, revision: 6 })), elsewhere).writesPerSecond).toBeUndefined();
+    expect(topStats(sample(1_000, answer({ ...leader, revision: 6 })), elsewhere).writesPerSecond).toBeUndefined();
   });
 });
 
@@ -87,8 +87,8 @@ describe('the first line of top', () => {
   ];
   const first = sample(0, answer({ ...leader }));
 
-  function lineOf(...answers: readonly Answer[]): string | undefined {
-    return topLines(topFigures(first, sample(1_000, ...answers)))[0];
+  function lineOf(...answers: readonly StatusResult[]): string | undefined {
+    return topLines(topStats(first, sample(1_000, ...answers)))[0];
   }
 
   it('counts members separately from unidentified addresses', () => {

@@ -2,7 +2,7 @@ import { afterEach, expect, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 import type { BackupPart } from '../../../src/client/types.ts';
-import { FakeMember, type Refusal, statusOf, type Stream, v1 } from '../../kit/doubles/fake-member.ts';
+import { FakeMember, type FakeRejection, statusOf, type Stream, v1 } from '../../kit/doubles/fake-member.ts';
 
 const members: FakeMember[] = [];
 const clients: RollcallClient[] = [];
@@ -25,7 +25,7 @@ const part = (data: string, expectedBytes = 0): Buffer =>
   Buffer.from(v1.BackupResponse.encode({ data: Buffer.from(data), expectedBytes }).finish());
 
 const refuse =
-  (refusal: Refusal, ...parts: readonly Buffer[]) =>
+  (refusal: FakeRejection, ...parts: readonly Buffer[]) =>
   (stream: Stream): void => {
     for (const each of parts) stream.write(each);
     stream.emit('error', statusOf(refusal));

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
-import type { Answer, Behaviour } from '../../kit/doubles/fake-member.ts';
+import type { FakeResponse, Behaviour } from '../../kit/doubles/fake-member.ts';
 import { deadAddress, FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
 
 const members: FakeMember[] = [];
@@ -41,7 +41,7 @@ const membership = {
     { memberId: 'd', directoryId: 'd4', peerAddress: 'd:1', kind: 9, autoPromote: false },
   ],
 };
-const told = (): Answer => v1.ListMembersResponse.encode({ membership });
+const told = (): FakeResponse => v1.ListMembersResponse.encode({ membership });
 
 /** The protobufjs encoding, which omits default values. */
 function hexOf(request: { finish(): Uint8Array }): string {
@@ -102,7 +102,7 @@ describe('cluster operations', () => {
       const unknown = reason === 'OUTCOME_UNKNOWN';
       expect([error.reason, error.mayHaveApplied, member.seen.length]).toEqual([reason, unknown, 1]);
     }
-    const done = (): Answer => v1.TransferLeadershipResponse.encode({ leaderId: 'b' });
+    const done = (): FakeResponse => v1.TransferLeadershipResponse.encode({ leaderId: 'b' });
     const { member, cluster } = await setUp((_method, _request, n) => (n === 0 ? { reason: 'NO_LEADER' } : done()));
     expect([await cluster.transferLeadership('b'), member.seen.length]).toEqual(['b', 2]);
   });

@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import { type AddressInfo, createServer as createTcpServer } from 'node:net';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { newAuthority } from '../../../src/cli/serve/authority.ts';
+import { createCa } from '../../../src/cli/serve/certificate-authority.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
@@ -117,7 +117,7 @@ describe('a client with TLS', () => {
     ['that ends the connection', endingPort, /perhaps this port does not use TLS/],
     ['for HTTP', httpPort, /this port does not use TLS, and this client does/],
   ])('explains a port %s, even if nothing listens at the next address', async (_, start, explanation) => {
-    const { certificate } = await newAuthority('test', Date.now());
+    const { certificate } = await createCa('test', Date.now());
     const servers = [await start(), await deadAddress()];
     const made = clientWith({ servers, tls: { ca: certificate } });
     const told = expect.objectContaining({ reason: 'UNREACHABLE', message: expect.stringMatching(explanation) });

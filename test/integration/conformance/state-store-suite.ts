@@ -3,10 +3,10 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
 import { StorageError } from '../../../src/base/errors.ts';
 import { stateKeyBytesMax, stateValueBytesMax } from '../../../src/core/storage/state/state-envelope.ts';
-import { emptyStateMark } from '../../../src/core/storage/state/state-mark.ts';
+import { emptyStateCheckpoint } from '../../../src/core/storage/state/state-checkpoint.ts';
 import { sliceBytesMax, sliceChangesMax } from '../../../src/core/storage/state/state-slices.ts';
 import type { StateChange, StateStore } from '../../../src/core/storage/state/state-store.ts';
-import { CountingClock, changesOf, contentOf, markOf, someContent } from '../storage/state-fixtures.ts';
+import { CountingClock, changesOf, contentOf, checkpointOf, someContent } from '../storage/state-fixtures.ts';
 
 /** One state that outlives the stores that open it. */
 export interface StateStoreHarness {
@@ -55,13 +55,13 @@ interface SuiteContext {
 
 function contents({ store, reopen }: SuiteContext): void {
   it('is empty at index 0 when it is new', async () => {
-    expect(store().mark).toEqual(emptyStateMark);
+    expect(store().mark).toEqual(emptyStateCheckpoint);
     expect(await contentOf(store().readAll(10))).toEqual(new Map());
   });
 
   it('keeps pairs and checkpoint across a reopen, and hides its reserved key', async () => {
     const content = someContent(50, 100);
-    const mark = markOf(7, content, 3);
+    const mark = checkpointOf(7, content, 3);
     await store().flush(changesOf(content), mark);
     expect(store().mark).toEqual(mark);
     await reopen();
@@ -74,7 +74,7 @@ function contents({ store, reopen }: SuiteContext): void {
     const keys = ['\u{1f600}', '\uff5e', 'é', 'z', 'a/b', 'a', 'a\u0000', '\u0001'];
     await store().flush(
       keys.map((key) => ({ key, value: Buffer.from(key) })),
-      markOf(1, new Map()),
+      checkpointOf(1, new Map()),
     );
     const read: string[] = [];
     for await (const batch of store().readAll(3)) {
@@ -98,7 +98,7 @@ function contents({ store, reopen }: SuiteContext): void {
             else model.set(changed, Buffer.from(set));
           }
           index += 1;
-          await store().flush(changes, markOf(index, model));
+          await store().flush(changes, checkpointOf(index, model));
         }
         if (restart) await reopen();
         expect(await contentOf(store().readAll(2))).toEqual(model);
@@ -113,24 +113,24 @@ function contents({ store, reopen }: SuiteContext): void {
 function manners({ store, turns }: SuiteContext): void {
   it('yields to the event loop after each slice of a flush', async () => {
     const byCount = changesOf(someContent(sliceChangesMax * 3, 10));
-    await store().flush(byCount, markOf(1, new Map()));
+    await store().flush(byCount, checkpointOf(1, new Map()));
     const before = turns();
     expect(before).toBeGreaterThanOrEqual(2);
     const byBytes = changesOf(someContent(4, sliceBytesMax));
-    await store().flush(byBytes, markOf(2, new Map()));
+    await store().flush(byBytes, checkpointOf(2, new Map()));
     expect(turns() - before).toBeGreaterThanOrEqual(3);
   });
 
   it('shares no buffers with its caller', async () => {
     const value = Buffer.from('as it was');
-    await store().flush([{ key: 'k', value }], markOf(1, new Map()));
+    await store().flush([{ key: 'k', value }], checkpointOf(1, new Map()));
     value.fill(0);
     for await (const batch of store().readAll(1)) batch[0]?.value?.fill(0);
     expect(await contentOf(store().readAll(1))).toEqual(new Map([['k', Buffer.from('as it was')]]));
   });
 
   it('can stop reading early', async () => {
-    await store().flush(changesOf(someContent(100, 10)), markOf(1, new Map()));
+    await store().flush(changesOf(someContent(100, 10)), checkpointOf(1, new Map()));
     for await (const batch of store().readAll(10)) {
       expect(batch.length).toBe(10);
       break;
@@ -143,12 +143,12 @@ function manners({ store, turns }: SuiteContext): void {
 function snapshots({ store }: SuiteContext): void {
   it('isolates a snapshot from later flushes', async () => {
     const before = someContent(20, 50);
-    const mark = markOf(1, before);
+    const mark = checkpointOf(1, before);
     await store().flush(changesOf(before), mark);
     const snapshot = await store().openSnapshot();
     await store().flush(
       [...before.keys()].map((key) => ({ key, value: undefined })),
-      markOf(2, new Map()),
+      checkpointOf(2, new Map()),
     );
     expect(snapshot.mark).toEqual(mark);
     expect(await contentOf(snapshot.read(3))).toEqual(before);
@@ -161,7 +161,7 @@ function snapshots({ store }: SuiteContext): void {
     const flushes = (async () => {
       for (let index = 1; index <= 40; index++) {
         const changes = [...Array(60).keys()].map((n) => ({ key: `k${n}`, value: Buffer.from(String(index)) }));
-        await store().flush(changes, markOf(index, new Map()));
+        await store().flush(changes, checkpointOf(index, new Map()));
       }
     })();
     const seen = new Set<number>();
@@ -183,11 +183,11 @@ function snapshots({ store }: SuiteContext): void {
     const snapshot = await store().openSnapshot();
     await snapshot.close();
     expect(() => snapshot.read(1)).toThrow(InvariantError);
-    await store().flush([], markOf(1, new Map()));
+    await store().flush([], checkpointOf(1, new Map()));
   });
 
   it('ends snapshot reads when the store is closed', async () => {
-    await store().flush(changesOf(someContent(100, 10)), markOf(1, new Map()));
+    await store().flush(changesOf(someContent(100, 10)), checkpointOf(1, new Map()));
     const snapshot = await store().openSnapshot();
     const reading = snapshot.read(10)[Symbol.asyncIterator]();
     expect((await reading.next()).done).toBe(false);
@@ -199,7 +199,7 @@ function snapshots({ store }: SuiteContext): void {
 
 function bounds({ store }: SuiteContext): void {
   const flushOne = (key: string, value: Uint8Array = Buffer.alloc(0)): Promise<void> =>
-    store().flush([{ key, value }], { ...markOf(1, new Map()), index: store().mark.index + 1 });
+    store().flush([{ key, value }], { ...checkpointOf(1, new Map()), index: store().mark.index + 1 });
 
   it('accepts keys and values up to their limits', async () => {
     const longest = 'k'.repeat(stateKeyBytesMax - 2) + 'ü';
@@ -220,21 +220,21 @@ function bounds({ store }: SuiteContext): void {
   });
 
   it.each([['index'], ['term'], ['revision']])('rejects a checkpoint whose %s decreases', async (field) => {
-    const mark = { ...markOf(5, new Map(), 5), revision: 5 };
+    const mark = { ...checkpointOf(5, new Map(), 5), revision: 5 };
     await store().flush([], mark);
     await expect(store().flush([], { ...mark, index: 6, [field]: 4 })).rejects.toThrow(InvariantError);
   });
 
   it('accepts only an identical checkpoint at the same index', async () => {
-    const mark = markOf(5, new Map());
+    const mark = checkpointOf(5, new Map());
     await store().flush([], mark);
     await store().flush([], mark);
     await expect(store().flush([], { ...mark, stateHash: 'f'.repeat(32) })).rejects.toThrow(InvariantError);
   });
 
   it('rejects a concurrent flush', async () => {
-    const first = store().flush(changesOf(someContent(10, 10)), markOf(1, new Map()));
-    await expect(store().flush([], markOf(2, new Map()))).rejects.toThrow(InvariantError);
+    const first = store().flush(changesOf(someContent(10, 10)), checkpointOf(1, new Map()));
+    await expect(store().flush([], checkpointOf(2, new Map()))).rejects.toThrow(InvariantError);
     await first;
     expect(store().mark.index).toBe(1);
   });
@@ -243,13 +243,13 @@ function bounds({ store }: SuiteContext): void {
 function failures({ store, reopen }: SuiteContext): void {
   it('rejects every call after a failed flush, and keeps the previous state', async () => {
     const content = someContent(10, 10);
-    await store().flush(changesOf(content), markOf(1, content));
+    await store().flush(changesOf(content), checkpointOf(1, content));
     function* broken(): Generator<StateChange> {
       yield { key: 'half', value: Buffer.from('of it') };
       throw new Error('the source broke');
     }
-    await expect(store().flush(broken(), markOf(2, new Map()))).rejects.toThrow('the source broke');
-    await expectRefusal(store());
+    await expect(store().flush(broken(), checkpointOf(2, new Map()))).rejects.toThrow('the source broke');
+    await expectAllCallsRejected(store());
     await reopen();
     expect(store().mark.index).toBe(1);
     expect(await contentOf(store().readAll(100))).toEqual(content);
@@ -257,13 +257,13 @@ function failures({ store, reopen }: SuiteContext): void {
 
   it('rejects everything once it is closed, and can be closed twice', async () => {
     await store().close();
-    await expectRefusal(store());
+    await expectAllCallsRejected(store());
     await store().close();
   });
 
   it('finishes an in-flight flush before closing', async () => {
     const content = someContent(sliceChangesMax * 2, 10);
-    const flush = store().flush(changesOf(content), markOf(1, content));
+    const flush = store().flush(changesOf(content), checkpointOf(1, content));
     await reopen();
     await flush;
     expect(store().mark.index).toBe(1);
@@ -272,9 +272,9 @@ function failures({ store, reopen }: SuiteContext): void {
 }
 
 /** Every call is rejected, with a message that says why. */
-export async function expectRefusal(store: StateStore): Promise<void> {
+export async function expectAllCallsRejected(store: StateStore): Promise<void> {
   const refusal = { name: 'StorageError', kind: 'refused' };
-  await expect(store.flush([], markOf(99, new Map()))).rejects.toMatchObject(refusal);
+  await expect(store.flush([], checkpointOf(99, new Map()))).rejects.toMatchObject(refusal);
   await expect(contentOf(store.readAll(10))).rejects.toMatchObject(refusal);
   await expect(store.openSnapshot()).rejects.toMatchObject(refusal);
   await expect(store.syncDirectory()).rejects.toMatchObject(refusal);

@@ -17,9 +17,9 @@ import { permissions } from '../../../src/registry/api/methods/all.ts';
 import { Access } from '../../../src/registry/auth/access.ts';
 import { must } from '../../../src/base/assert.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
-import { type DnsAnswer, DnsAnswerer } from '../../../src/frontends/dns/answerer.ts';
+import { type DnsResult, DnsResponder } from '../../../src/frontends/dns/responder.ts';
 import { dnsLimits, DnsServer } from '../../../src/frontends/dns/dns-server.ts';
-import { GivenAnswers } from '../../../src/frontends/dns/given-answers.ts';
+import { ResolverCacheTracker } from '../../../src/frontends/dns/resolver-cache-tracker.ts';
 import { readQuery } from '../../../src/frontends/dns/query.ts';
 import { parseNetwork } from '../../../src/daemon/net/targets.ts';
 import {
@@ -49,16 +49,16 @@ function setUp(instances = 0) {
     onRefused: nothing,
     onChanged: nothing,
   });
-  const given = new GivenAnswers(() => replica.state, replica.clock, 5_000);
+  const given = new ResolverCacheTracker(() => replica.state, replica.clock, 5_000);
   const settings = { domains: ['consul', 'cluster.local', 'Example.Internal.'], ttlSeconds: 5 };
   const view = loneCluster(replica, access);
-  const answerer = new DnsAnswerer({ ...settings, replica, view, given, random: new SeededRandom(1) });
+  const answerer = new DnsResponder({ ...settings, replica, view, given, random: new SeededRandom(1) });
   const add = (id: string, address: string, more: Parameters<TrafficDouble['register']>[1] = {}, port = 80): void =>
     double.register(id, { endpoints: [{ name: 'main', protocol: 'http', address, port }], ...more });
   for (let i = 0; i < instances; i++) add(`i${i}`, `10.0.${i >> 8}.${i & 0xff}`);
   const answer = (query: Buffer, isTcp = false): Buffer | undefined => {
     const read = readQuery(query);
-    return read && (answerer.answer(read, { address: '127.0.0.1', isTcp }) as DnsAnswer).bytes;
+    return read && (answerer.answer(read, { address: '127.0.0.1', isTcp }) as DnsResult).bytes;
   };
   const send = (query: Packet, isTcp = false): Reply => {
     const bytes = must(answer(encode(query), isTcp), 'answer');

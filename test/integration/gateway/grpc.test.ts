@@ -4,8 +4,8 @@ import { type ClientHttp2Stream, connect, constants, createServer, type ServerHt
 import type { AddressInfo, Socket } from 'node:net';
 import * as grpc from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
-import { gatewayBounds } from '../../../src/gateway/listener/gateway-server.ts';
-import { http2Bounds } from '../../../src/gateway/listener/http2-server.ts';
+import { gatewayLimits } from '../../../src/gateway/listener/gateway-server.ts';
+import { http2Limits } from '../../../src/gateway/listener/http2-server.ts';
 import { ChattyClient, ChattyService, failure } from '../../kit/support/gateway/chatty-service.ts';
 import { TestGateway, type TestGatewayOptions } from '../../kit/support/gateway/gateway-harness.ts';
 
@@ -203,8 +203,8 @@ describe('the gateway', () => {
     const client = clientOf(await gatewayTo([await service()]));
     const withHeader = (bytes: number): Promise<Buffer> =>
       client.call('echo', Buffer.from('x'), { 'x-large': 'x'.repeat(bytes) });
-    await withHeader(gatewayBounds.headerBytesMax - 1_024);
-    await expect(withHeader(gatewayBounds.headerBytesMax)).rejects.toMatchObject({
+    await withHeader(gatewayLimits.headerBytesMax - 1_024);
+    await expect(withHeader(gatewayLimits.headerBytesMax)).rejects.toMatchObject({
       code: grpc.status.RESOURCE_EXHAUSTED,
     });
   });
@@ -213,7 +213,7 @@ describe('the gateway', () => {
     const instance = await service();
     const client = clientOf(await gatewayTo([instance]));
     await client.call('echo');
-    const calls = Array.from({ length: http2Bounds.streamsMax }, () => client.chat().on('error', () => undefined));
+    const calls = Array.from({ length: http2Limits.streamsMax }, () => client.chat().on('error', () => undefined));
     for (const call of calls) call.write(Buffer.from('x'));
     await Promise.all(calls.map((call) => once(call, 'data')));
     const waiting = client.call('echo', Buffer.from('waited'));

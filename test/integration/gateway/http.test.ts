@@ -11,7 +11,7 @@ import { createServer as createHttpsServer } from 'node:https';
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterEach, describe, expect, it } from 'vitest';
-import { issue, newAuthority } from '../../../src/cli/serve/authority.ts';
+import { issue, createCa } from '../../../src/cli/serve/certificate-authority.ts';
 import { RetryBudget } from '../../../src/base/balance/retries.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
@@ -170,7 +170,7 @@ describe('a call through the gateway', () => {
   it("fails if the instance's certificate is from an unknown CA", async () => {
     const nowMs = Date.now();
     const names = { name: 'web', uri: 'rollcall://client/web', hosts: ['127.0.0.1'], nowMs };
-    const { certificate, key } = await issue(await newAuthority('Nobody knows it', nowMs), names);
+    const { certificate, key } = await issue(await createCa('Nobody knows it', nowMs), names);
     const server = createHttpsServer({ cert: certificate, key }, (_, response) => response.end('ok'));
     const { url, web } = await gatewayTo(await listen(server));
     web.endpoints = web.endpoints.map((each) => ({ ...each, protocol: 'https' }));

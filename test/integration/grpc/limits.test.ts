@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import { connect } from 'node:net';
 import { Metadata, status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
-import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { wireNames } from '../../../src/frontends/grpc/client-wire.ts';
 import { serverOptions } from '../../../src/frontends/grpc/grpc-js-wire.ts';
@@ -40,11 +40,11 @@ describe.each(wireNames)('sizes, with the wire %s', (wire) => {
   it('rejects a request over 1 MiB by field name, and a much larger one before reading it', async () => {
     harness = await Harness.start({}, 0, wire);
     const client = harness.client();
-    const over = Buffer.concat([registerBytes('big'), Buffer.alloc(apiBounds.requestBytesMax)]);
+    const over = Buffer.concat([registerBytes('big'), Buffer.alloc(apiLimits.requestBytesMax)]);
     const byName = await failureOf(client.registry('Register', over));
     expect([status.INVALID_ARGUMENT, status.RESOURCE_EXHAUSTED]).toContain(byName.code);
     expect(detailsOf(byName).status.message).toBe(byName.details);
-    const farOver = await failureOf(client.registry('Register', Buffer.alloc(2 * apiBounds.requestBytesMax)));
+    const farOver = await failureOf(client.registry('Register', Buffer.alloc(2 * apiLimits.requestBytesMax)));
     expect(farOver.code).toBe(status.RESOURCE_EXHAUSTED);
     expect(harness.registry.revision).toBe(0);
     await stillServes();
@@ -52,7 +52,7 @@ describe.each(wireNames)('sizes, with the wire %s', (wire) => {
 
   it('sends a full 4 MiB page with its header', async () => {
     harness = await Harness.start({}, 0, wire);
-    const view = new Uint8Array(apiBounds.pageBytesMax - 1_000);
+    const view = new Uint8Array(apiLimits.pageBytesMax - 1_000);
     harness.registry.discover = async () => ({
       header: harness.registry.header(),
       known: true,
@@ -61,7 +61,7 @@ describe.each(wireNames)('sizes, with the wire %s', (wire) => {
       firstRevision: 1,
     });
     const bytes = await harness.client().registry('Discover', Buffer.from([0x12, 1, 0x61]));
-    expect(bytes.length).toBeGreaterThan(apiBounds.pageBytesMax - 1_000);
+    expect(bytes.length).toBeGreaterThan(apiLimits.pageBytesMax - 1_000);
   });
 
   it('accepts metadata up to the limit, and fails only the call that exceeds it', async () => {
@@ -86,7 +86,7 @@ describe.each(wireNames)('sizes, with the wire %s', (wire) => {
     harness = await Harness.start({}, 0, wire);
     const { gzipSync } = await import('node:zlib');
     const bomb = gzipSync(Buffer.alloc(64 * 1024 * 1024));
-    expect(bomb.length).toBeLessThan(apiBounds.requestBytesMax);
+    expect(bomb.length).toBeLessThan(apiLimits.requestBytesMax);
     const { openRaw } = await import('../../kit/support/grpc/raw-http2.ts');
     const { session, stream } = openRaw(harness.port, 'Register', { 'grpc-encoding': 'gzip' });
     const head = Buffer.from([1, 0, 0, 0, 0]);

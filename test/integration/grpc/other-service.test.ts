@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { Client, credentials, Metadata, type ServerDuplexStream, status } from '@grpc/grpc-js';
 import { afterEach, expect, it } from 'vitest';
 import { permissions } from '../../../src/registry/api/methods/all.ts';
-import { Access, type AccessRefusal } from '../../../src/registry/auth/access.ts';
+import { Access, type AccessDenial } from '../../../src/registry/auth/access.ts';
 import type { RollcallError } from '../../../src/base/errors.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { type CallContext, callerOfStream, openForCaller } from '../../../src/frontends/grpc/call-context.ts';
@@ -68,7 +68,7 @@ function setUp(change: (service: GrpcService) => GrpcService = (service) => serv
   const rules = [{ verbs: ['read'], kind: 'service', name: 'default/web' }] as const;
   apply({ kind: 'put-role', name: 'web', rules, identities: ['jwt:test:web'] });
   apply({ kind: 'enforce', enforcement: 'on' });
-  const refusals: AccessRefusal[] = [];
+  const refusals: AccessDenial[] = [];
   const access = new Access({
     permissions,
     state: () => driver.state,

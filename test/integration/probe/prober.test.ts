@@ -6,7 +6,7 @@ import { createServer as createTlsServer } from 'node:tls';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { assertEqual } from '../../../src/base/assert.ts';
-import { issue, newAuthority } from '../../../src/cli/serve/authority.ts';
+import { issue, createCa } from '../../../src/cli/serve/certificate-authority.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { HealthService } from '../../../src/frontends/grpc/health-service.ts';
 import { Prober, type ProberOptions } from '../../../src/registry/probe/prober.ts';
@@ -41,7 +41,7 @@ const open = new Set<Socket>();
 let certificate = { cert: '', key: '' };
 
 beforeAll(async () => {
-  const authority = await newAuthority('Nobody knows it', Date.now());
+  const authority = await createCa('Nobody knows it', Date.now());
   const names = { name: 'web', uri: 'rollcall://client/web', hosts: ['another.example'], nowMs: Date.now() };
   const issued = await issue(authority, names);
   certificate = { cert: issued.certificate, key: issued.key };

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { FileError, shownProblem } from '../../../src/base/text/file-text.ts';
+import { FileError, formatFileProblem } from '../../../src/base/text/file-text.ts';
 import { loadConfig, memberConfigOf } from '../../../src/server/config.ts';
 import { parseConfig } from '../../../src/server/config-load.ts';
 import { configKeys } from '../../../src/server/config-schema.ts';
@@ -30,7 +30,7 @@ function problemsIn(text: string): readonly string[] {
   try {
     memberConfigOf(text, 'm.yaml', '/srv');
   } catch (error) {
-    if (error instanceof FileError) return error.problems.map(shownProblem);
+    if (error instanceof FileError) return error.problems.map(formatFileProblem);
     throw error;
   }
   return [];
@@ -349,7 +349,7 @@ describe('an even number of members', () => {
   it('causes a warning', () => {
     const text = minimal.replace(/ {2}- \{id: c.*\n/, '');
     const { warnings } = memberConfigOf(text, 'm.yaml', '/srv');
-    expect(warnings.map(shownProblem)).toEqual([
+    expect(warnings.map(formatFileProblem)).toEqual([
       expect.stringMatching(/^m\.yaml:3: initialMembers: has 2 members, an even number/),
     ]);
   });

@@ -3,7 +3,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import os, { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { shownProblem } from '../../../src/base/text/file-text.ts';
+import { formatFileProblem } from '../../../src/base/text/file-text.ts';
 import { memberConfigOf } from '../../../src/server/config.ts';
 import { dataDirectoryOf } from '../../../src/daemon/config/data-directory.ts';
 
@@ -37,7 +37,7 @@ describe('the data directory', () => {
     writeFileSync(join(literal, 'identity.json'), '{}');
     const { dataDirectory, warnings } = configWith('~/data', home);
     expect(dataDirectory).toBe(literal);
-    expect(warnings.map(shownProblem)).toEqual([
+    expect(warnings.map(formatFileProblem)).toEqual([
       `m.yaml:1: dataDirectory: is read as ${literal}, because this member has its data there; stop it and move ` +
         `the data to ${join(home, 'data')}`,
     ]);

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { memberUri } from '../../../src/base/security/certificate-names.ts';
-import { issue, newAuthority } from '../../../src/cli/serve/authority.ts';
+import { issue, createCa } from '../../../src/cli/serve/certificate-authority.ts';
 import { expiryOf, TlsFiles } from '../../../src/server/tls-files.ts';
 import { until } from '../../kit/doubles/grpc-harness.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
@@ -13,7 +13,7 @@ const directory = mkdtempSync(join(tmpdir(), 'rollcall-tls-files-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 const fileOf = (name: string): string => join(directory, name);
 const paths = { certificate: fileOf('member.crt'), key: fileOf('member.key'), memberCa: fileOf('ca.crt') };
-const authority = await newAuthority('members', nowMs);
+const authority = await createCa('members', nowMs);
 const issueTo = (id: string): ReturnType<typeof issue> =>
   issue(authority, { name: id, uri: memberUri(id), hosts: [], nowMs });
 const own = await issueTo('a');

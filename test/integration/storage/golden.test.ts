@@ -7,7 +7,7 @@ import { SystemClock } from '../../../src/base/system-clock.ts';
 import { encodeFeatureLevel, encodeMembership } from '../../../src/core/raft/system-entries.ts';
 import { encodeBatch, encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
-import type { BackupHead } from '../../../src/core/storage/snapshots/backup-file.ts';
+import type { BackupHeader } from '../../../src/core/storage/snapshots/backup-file.ts';
 import { encodeBackup, readBackup } from '../../../src/core/storage/snapshots/backup-file.ts';
 import type { Entry } from '../../../src/core/storage/log/log-types.ts';
 import { MemoryDisk } from '../../kit/twins/memory-disk.ts';
@@ -119,7 +119,7 @@ describe('golden files of feature level 1', () => {
   it('a backup stays readable', async () => {
     const snapshot = await someSnapshot();
     const { mark } = snapshot;
-    const head: BackupHead = {
+    const head: BackupHeader = {
       clusterId: 'c'.repeat(32),
       memberId: 'a',
       timeMs: 1_790_000_000_000,

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { decodeMark, encodeMark } from '../../../src/core/storage/log/compaction-mark.ts';
+import { decodeLogCheckpoint, encodeLogCheckpoint } from '../../../src/core/storage/log/log-checkpoint.ts';
 import { membershipJson, membershipOf } from '../../../src/core/storage/directory/membership-json.ts';
 import { decodeHeadJson, encodeHead } from '../../../src/core/storage/snapshots/snapshot-format.ts';
 import { MemoryDisk } from '../../kit/twins/memory-disk.ts';
 import { readPointer, writePointer } from '../../../src/core/storage/state/state-pointer.ts';
 import { removedIdsMax } from '../../../src/core/raft/membership.ts';
 import type { Membership } from '../../../src/core/raft/membership.ts';
-import { markOf } from './state-fixtures.ts';
+import { checkpointOf } from './state-fixtures.ts';
 
 const member = (id: string) => ({
   id,
@@ -63,13 +63,13 @@ describe('a membership in JSON', () => {
 
   it('round-trips through the log checkpoint, state pointer and snapshot header', async () => {
     const mark = { base, membership: joint, firstSegment: 2, firstSequence: 7, durableSequence: 9 };
-    expect(decodeMark(encodeMark(mark))).toEqual(mark);
+    expect(decodeLogCheckpoint(encodeLogCheckpoint(mark))).toEqual(mark);
     const disk = new MemoryDisk();
     await disk.makeDirectory('state');
     const pointer = { active: 2, installed: { base, membership: joint } };
     await writePointer(disk, 'state', pointer, () => undefined);
     expect(await readPointer(disk, 'state')).toEqual(pointer);
-    const head = encodeHead({ mark: markOf(41, new Map(), 3), membership: joint });
+    const head = encodeHead({ mark: checkpointOf(41, new Map(), 3), membership: joint });
     expect(decodeHeadJson(head.subarray(10))?.membership).toEqual(joint);
   });
 
@@ -83,8 +83,8 @@ describe('a membership in JSON', () => {
     const removedIds = Array.from({ length: removedIdsMax }, (_, at) => `${300 + at}`.padStart(128, 'v'));
     const largest = { voters, outgoing, learners: [], learnersNext: [], removedIds };
     const mark = { base, membership: largest, firstSegment: 2, firstSequence: 7, durableSequence: 9 };
-    expect(decodeMark(encodeMark(mark))).toEqual(mark);
-    const head = encodeHead({ mark: markOf(41, new Map(), 3), membership: largest });
+    expect(decodeLogCheckpoint(encodeLogCheckpoint(mark))).toEqual(mark);
+    const head = encodeHead({ mark: checkpointOf(41, new Map(), 3), membership: largest });
     expect(decodeHeadJson(head.subarray(10))?.membership).toEqual(largest);
   });
 });

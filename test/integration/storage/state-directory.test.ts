@@ -11,10 +11,10 @@ import type { StateStep } from '../../../src/core/storage/state/state-directory.
 import { openStateDirectory } from '../../../src/core/storage/state/state-directory.ts';
 import type { StateEngine } from '../../../src/core/storage/state/state-engine.ts';
 import { loadState } from '../../../src/core/storage/state/state-loader.ts';
-import { emptyStateMark } from '../../../src/core/storage/state/state-mark.ts';
+import { emptyStateCheckpoint } from '../../../src/core/storage/state/state-checkpoint.ts';
 import type { StateChange, StateDirectory } from '../../../src/core/storage/state/state-store.ts';
 import type { Content } from './state-fixtures.ts';
-import { changesOf, HashingSink, markOf, membership, someContent, withDirectory } from './state-fixtures.ts';
+import { changesOf, HashingSink, checkpointOf, membership, someContent, withDirectory } from './state-fixtures.ts';
 
 const clock = new SystemClock();
 const before = someContent(12, 30, 'before');
@@ -43,7 +43,7 @@ function memoryWorld(): { readonly disk: MemoryDisk; readonly engine: MemoryStat
 
 /** Flushes `before` at index 5. */
 async function fill(directory: StateDirectory): Promise<void> {
-  await directory.store.flush(changesOf(before), markOf(5, before));
+  await directory.store.flush(changesOf(before), checkpointOf(5, before));
   await directory.store.syncDirectory();
 }
 
@@ -53,7 +53,7 @@ async function install(directory: StateDirectory): Promise<void> {
   const changes = changesOf(after);
   await staged.add(changes.slice(0, 4));
   await staged.add(changes.slice(4));
-  await staged.seal(markOf(9, after, 2), membership);
+  await staged.seal(checkpointOf(9, after, 2), membership);
   await directory.activate(staged);
 }
 
@@ -68,7 +68,7 @@ async function expectOldOrNew(directory: StateDirectory, disk: Disk): Promise<'o
   const content = await loaded(directory);
   const isNew = directory.installed !== undefined;
   expect(content).toEqual(isNew ? after : before);
-  const mark = isNew ? markOf(9, after, 2) : markOf(5, before);
+  const mark = isNew ? checkpointOf(9, after, 2) : checkpointOf(5, before);
   expect(directory.store.mark).toEqual(mark);
   if (isNew) {
     const base = { index: mark.index, term: mark.term, hash: mark.prefixHash };
@@ -102,7 +102,7 @@ function states(withWorld: WithWorld): void {
     withWorld(async (world) => {
       for (let start = 0; start < 2; start++) {
         const directory = await openStateDirectory(world);
-        expect(directory.store.mark).toEqual(emptyStateMark);
+        expect(directory.store.mark).toEqual(emptyStateCheckpoint);
         expect(directory.installed).toBeUndefined();
         expect(await loaded(directory)).toEqual(new Map());
         await directory.close();
@@ -134,18 +134,18 @@ function states(withWorld: WithWorld): void {
         yield { key: 'half', value: Buffer.from('of it') };
         throw new Error('no room');
       })();
-      await expect(directory.store.flush(broken, markOf(6, after))).rejects.toThrow('no room');
+      await expect(directory.store.flush(broken, checkpointOf(6, after))).rejects.toThrow('no room');
       await expect(directory.store.syncDirectory()).rejects.toThrow('not used any more');
       const store = await directory.reopen();
       expect([store === directory.store, store.mark, await loaded(directory)]).toEqual([
         true,
-        markOf(5, before),
+        checkpointOf(5, before),
         before,
       ]);
-      await store.flush(changesOf(after), markOf(6, after));
+      await store.flush(changesOf(after), checkpointOf(6, after));
       await directory.close();
       const again = await openStateDirectory(world);
-      expect(again.store.mark).toEqual(markOf(6, after));
+      expect(again.store.mark).toEqual(checkpointOf(6, after));
       await again.close();
     }));
 
@@ -189,7 +189,7 @@ function stops(withWorld: WithWorld): void {
     withWorld(async (world) => {
       await expect(openStateDirectory({ ...world, onStep: stopAt(step) })).rejects.toThrow(Stopped);
       const directory = await openStateDirectory(world);
-      expect(directory.store.mark).toEqual(emptyStateMark);
+      expect(directory.store.mark).toEqual(emptyStateCheckpoint);
       expect(await world.disk.list('state')).toHaveLength(2);
       await directory.close();
     }),
@@ -203,12 +203,12 @@ function damage(withWorld: WithWorld): void {
       await fill(directory);
       await install(directory);
       const { installed } = directory;
-      expect((await directory.startOver()).mark).toEqual(emptyStateMark);
+      expect((await directory.startOver()).mark).toEqual(emptyStateCheckpoint);
       expect(await loaded(directory)).toEqual(new Map());
       expect(directory.installed).toEqual(installed);
       await directory.close();
       const again = await openStateDirectory(world);
-      expect(again.store.mark).toEqual(emptyStateMark);
+      expect(again.store.mark).toEqual(emptyStateCheckpoint);
       expect(again.installed).toEqual(installed);
       await again.close();
     }));
@@ -225,7 +225,7 @@ function damage(withWorld: WithWorld): void {
       await world.disk.remove(`state/${active}/CURRENT`);
       await expect(openStateDirectory(world)).rejects.toMatchObject({ name: 'StorageError', kind: 'damaged' });
       const again = await openStateDirectory({ ...world, damaged: 'start-over' });
-      expect(again.store.mark).toEqual(emptyStateMark);
+      expect(again.store.mark).toEqual(emptyStateCheckpoint);
       expect(again.installed?.base.index).toBe(9);
       expect(await world.disk.list('state')).toHaveLength(2);
       await again.close();
@@ -239,7 +239,7 @@ function damage(withWorld: WithWorld): void {
       await world.disk.remove('state/CURRENT-STATE');
       await expect(openStateDirectory(world)).rejects.toThrow(/missing, although state directories exist/);
       const again = await openStateDirectory({ ...world, damaged: 'start-over' });
-      expect(again.store.mark).toEqual(emptyStateMark);
+      expect(again.store.mark).toEqual(emptyStateCheckpoint);
       expect(again.installed).toBeUndefined();
       await again.close();
     }));
@@ -325,7 +325,7 @@ describe('a crash of the state directory', () => {
       const world = memoryWorld();
       const { next, done } = await ended('power lost', world, turns, turns, () => openStateDirectory(world));
       const again = await openStateDirectory(next);
-      expect(again.store.mark).toEqual(emptyStateMark);
+      expect(again.store.mark).toEqual(emptyStateCheckpoint);
       if (done) whole += 1;
     }
   });
@@ -386,7 +386,7 @@ describe('the order of calls of a state directory', () => {
       'the activation of a discarded state',
       async (directory) => {
         const staged = await directory.stage();
-        await staged.seal(markOf(1, new Map()), membership);
+        await staged.seal(checkpointOf(1, new Map()), membership);
         await staged.discard();
         return directory.activate(staged);
       },
@@ -395,7 +395,7 @@ describe('the order of calls of a state directory', () => {
       'a pair for a sealed state',
       async (directory) => {
         const staged = await directory.stage();
-        await staged.seal(markOf(1, new Map()), membership);
+        await staged.seal(checkpointOf(1, new Map()), membership);
         return staged.add([]);
       },
     ],

@@ -5,11 +5,11 @@ import { SystemClock } from '../../../src/base/system-clock.ts';
 import { noMembership, votersOnly } from '../../../src/core/raft/membership.ts';
 import { MemoryDisk } from '../../kit/twins/memory-disk.ts';
 import { decodeHeadJson, encodeHead } from '../../../src/core/storage/snapshots/snapshot-format.ts';
-import { envelopeHeadBytes, openValue, sealValue } from '../../../src/core/storage/state/state-envelope.ts';
-import { decodeStateMark, encodeStateMark } from '../../../src/core/storage/state/state-mark.ts';
+import { envelopeHeadBytes, decodeEnvelope, encodeEnvelope } from '../../../src/core/storage/state/state-envelope.ts';
+import { decodeStateCheckpoint, encodeStateCheckpoint } from '../../../src/core/storage/state/state-checkpoint.ts';
 import { readPointer, stateNumber, writePointer } from '../../../src/core/storage/state/state-pointer.ts';
 import { takeInSlices } from '../../../src/core/storage/state/state-slices.ts';
-import { markOf, membership } from './state-fixtures.ts';
+import { checkpointOf, membership } from './state-fixtures.ts';
 
 const mark = {
   index: 41,
@@ -23,28 +23,28 @@ describe('the envelope of a value', () => {
   const key = Buffer.from('i/default/web/a');
 
   it('keeps its on-disk format', () => {
-    expect(sealValue(key, Buffer.from('payload')).toString('hex')).toBe('015e4e96ae7061796c6f6164');
-    expect(openValue(key, Buffer.from('015e4e96ae7061796c6f6164', 'hex'), 'f').toString()).toBe('payload');
+    expect(encodeEnvelope(key, Buffer.from('payload')).toString('hex')).toBe('015e4e96ae7061796c6f6164');
+    expect(decodeEnvelope(key, Buffer.from('015e4e96ae7061796c6f6164', 'hex'), 'f').toString()).toBe('payload');
   });
 
   it('round-trips any payload, and detects a wrong key or a bit flip', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 50 }), fc.nat(), (payload, random) => {
-        const sealed = sealValue(key, payload);
+        const sealed = encodeEnvelope(key, payload);
         expect(sealed.length).toBe(payload.length + envelopeHeadBytes);
-        expect(openValue(key, sealed, 'f').equals(payload)).toBe(true);
-        expect(() => openValue(Buffer.from('i/default/web/b'), sealed, 'f')).toThrow(StorageError);
+        expect(decodeEnvelope(key, sealed, 'f').equals(payload)).toBe(true);
+        expect(() => decodeEnvelope(Buffer.from('i/default/web/b'), sealed, 'f')).toThrow(StorageError);
         const bit = random % (sealed.length * 8);
         sealed[bit >>> 3] = sealed.readUInt8(bit >>> 3) ^ (1 << (bit & 7));
-        expect(() => openValue(key, sealed, 'f')).toThrow(StorageError);
+        expect(() => decodeEnvelope(key, sealed, 'f')).toThrow(StorageError);
       }),
     );
   });
 
   it('is rejected if truncated, with the key in the message', () => {
-    const sealed = sealValue(key, Buffer.from('payload'));
+    const sealed = encodeEnvelope(key, Buffer.from('payload'));
     for (let length = 0; length < sealed.length; length++) {
-      expect(() => openValue(key, sealed.subarray(0, length), 'state/data-1')).toThrow(/"i\/default\/web\/a"/);
+      expect(() => decodeEnvelope(key, sealed.subarray(0, length), 'state/data-1')).toThrow(/"i\/default\/web\/a"/);
     }
   });
 });
@@ -54,8 +54,8 @@ describe('formats of the state', () => {
     const golden =
       '{"index":41,"term":3,"prefixHash":"0123456789abcdef","revision":40,' +
       '"stateHash":"00112233445566778899aabbccddeeff"}';
-    expect(encodeStateMark(mark).toString()).toBe(golden);
-    expect(decodeStateMark(Buffer.from(golden))).toEqual(mark);
+    expect(encodeStateCheckpoint(mark).toString()).toBe(golden);
+    expect(decodeStateCheckpoint(Buffer.from(golden))).toEqual(mark);
     const others = [
       golden.replace('41', '-1'),
       golden.replace('41', '1.5'),
@@ -69,7 +69,7 @@ describe('formats of the state', () => {
       '[]',
       'null',
     ];
-    for (const other of others) expect(decodeStateMark(Buffer.from(other))).toBeUndefined();
+    for (const other of others) expect(decodeStateCheckpoint(Buffer.from(other))).toBeUndefined();
   });
 
   it('keeps the pointer format', async () => {
@@ -91,7 +91,7 @@ describe('formats of the state', () => {
     const head = encodeHead({ mark, membership: noMembership });
     expect(head.subarray(0, 10).toString('hex')).toBe('5243534e000100000096');
     expect(head.subarray(10).toString()).toBe(
-      `{"mark":${encodeStateMark(mark).toString()},"membership":{"voters":[]}}`,
+      `{"mark":${encodeStateCheckpoint(mark).toString()},"membership":{"voters":[]}}`,
     );
   });
 
@@ -123,6 +123,6 @@ describe('taking changes in slices', () => {
       seen.push([key.toString(), sealed]);
     });
     expect(seen).toEqual([['k', undefined]]);
-    expect(markOf(0, new Map()).stateHash).toBe('0'.repeat(32));
+    expect(checkpointOf(0, new Map()).stateHash).toBe('0'.repeat(32));
   });
 });

@@ -8,7 +8,7 @@ import { votersOnly } from '../../../src/core/raft/membership.ts';
 import type { HeldRange } from '../../../src/core/state-machine/interfaces.ts';
 import type { MembershipRecord } from '../../../src/core/storage/log/entry-log.ts';
 import type { StateSink } from '../../../src/core/storage/state/state-loader.ts';
-import type { FlatState, StateChange, StateMark } from '../../../src/core/storage/state/state-store.ts';
+import type { StartupCache, StateChange, StateCheckpoint } from '../../../src/core/storage/state/state-store.ts';
 
 /** A state's records by key. */
 export type Content = ReadonlyMap<string, Buffer>;
@@ -24,10 +24,10 @@ export const membership: MembershipRecord = votersOnly(
 /** Adds up hashes of the pairs, as a state machine does: order and number of flushes do not matter. */
 export class HashingSink implements StateSink {
   readonly content = new Map<string, Buffer>();
-  mark: StateMark | undefined;
+  mark: StateCheckpoint | undefined;
   #sum = 0n;
 
-  begin(mark: StateMark): void {
+  begin(mark: StateCheckpoint): void {
     this.mark = mark;
   }
 
@@ -43,7 +43,7 @@ export class HashingSink implements StateSink {
 }
 
 /** A checkpoint that matches `content`. */
-export function markOf(index: number, content: Content, term = 1): StateMark {
+export function checkpointOf(index: number, content: Content, term = 1): StateCheckpoint {
   const sink = new HashingSink();
   for (const [key, value] of content) sink.add(key, value);
   const prefixHash = index.toString(16).padStart(16, '0');
@@ -79,7 +79,7 @@ export function heldRange(prefix: string, content: Content): HeldRange {
   };
 }
 
-export async function flatContent(flat: FlatState): Promise<Content> {
+export async function cacheContent(flat: StartupCache): Promise<Content> {
   const content = new Map<string, Buffer>();
   await flat.read((bytes, keyAt, valueAt, end) => {
     content.set(bytes.toString('latin1', keyAt, valueAt), Buffer.from(bytes.subarray(valueAt, end)));

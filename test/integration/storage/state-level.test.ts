@@ -6,14 +6,14 @@ import { SeededRandom } from '../../../src/base/random.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { LevelStagedState, LevelStateStore } from '../../../src/core/storage/state/level-state-store.ts';
 import { loadState } from '../../../src/core/storage/state/state-loader.ts';
-import { emptyStateMark } from '../../../src/core/storage/state/state-mark.ts';
-import { expectRefusal, stateStoreSuite } from '../conformance/state-store-suite.ts';
+import { emptyStateCheckpoint } from '../../../src/core/storage/state/state-checkpoint.ts';
+import { expectAllCallsRejected, stateStoreSuite } from '../conformance/state-store-suite.ts';
 import type { Content } from './state-fixtures.ts';
 import {
   changesOf,
   contentOf,
   HashingSink,
-  markOf,
+  checkpointOf,
   sameContent,
   someContent,
   withDirectory,
@@ -23,7 +23,7 @@ const clock = new SystemClock();
 
 async function newState(path: string): Promise<void> {
   const staged = await LevelStagedState.create(path, clock);
-  await staged.seal(emptyStateMark);
+  await staged.seal(emptyStateCheckpoint);
 }
 
 stateStoreSuite('LevelStateStore', async (counting) => {
@@ -47,7 +47,7 @@ async function filledState(path: string): Promise<History> {
   for (const [index, part] of history.entries()) {
     if (index === 0) continue;
     const store = await LevelStateStore.open(path, clock);
-    await store.flush(changesOf(part), markOf(index, part));
+    await store.flush(changesOf(part), checkpointOf(index, part));
     await store.close();
   }
   return history;
@@ -168,12 +168,12 @@ describe('LevelStateStore on a real disk', () => {
       await newState(path);
       const store = await LevelStateStore.open(path, clock);
       const large = [{ key: 'k', value: Buffer.alloc(10 * 1_024 * 1_024, 1) }];
-      await store.flush(large, markOf(1, new Map()));
+      await store.flush(large, checkpointOf(1, new Map()));
       // The next flush needs a new log file, and there is no directory any more to make it in.
       await rename(path, join(directory, 'elsewhere'));
-      await expect(store.flush(large, markOf(2, new Map()))).rejects.toMatchObject({ kind: 'io' });
+      await expect(store.flush(large, checkpointOf(2, new Map()))).rejects.toMatchObject({ kind: 'io' });
       await mkdir(path);
-      await expectRefusal(store);
+      await expectAllCallsRejected(store);
       expect(store.mark.index).toBe(1);
       await store.close();
     }));

@@ -3,16 +3,16 @@ import { SeededRandom } from '../../../src/base/random.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { MemoryStateMedium } from '../../kit/twins/memory-state-medium.ts';
 import { MemoryStagedState, MemoryStateStore } from '../../kit/twins/memory-state-store.ts';
-import { emptyStateMark } from '../../../src/core/storage/state/state-mark.ts';
-import { expectRefusal, stateStoreSuite } from '../conformance/state-store-suite.ts';
-import { changesOf, contentOf, HashingSink, markOf, someContent } from './state-fixtures.ts';
+import { emptyStateCheckpoint } from '../../../src/core/storage/state/state-checkpoint.ts';
+import { expectAllCallsRejected, stateStoreSuite } from '../conformance/state-store-suite.ts';
+import { changesOf, contentOf, HashingSink, checkpointOf, someContent } from './state-fixtures.ts';
 import { loadState } from '../../../src/core/storage/state/state-loader.ts';
 
 const clock = new SystemClock();
 
 async function newMedium(): Promise<MemoryStateMedium> {
   const medium = new MemoryStateMedium('memory', true);
-  await new MemoryStagedState('memory', medium, clock).seal(emptyStateMark);
+  await new MemoryStagedState('memory', medium, clock).seal(emptyStateCheckpoint);
   return medium;
 }
 
@@ -29,10 +29,10 @@ describe('the faults of LevelDB, replayed in memory', () => {
     const medium = await newMedium();
     const content = someContent(5, 20);
     const store = MemoryStateStore.open('memory', medium, clock);
-    await store.flush(changesOf(content), markOf(1, content));
+    await store.flush(changesOf(content), checkpointOf(1, content));
     medium.failNextWrite('disk-full');
-    await expect(store.flush([], markOf(2, content))).rejects.toMatchObject({ kind: 'io' });
-    await expectRefusal(store);
+    await expect(store.flush([], checkpointOf(2, content))).rejects.toMatchObject({ kind: 'io' });
+    await expectAllCallsRejected(store);
     // The medium itself would have gone on, and lost this one.
     medium.write([{ key: Buffer.from('lost'), sealed: Buffer.from('later') }], true);
     const found = MemoryStateStore.open('memory', medium, clock);
@@ -44,8 +44,8 @@ describe('the faults of LevelDB, replayed in memory', () => {
     const medium = await newMedium();
     const store = MemoryStateStore.open('memory', medium, clock);
     medium.failNextWrite('sync');
-    await expect(store.flush([], markOf(2, new Map()))).rejects.toMatchObject({ kind: 'io' });
-    await expectRefusal(store);
+    await expect(store.flush([], checkpointOf(2, new Map()))).rejects.toMatchObject({ kind: 'io' });
+    await expectAllCallsRejected(store);
     expect(MemoryStateStore.open('memory', medium, clock).mark.index).toBe(2);
   });
 
@@ -60,7 +60,7 @@ describe('the faults of LevelDB, replayed in memory', () => {
     for (const [message, damage] of faults) {
       const medium = await newMedium();
       const store = MemoryStateStore.open('memory', medium, clock);
-      await store.flush(changesOf(content), markOf(1, content));
+      await store.flush(changesOf(content), checkpointOf(1, content));
       damage(medium);
       const loading = loadState(MemoryStateStore.open('memory', medium, clock), new HashingSink());
       await expect(loading).rejects.toMatchObject({ kind: 'damaged' });
@@ -83,8 +83,8 @@ describe('the faults of LevelDB, replayed in memory', () => {
       await staged.add([{ key: 'one', value }]);
       await staged.add([{ key: 'two', value }]);
       const store = MemoryStateStore.open('memory', medium, clock);
-      await store.flush([{ key: 'three', value }], markOf(1, new Map()));
-      await store.flush([{ key: 'four', value }], markOf(2, new Map()));
+      await store.flush([{ key: 'three', value }], checkpointOf(1, new Map()));
+      await store.flush([{ key: 'four', value }], checkpointOf(2, new Map()));
       medium.crash(new SeededRandom(seed));
       const found = MemoryStateStore.open('memory', medium, clock);
       const keys = [...(await contentOf(found.readAll(10))).keys()];
@@ -99,9 +99,9 @@ describe('the faults of LevelDB, replayed in memory', () => {
     for (let seed = 0; seed < 20; seed++) {
       const medium = await newMedium();
       const store = MemoryStateStore.open('memory', medium, clock);
-      await store.flush([], markOf(1, new Map()));
+      await store.flush([], checkpointOf(1, new Map()));
       await store.syncDirectory();
-      await store.flush([], markOf(2, new Map()));
+      await store.flush([], checkpointOf(2, new Map()));
       medium.crash(new SeededRandom(seed));
       expect(MemoryStateStore.open('memory', medium, clock).mark.index).toBeGreaterThanOrEqual(1);
     }
@@ -109,7 +109,7 @@ describe('the faults of LevelDB, replayed in memory', () => {
 
   it('serves as a state without a directory', async () => {
     const store = MemoryStateStore.empty(clock);
-    await store.flush([{ key: 'k', value: Buffer.from('v') }], markOf(1, new Map()));
+    await store.flush([{ key: 'k', value: Buffer.from('v') }], checkpointOf(1, new Map()));
     await store.syncDirectory();
     expect((await contentOf(store.readAll(1))).size).toBe(1);
     await store.close();

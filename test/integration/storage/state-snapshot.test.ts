@@ -19,7 +19,7 @@ import {
   changesOf,
   contentOf,
   HashingSink,
-  markOf,
+  checkpointOf,
   membership,
   sameContent,
   someContent,
@@ -35,7 +35,7 @@ async function memoryDirectory(): Promise<{ readonly directory: StateDirectory; 
 }
 
 async function snapshotOf(content: Content, directory: StateDirectory): Promise<StateSnapshot> {
-  await directory.store.flush(changesOf(content), markOf(7, content, 3));
+  await directory.store.flush(changesOf(content), checkpointOf(7, content, 3));
   return directory.store.openSnapshot();
 }
 
@@ -72,7 +72,10 @@ function record(key: Uint8Array, value: Uint8Array, keyBytes = key.length, value
 }
 
 /** A stream whose hash and count are right whatever is in it. */
-function stream(records: readonly Buffer[], head = encodeHead({ mark: markOf(7, new Map()), membership })): Buffer {
+function stream(
+  records: readonly Buffer[],
+  head = encodeHead({ mark: checkpointOf(7, new Map()), membership }),
+): Buffer {
   const trailer = Buffer.alloc(9);
   trailer.writeUInt8(2, 0);
   trailer.writeBigUInt64BE(BigInt(records.length), 1);
@@ -176,12 +179,12 @@ describe('a corrupt snapshot', () => {
   const a = Buffer.from('a');
   const b = Buffer.from('b');
   const none = Buffer.alloc(0);
-  const head = encodeHead({ mark: markOf(7, new Map()), membership });
+  const head = encodeHead({ mark: checkpointOf(7, new Map()), membership });
   const withFormat = Buffer.from(head);
   withFormat.writeUInt16BE(2, 4);
   const withLongHead = Buffer.from(head);
   withLongHead.writeUInt32BE(256 * 1_024 + 1, 6);
-  const json = Buffer.from(JSON.stringify({ mark: markOf(7, new Map()), membership, more: 1 }));
+  const json = Buffer.from(JSON.stringify({ mark: checkpointOf(7, new Map()), membership, more: 1 }));
   const withUnknownField = Buffer.concat([head.subarray(0, 10), json]);
   withUnknownField.writeUInt32BE(json.length, 6);
 
@@ -323,10 +326,10 @@ describe('loading a state', () => {
   it('passes the checkpoint and pairs in order, and returns the count', async () => {
     const content = someContent(1_200, 10);
     const { directory } = await memoryDirectory();
-    await directory.store.flush(changesOf(content), markOf(7, content));
+    await directory.store.flush(changesOf(content), checkpointOf(7, content));
     const sink = new HashingSink();
     expect(await loadState(directory.store, sink)).toEqual({ keys: 1_200 });
-    expect(sink.mark).toEqual(markOf(7, content));
+    expect(sink.mark).toEqual(checkpointOf(7, content));
     expect([...sink.content.keys()]).toEqual(sortedChanges(content).map(({ key }) => key));
     expect(sameContent(sink.content, content)).toBe(true);
   });
@@ -334,11 +337,11 @@ describe('loading a state', () => {
   it('rejects a hash mismatch and reports both hashes', async () => {
     const content = someContent(5, 10);
     const { directory } = await memoryDirectory();
-    const mark = { ...markOf(7, content), stateHash: 'ab'.repeat(16) };
+    const mark = { ...checkpointOf(7, content), stateHash: 'ab'.repeat(16) };
     await directory.store.flush(changesOf(content), mark);
     const loading = loadState(directory.store, new HashingSink());
     await expect(loading).rejects.toMatchObject({ name: 'StorageError', kind: 'damaged' });
     await expect(loading).rejects.toThrow(mark.stateHash);
-    await expect(loading).rejects.toThrow(markOf(7, content).stateHash);
+    await expect(loading).rejects.toThrow(checkpointOf(7, content).stateHash);
   });
 });

@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type Copy, type News, type Original, SyncError, type Target } from '../../../src/sync/connector.ts';
+import { type Copy, type SourceUpdate, type Original, SyncError, type Target } from '../../../src/sync/connector.ts';
 import { Mirror, mirrorTimes, Owner } from '../../../src/sync/mirror.ts';
 import { ServiceNames } from '../../../src/sync/names.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
@@ -12,7 +12,7 @@ import { registry } from '../../kit/support/sync/helpers.ts';
 const waitMs = 85_000;
 
 /** `web/1` is up, `web/1!` is down, and `web/1*` is a copy. */
-function newsOf(kind: News['kind'], names: readonly string[]): News {
+function newsOf(kind: SourceUpdate['kind'], names: readonly string[]): SourceUpdate {
   const services = new Map<string, Original[]>();
   for (const name of names) {
     const [, service = '', id, mark] = /^([^/]+)(?:\/(\w+)([!*])?)?$/.exec(name) ?? [];
@@ -79,7 +79,7 @@ class World {
   asked = 0;
   /** The initial list of the next `follow`; undefined makes it fail. */
   listed: readonly string[] | undefined;
-  #tell: ((news: News | Error) => void) | undefined;
+  #tell: ((news: SourceUpdate | Error) => void) | undefined;
 
   constructor(present: readonly string[], { cluster = 'ours', fields = {}, takesOver = false } = {}) {
     for (const [service, all] of newsOf('list', present).services) {
@@ -106,12 +106,12 @@ class World {
     return this;
   }
 
-  async list(names: readonly string[], kind: News['kind'] = 'list'): Promise<void> {
+  async list(names: readonly string[], kind: SourceUpdate['kind'] = 'list'): Promise<void> {
     this.listed = names;
     await this.tell(newsOf(kind, names));
   }
 
-  async tell(news: News | Error): Promise<void> {
+  async tell(news: SourceUpdate | Error): Promise<void> {
     if (news instanceof Error) this.listed = undefined;
     this.#tell?.(news);
     await nextTurn();
@@ -124,12 +124,12 @@ class World {
     }
   }
 
-  async *#follow(): AsyncGenerator<News> {
+  async *#follow(): AsyncGenerator<SourceUpdate> {
     if (this.listed === undefined) throw new SyncError('the source is down');
     yield newsOf('list', this.listed);
     for (;;) {
       this.asked += 1;
-      const news = await new Promise<News | Error>((resolve) => (this.#tell = resolve));
+      const news = await new Promise<SourceUpdate | Error>((resolve) => (this.#tell = resolve));
       if (news instanceof Error) throw news;
       yield news;
     }

@@ -7,7 +7,7 @@ import { ConsulSource } from '../../../src/sync/registries/consul-source.ts';
 import { eurekaSource } from '../../../src/sync/registries/eureka-source.ts';
 import { KubernetesSource } from '../../../src/sync/registries/kubernetes-source.ts';
 import { nacosSource } from '../../../src/sync/registries/nacos-source.ts';
-import { remoteBounds } from '../../../src/sync/registries/remote-http.ts';
+import { remoteHttpLimits } from '../../../src/sync/registries/remote-http.ts';
 import { deadAddress } from '../../kit/doubles/fake-member.ts';
 import { readText } from '../../kit/project/project.ts';
 import { follow, linesOf, remoteOf, serve } from '../../kit/support/sync/helpers.ts';
@@ -58,9 +58,9 @@ describe('Eureka', () => {
   });
 
   it('an endless response hits the size limit', async () => {
-    const piece = Buffer.alloc(remoteBounds.answerBytesMax / 16);
+    const piece = Buffer.alloc(remoteHttpLimits.answerBytesMax / 16);
     const url = await serve((_, response) => void response.on('drain', () => response.write(piece)).write(piece));
-    await expect(fromEureka(url)()).rejects.toThrow(`more than ${remoteBounds.answerBytesMax} bytes`);
+    await expect(fromEureka(url)()).rejects.toThrow(`more than ${remoteHttpLimits.answerBytesMax} bytes`);
   });
 
   it('fails over to the next server', async () => {

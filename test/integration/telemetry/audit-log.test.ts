@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { auditBounds, type AuditEvent, AuditLog } from '../../../src/server/telemetry/audit-log.ts';
+import { auditLimits, type AuditEvent, AuditLog } from '../../../src/server/telemetry/audit-log.ts';
 import { firstSeed } from '../../kit/project/effort.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 
@@ -16,7 +16,7 @@ const change: AuditEvent = {
   revision: 7,
 };
 const refusal: AuditEvent = { ...change, outcome: 'PERMISSION_DENIED', revision: undefined, message: 'no right' };
-const maxBytes = auditBounds.maxBytesMin;
+const maxBytes = auditLimits.maxBytesMin;
 
 let file = '';
 let clock = new ManualClock();
@@ -56,7 +56,7 @@ describe('the audit log', () => {
   });
 
   it('truncates and escapes arbitrary strings, and stays parseable', async () => {
-    const points = fc.array(fc.nat(0x10ffff), { maxLength: auditBounds.textUnitsMax });
+    const points = fc.array(fc.nat(0x10ffff), { maxLength: auditLimits.textUnitsMax });
     const text = points.map((each) => String.fromCodePoint(...each));
     const odd = fc.constantFrom('\n', '\u0085', '\u2028', '\u202e', '\u2066', '\u{e0001}', '\ud800', '"');
     const parts = fc.array(fc.oneof(text, odd), { maxLength: 5 });
@@ -69,8 +69,8 @@ describe('the audit log', () => {
     for (const [i, target] of targets.entries()) {
       expect(lines[i]).not.toMatch(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Surrogate}]/u);
       const told = (JSON.parse(lines[i] ?? '') as AuditEvent).target ?? '';
-      expect(told.length).toBeLessThanOrEqual(auditBounds.textUnitsMax);
-      if (target.length <= auditBounds.textUnitsMax) expect(told).toBe(target.replace(/\p{Surrogate}/gu, '\ufffd'));
+      expect(told.length).toBeLessThanOrEqual(auditLimits.textUnitsMax);
+      if (target.length <= auditLimits.textUnitsMax) expect(told).toBe(target.replace(/\p{Surrogate}/gu, '\ufffd'));
     }
   });
 
@@ -150,7 +150,7 @@ describe('identical rejections', () => {
   });
 
   it('share one count once there are too many distinct ones', async () => {
-    const { refusalsMax } = auditBounds;
+    const { refusalsMax } = auditLimits;
     for (let i = 0; i < refusalsMax + 10; i++) log.write({ ...refusal, target: `${i}` });
     expect(await linesIn()).toHaveLength(refusalsMax);
     clock.advance(60_000);
@@ -166,7 +166,7 @@ describe('an audit log on a slow or failing disk', () => {
   it('drops lines and records how many', async () => {
     // Nothing reaches the disk within one turn of the event loop.
     const count = 1_000;
-    const long = '\u0001'.repeat(auditBounds.textUnitsMax);
+    const long = '\u0001'.repeat(auditLimits.textUnitsMax);
     for (let revision = 1; revision <= count; revision++)
       log.write({ ...change, revision, reason: long, message: long });
     const [written, dropped] = (await linesIn()).slice(-2);

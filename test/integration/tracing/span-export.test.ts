@@ -1,8 +1,8 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { TakenCall } from '../../../src/base/call-span.ts';
+import type { IncomingCall } from '../../../src/base/call-span.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { SpanExport, type TracingSettings } from '../../../src/daemon/telemetry/span-export.ts';
-import { spanBounds } from '../../../src/daemon/telemetry/span-queue.ts';
+import { spanLimits } from '../../../src/daemon/telemetry/span-queue.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import { Collector } from '../../kit/support/tracing/collector.ts';
 
@@ -24,9 +24,9 @@ async function open(given: Partial<TracingSettings> = {}) {
     onDropped: (cause, count) => (dropped[cause] += count),
     onFailed: (message) => failures.push(message),
   });
-  const begin = (call: Partial<TakenCall> = {}) =>
+  const begin = (call: Partial<IncomingCall> = {}) =>
     spans.begin({ name: 'call', traceparent: sampled, tracestate: undefined, isKnown: true, ...call });
-  const recorded = (count: number, call?: Partial<TakenCall>): number =>
+  const recorded = (count: number, call?: Partial<IncomingCall>): number =>
     Array.from({ length: count }, () => begin(call)).filter((span) => (span?.end(), span?.isRecording)).length;
   return { begin, clock, collector, dropped, failures, recorded, spans };
 }
@@ -67,18 +67,18 @@ describe('sampling', () => {
 describe('the export', () => {
   it('flushes queued spans in batches on close', async () => {
     const { collector, recorded, spans } = await open();
-    recorded(spanBounds.batchMax + 1);
+    recorded(spanLimits.batchMax + 1);
     await spans.close(10_000);
-    expect([collector.requests, collector.spans.length]).toEqual([2, spanBounds.batchMax + 1]);
+    expect([collector.requests, collector.spans.length]).toEqual([2, spanLimits.batchMax + 1]);
   });
 
   it('keeps a bounded queue for a collector that hangs', async () => {
     const { clock, collector, dropped, recorded } = await open();
     collector.status = 0;
     recorded(1);
-    clock.advance(spanBounds.gatherMs);
-    recorded(spanBounds.queuedMax + 7);
-    clock.advance(spanBounds.gatherMs);
+    clock.advance(spanLimits.gatherMs);
+    recorded(spanLimits.queuedMax + 7);
+    clock.advance(spanLimits.gatherMs);
     await expect.poll(() => collector.requests).toBe(1);
     expect(dropped).toEqual({ rate: 0, queue: 7, collector: 0 });
   });
@@ -87,13 +87,13 @@ describe('the export', () => {
     const { clock, collector, dropped, failures, recorded } = await open();
     collector.status = 400;
     recorded(3);
-    clock.advance(spanBounds.gatherMs);
+    clock.advance(spanLimits.gatherMs);
     await expect.poll(() => failures).toEqual([expect.stringContaining('tracing.endpoint')]);
     expect([recorded(10), dropped.collector]).toEqual([0, 13]);
     collector.status = 200;
-    clock.advance(spanBounds.pauseMs);
+    clock.advance(spanLimits.pauseMs);
     recorded(2);
-    clock.advance(spanBounds.gatherMs);
+    clock.advance(spanLimits.gatherMs);
     await expect.poll(() => collector.spans).toHaveLength(2);
   });
 });

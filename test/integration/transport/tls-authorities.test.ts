@@ -4,15 +4,15 @@ import { type AddressInfo, createServer } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import { afterEach, expect, it } from 'vitest';
 import { clientUri, memberUri } from '../../../src/base/security/certificate-names.ts';
-import { type Issued, issue, newAuthority } from '../../../src/cli/serve/authority.ts';
-import { TlsDoor } from '../../../src/daemon/net/tls.ts';
+import { type Issued, issue, createCa } from '../../../src/cli/serve/certificate-authority.ts';
+import { TlsAcceptor } from '../../../src/daemon/net/tls.ts';
 import { ReplacedFiles } from '../../kit/support/transport/certificates.ts';
 import { Member } from '../../kit/support/transport/member.ts';
 import { grpcTwin } from '../../kit/support/transport/twins.ts';
 
 const nowMs = Date.now();
-const old = await newAuthority('old', nowMs);
-const young = await newAuthority('new', nowMs);
+const old = await createCa('old', nowMs);
+const young = await createCa('new', nowMs);
 const both = [old.certificate, young.certificate];
 
 const issueTo = (authority: Issued, uri: string): Promise<Issued> =>
@@ -29,7 +29,7 @@ afterEach(async () => {
 
 /** Connects to a port for clients; resolves when the member has made the handshake. */
 async function portWith(files: ReplacedFiles): Promise<(own?: Issued) => Promise<TLSSocket>> {
-  const door = new TlsDoor({
+  const door = new TlsAcceptor({
     source: files,
     callers: 'clients',
     protocol: 'h2',

@@ -5,8 +5,8 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { InstanceInput } from '../../../src/client/types.ts';
 import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
-import { xdsBounds } from '../../../src/frontends/xds/bounds.ts';
-import { type XdsAnswer, XdsClient } from '../../kit/doubles/xds-client.ts';
+import { xdsLimits } from '../../../src/frontends/xds/limits.ts';
+import { type DecodedXdsResponse, XdsClient } from '../../kit/doubles/xds-client.ts';
 
 let registry: TestRegistry;
 let client: RollcallClient;
@@ -34,7 +34,7 @@ function open(isDelta = false): XdsClient {
   return xds;
 }
 
-function portsOf(answer: XdsAnswer): number[] {
+function portsOf(answer: DecodedXdsResponse): number[] {
   const all = answer.resources().flatMap((each) => each.endpoints ?? []);
   return all.flatMap(({ lbEndpoints }) => lbEndpoints.map((each) => each.endpoint.address.socketAddress.portValue));
 }
@@ -188,7 +188,7 @@ describe('incremental discovery', () => {
 });
 
 describe('an invalid request', () => {
-  const tooMany = Array.from({ length: xdsBounds.namesMax + 1 }, (_, i) => `s${i}`);
+  const tooMany = Array.from({ length: xdsLimits.namesMax + 1 }, (_, i) => `s${i}`);
   it.each([
     [{ node: envoy({ service: listOf('web') }) }, 'node.metadata.rollcall: has "service"; write services'],
     [{ node: envoy({ services: { stringValue: 'web' } }) }, 'services: must be a list'],
@@ -196,7 +196,7 @@ describe('an invalid request', () => {
     [{ node: envoy({ services: listOf(...tooMany.slice(1_000)) }) }, 'has more than 1000 names'],
     [{ node: envoy({ listen: { stringValue: 'localhost:80' } }) }, 'listen: is "localhost:80"; write an IP address'],
     [{ resourceNames: tooMany }, 'has more than 2000 names'],
-    [{ resourceNames: ['s'.repeat(xdsBounds.nameBytesMax + 1)] }, 'more than 512 bytes'],
+    [{ resourceNames: ['s'.repeat(xdsLimits.nameBytesMax + 1)] }, 'more than 512 bytes'],
   ])('ends its stream, and says why: %#', async (request, why) => {
     const xds = open();
     xds.send('Cluster', request);
@@ -206,6 +206,6 @@ describe('an invalid request', () => {
   it('is not reported at exactly the limit of names', async () => {
     const xds = open();
     xds.send('Cluster', { resourceNames: tooMany.slice(1) });
-    expect((await xds.next()).names).toHaveLength(xdsBounds.namesMax);
+    expect((await xds.next()).names).toHaveLength(xdsLimits.namesMax);
   });
 });

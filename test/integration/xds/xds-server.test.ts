@@ -13,7 +13,7 @@ import {
   accessTableName,
   encodeAccessCommand,
 } from '../../../src/core/state-machine/tables/access-table.ts';
-import { xdsBounds } from '../../../src/frontends/xds/bounds.ts';
+import { xdsLimits } from '../../../src/frontends/xds/limits.ts';
 import { parseXdsRequest } from '../../../src/frontends/xds/messages.ts';
 import { parseNode } from '../../../src/frontends/xds/node.ts';
 import { XdsServer } from '../../../src/frontends/xds/xds-server.ts';
@@ -21,10 +21,10 @@ import { RecordingObserver } from '../../kit/doubles/grpc-harness.ts';
 import { ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { SmallQuotas } from '../../kit/doubles/small-quotas.ts';
 import { loneCluster } from '../../kit/doubles/traffic-double.ts';
-import { answerOf, requestBytes, type XdsAnswer } from '../../kit/doubles/xds-client.ts';
+import { decodeXdsResponse, requestBytes, type DecodedXdsResponse } from '../../kit/doubles/xds-client.ts';
 
 class Call extends EventEmitter {
-  readonly answers: XdsAnswer[] = [];
+  readonly answers: DecodedXdsResponse[] = [];
   /** The text of the status with which it has ended. */
   details: string | undefined;
 
@@ -35,7 +35,7 @@ class Call extends EventEmitter {
 
   getPeer = (): string => '127.0.0.1:9';
   resume = (): void => undefined;
-  write = (bytes: Buffer): number => this.answers.push(answerOf(bytes));
+  write = (bytes: Buffer): number => this.answers.push(decodeXdsResponse(bytes));
 }
 
 function setUp(quotas?: SmallQuotas) {
@@ -83,7 +83,7 @@ function setUp(quotas?: SmallQuotas) {
 it('a lagging member sends nothing, and then makes the client fail over', () => {
   const { clock, disconnected, open, replica } = setUp();
   const call = open(['web'], `${replica.clusterId}/7`);
-  clock.advance(xdsBounds.silentMsMax - 1);
+  clock.advance(xdsLimits.silentMsMax - 1);
   expect(call.details).toBeUndefined();
   clock.advance(1_001);
   expect(call).toMatchObject({ answers: [], details: expect.stringContaining('has applied revision 0, not yet 7') });
@@ -92,10 +92,10 @@ it('a lagging member sends nothing, and then makes the client fail over', () => 
 
 it('a member without a leader serves a new client its state, then ends the stream', () => {
   const { clock, open, replica } = setUp();
-  replica.stateAgeMs = xdsBounds.silentMsMax + 1;
+  replica.stateAgeMs = xdsLimits.silentMsMax + 1;
   const call = open(['web']);
   expect(call.answers).toHaveLength(1);
-  clock.advance(xdsBounds.silentMsMax + 1_000);
+  clock.advance(xdsLimits.silentMsMax + 1_000);
   expect(call.details).toContain('no contact with a leader');
 });
 
@@ -104,7 +104,7 @@ it.each([`${'f'.repeat(32)}/1`, '2031-05-17T10:00:00Z/4'])(
   (version) => {
     const { clock, open } = setUp();
     expect(open(['web']).answers).toHaveLength(1);
-    clock.advance(xdsBounds.newClusterMs - 2_000);
+    clock.advance(xdsLimits.newClusterMs - 2_000);
     const call = open(['web'], version);
     clock.advance(1_900);
     expect(call.answers).toEqual([]);
@@ -153,7 +153,7 @@ it('a client receives only services that it may read, and others once permitted'
 
 it('a member rejects streams beyond its limit, and accepts new ones when others end', () => {
   const { open } = setUp();
-  const [first] = Array.from({ length: xdsBounds.streamsMax }, () => open([]));
+  const [first] = Array.from({ length: xdsLimits.streamsMax }, () => open([]));
   expect(open([]).details).toContain('10000 xDS streams, the maximum');
   first?.emit('error', { details: '' });
   first?.emit('data', Buffer.of(0xff));

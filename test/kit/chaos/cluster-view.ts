@@ -1,4 +1,4 @@
-import { type Status, StatusAsker } from '../processes/cluster-status.ts';
+import { type Status, StatusClient } from '../processes/cluster-status.ts';
 import { waitFor } from '../processes/process-cluster.ts';
 import type { Place } from './places/place.ts';
 import type { StateReport } from './verdict/run-record.ts';
@@ -9,7 +9,7 @@ const busyMsMax = 5_000;
 /** Reads the members' status through their client ports. */
 export class ClusterView {
   readonly #place: Place;
-  readonly #asker = new StatusAsker();
+  readonly #asker = new StatusClient();
   /** Every state that any member has reported. */
   readonly states: StateReport[] = [];
   /** The highest term that any member has reported. */

@@ -7,9 +7,9 @@ import type {
   ChangeEvent,
   CommandBody,
   CommandResult,
-  StateMachineBounds,
+  StateMachineLimits,
 } from '../../../src/core/state-machine/types.ts';
-import { stateMachineBounds } from '../../../src/core/state-machine/types.ts';
+import { stateMachineLimits } from '../../../src/core/state-machine/types.ts';
 
 export type InstanceView = rollcall.v1.InstanceView;
 
@@ -59,7 +59,7 @@ export class StateFiles {
     state.releaseFrozen();
   }
 
-  load(bounds: StateMachineBounds): RegistryState {
+  load(bounds: StateMachineLimits): RegistryState {
     const state = new RegistryState(bounds);
     state.beginLoad(this.#position);
     for (const key of [...this.#values.keys()].sort()) state.addLoaded(key, must(this.#values.get(key), 'value'));
@@ -77,7 +77,7 @@ export class StateFiles {
 
 /** Records committed entries, their events and periodic checkpoints. Names are `namespace/service/id`. */
 export class ChangeModel {
-  readonly bounds: StateMachineBounds;
+  readonly bounds: StateMachineLimits;
   readonly entries: Uint8Array[] = [];
   readonly events: ChangeEvent[] = [];
   readonly state: RegistryState;
@@ -87,7 +87,7 @@ export class ChangeModel {
   readonly #now = new Map<string, Uint8Array>();
 
   constructor(historyRevisionsMax: number) {
-    this.bounds = { ...stateMachineBounds, historyRevisionsMax } as StateMachineBounds;
+    this.bounds = { ...stateMachineLimits, historyRevisionsMax } as StateMachineLimits;
     this.state = new RegistryState(this.bounds);
   }
 

@@ -1,6 +1,6 @@
 import { Admission } from '../../../src/registry/api/admission.ts';
 import { ReplicatedConfigApi } from '../../../src/registry/api/config/config-api.ts';
-import type { ConfigBatch, PutConfigAnswer } from '../../../src/registry/api/config/config-types.ts';
+import type { ConfigBatch, PutConfigResponse } from '../../../src/registry/api/config/config-types.ts';
 import { parseDeleteConfig, parsePutConfig, parseWatchConfig } from '../../../src/registry/api/config/parse-config.ts';
 import type { Access } from '../../../src/registry/auth/access.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
@@ -61,12 +61,12 @@ export class ConfigDouble {
     key: string,
     value: string | Uint8Array = '',
     wish: rollcall.v1.PutConfigRequest.$Properties = {},
-  ): Promise<PutConfigAnswer> {
+  ): Promise<PutConfigResponse> {
     const request = { key, value: Buffer.from(value), ...wish };
     return this.api.put(parsePutConfig(v1.PutConfigRequest.encode(request).finish()), caller);
   }
 
-  delete(key: string): Promise<PutConfigAnswer> {
+  delete(key: string): Promise<PutConfigResponse> {
     return this.api.delete(parseDeleteConfig(v1.DeleteConfigRequest.encode({ key }).finish()), caller);
   }
 

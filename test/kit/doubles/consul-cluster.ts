@@ -5,7 +5,7 @@ import { must } from '../../../src/base/assert.ts';
 import type { Clock } from '../../../src/base/clock.ts';
 import { supportedLevels } from '../../../src/base/feature-levels.ts';
 import { hashOfToken } from '../../../src/base/security/token-text.ts';
-import { ConsulFront, type ConsulOptions } from '../../../src/frontends/consul/consul-front.ts';
+import { ConsulFrontEnd, type ConsulOptions } from '../../../src/frontends/consul/consul-front-end.ts';
 import type { ProbeTarget } from '../../../src/registry/health/probe.ts';
 import type { Page } from '../../../src/daemon/http/routes.ts';
 import { composeServices, type MemberServices } from '../../../src/server/member-services.ts';
@@ -53,7 +53,7 @@ export class ConsulCluster extends MemoryCluster {
   readonly closedPorts = new Set<number>();
   firstLeader = '';
   follower = '';
-  readonly #fronts = new Map<string, ConsulFront>();
+  readonly #fronts = new Map<string, ConsulFrontEnd>();
 
   private constructor(options: ConsulClusterOptions) {
     super({
@@ -149,7 +149,7 @@ export class ConsulCluster extends MemoryCluster {
       onFatal: (error) => this.member(id).fatal.push(error),
     });
     const access = services.access.rules;
-    const front = new ConsulFront({
+    const front = new ConsulFrontEnd({
       ...services,
       ...limits,
       access,

@@ -1,30 +1,30 @@
 import type { Uint64 } from '../../../src/base/encoding/wire-writer.ts';
 import type {
-  BatchRegisterAnswer,
+  BatchRegisterResponse,
   BatchRegisterRequest,
   Caller,
   CheckedSpec,
-  DeregisterAnswer,
+  DeregisterResponse,
   DeregisterRequest,
-  DiscoverAnswer,
+  DiscoverResponse,
   DiscoverRequest,
-  GetLeaseAnswer,
-  GrantLeaseAnswer,
+  GetLeaseResponse,
+  GrantLeaseResponse,
   GrantLeaseRequest,
   Header,
-  ListChangesAnswer,
-  ListNamespacesAnswer,
-  ListServicesAnswer,
-  RegisterAnswer,
+  ListChangesResponse,
+  ListNamespacesResponse,
+  ListServicesResponse,
+  RegisterResponse,
   RegisterRequest,
   RegistryApi,
-  RenewAnswer,
-  RevokeLeaseAnswer,
+  RenewResponse,
+  RevokeLeaseResponse,
   SessionCall,
   SessionMessage,
   SessionOpenRequest,
   SessionSink,
-  UpdateAnswer,
+  UpdateResponse,
   UpdateRequest,
   WatchCreateRequest,
   WatchSession,
@@ -49,7 +49,7 @@ export class EdgeRegistry implements RegistryApi {
   /** A hook that runs before each response. */
   before: () => Promise<void> = async () => undefined;
 
-  async register(request: RegisterRequest, caller: Caller): Promise<RegisterAnswer> {
+  async register(request: RegisterRequest, caller: Caller): Promise<RegisterResponse> {
     this.callers.push(caller);
     await this.before();
     const key = keyOf(request.spec);
@@ -63,7 +63,7 @@ export class EdgeRegistry implements RegistryApi {
     return { header: this.header(), incarnation: this.revision, leaseId, ttlMs, replaced, ...chosen };
   }
 
-  async batchRegister(request: BatchRegisterRequest, caller: Caller): Promise<BatchRegisterAnswer> {
+  async batchRegister(request: BatchRegisterRequest, caller: Caller): Promise<BatchRegisterResponse> {
     this.callers.push(caller);
     await this.before();
     this.revision += 1;
@@ -76,7 +76,7 @@ export class EdgeRegistry implements RegistryApi {
     return { header: this.header(), leaseId: ttlMs === 0 ? 0 : 7_000, ttlMs, results };
   }
 
-  async update(request: UpdateRequest): Promise<UpdateAnswer> {
+  async update(request: UpdateRequest): Promise<UpdateResponse> {
     await this.before();
     if (!this.#instances.has(keyOf(request.spec))) {
       throw new RollcallError('UNKNOWN_INSTANCE', 'no such instance; register it first');
@@ -85,7 +85,7 @@ export class EdgeRegistry implements RegistryApi {
     return { header: this.header(), changed: true };
   }
 
-  async setStatus(): Promise<UpdateAnswer> {
+  async setStatus(): Promise<UpdateResponse> {
     return { header: this.header(), changed: true };
   }
 
@@ -93,33 +93,33 @@ export class EdgeRegistry implements RegistryApi {
     return 10_000;
   }
 
-  async getLease(): Promise<GetLeaseAnswer> {
+  async getLease(): Promise<GetLeaseResponse> {
     return { header: this.header(), ttlMs: 10_000, instances: 2, isSession: true };
   }
 
-  async listNamespaces(): Promise<ListNamespacesAnswer> {
+  async listNamespaces(): Promise<ListNamespacesResponse> {
     const namespaces = [{ namespace: 'default', services: 2 }];
     return { header: this.header(), namespaces, nextPageToken: 'next', firstRevision: 1 };
   }
 
-  async listChanges(): Promise<ListChangesAnswer> {
+  async listChanges(): Promise<ListChangesResponse> {
     return { header: this.header(), changes: [], nextBeforeRevision: 7 };
   }
 
-  async deregister(request: DeregisterRequest): Promise<DeregisterAnswer> {
+  async deregister(request: DeregisterRequest): Promise<DeregisterResponse> {
     const { namespace, service, id } = request.name;
     return { header: this.header(), existed: this.#instances.delete(`${namespace}/${service}/${id}`) };
   }
 
-  async grantLease(request: GrantLeaseRequest): Promise<GrantLeaseAnswer> {
+  async grantLease(request: GrantLeaseRequest): Promise<GrantLeaseResponse> {
     return { header: this.header(), leaseId: 2 ** 41, ttlMs: request.ttlMs };
   }
 
-  async revokeLease(): Promise<RevokeLeaseAnswer> {
+  async revokeLease(): Promise<RevokeLeaseResponse> {
     return { header: this.header(), existed: true, instances: 3 };
   }
 
-  async renew(leaseIds: readonly number[]): Promise<readonly RenewAnswer[]> {
+  async renew(leaseIds: readonly number[]): Promise<readonly RenewResponse[]> {
     this.renewBatches.push(leaseIds);
     await this.before();
     return leaseIds.map((leaseId) => {
@@ -129,7 +129,7 @@ export class EdgeRegistry implements RegistryApi {
     });
   }
 
-  async discover(request: DiscoverRequest): Promise<DiscoverAnswer> {
+  async discover(request: DiscoverRequest): Promise<DiscoverResponse> {
     this.discoverCalls += 1;
     await this.before();
     const prefix = `${request.namespace}/${request.service}/`;
@@ -145,7 +145,7 @@ export class EdgeRegistry implements RegistryApi {
     };
   }
 
-  async listServices(): Promise<ListServicesAnswer> {
+  async listServices(): Promise<ListServicesResponse> {
     const services = [{ namespace: 'default', service: 'shop', instances: 2, modifyRevision: this.revision }];
     return { header: this.header(), services, nextPageToken: 'next', firstRevision: 1 };
   }

@@ -14,7 +14,7 @@ export const v1 = rollcall.v1;
 export type Stream = ServerDuplexStream<Buffer, Buffer>;
 
 /** An error as a member sends it. */
-export interface Refusal {
+export interface FakeRejection {
   readonly reason: Reason;
   readonly retryAfterMs?: number;
   readonly field?: string;
@@ -24,7 +24,7 @@ export interface Refusal {
 }
 
 /** The response to a unary call. 'hang' never responds. */
-export type Answer = { readonly finish: () => Uint8Array } | Refusal | 'hang';
+export type FakeResponse = { readonly finish: () => Uint8Array } | FakeRejection | 'hang';
 
 /** A status without details, as sent when a member denies admission. */
 export interface BareStatus {
@@ -36,7 +36,7 @@ export interface Behaviour {
   /** Returns the rejection for this `authorization`, or undefined to accept the call or stream. */
   admit?: (authorization: string | undefined) => BareStatus | undefined;
   /** The response to the n-th call, n from 0. */
-  unary?: (method: MethodName, request: Buffer, n: number) => Answer;
+  unary?: (method: MethodName, request: Buffer, n: number) => FakeResponse;
   watch?: (stream: Stream, member: FakeMember) => void;
   keepAlive?: (stream: Stream, member: FakeMember) => void;
   session?: (stream: Stream, member: FakeMember) => void;
@@ -123,7 +123,7 @@ export class FakeMember {
     this.#listener.kill();
   }
 
-  endStreams(refusal: Refusal): void {
+  endStreams(refusal: FakeRejection): void {
     for (const stream of this.#open) stream.emit('error', statusOf(refusal));
   }
 
@@ -152,7 +152,7 @@ export async function deadAddress(): Promise<string> {
   return member.address;
 }
 
-export function statusOf({ reason, retryAfterMs, field, facts }: Refusal): {
+export function statusOf({ reason, retryAfterMs, field, facts }: FakeRejection): {
   code: number;
   details: string;
   metadata: Metadata;

@@ -7,7 +7,7 @@ import type { WireName } from '../../../src/frontends/grpc/client-wire.ts';
 import { GrpcServer } from '../../../src/frontends/grpc/grpc-server.ts';
 import type { GrpcLimits } from '../../../src/frontends/grpc/limits.ts';
 import { grpcLimits } from '../../../src/frontends/grpc/limits.ts';
-import type { CallOutcome, GrpcObserver, MethodName, RefusalCause } from '../../../src/frontends/grpc/observer.ts';
+import type { CallOutcome, GrpcObserver, MethodName, RejectionCause } from '../../../src/frontends/grpc/observer.ts';
 import { ownServices } from '../../../src/frontends/grpc/router.ts';
 import { ScriptedAdmin } from './scripted-admin.ts';
 import { EdgeRegistry } from './edge-registry.ts';
@@ -16,7 +16,7 @@ import { TrafficDouble } from './traffic-double.ts';
 /** Keeps what it is told. */
 export class RecordingObserver implements GrpcObserver {
   readonly calls: { readonly method: MethodName; readonly outcome: CallOutcome; readonly durationMs: number }[] = [];
-  readonly refusals: RefusalCause[] = [];
+  readonly refusals: RejectionCause[] = [];
   readonly streams = { KeepAlive: 0, Session: 0, Watch: 0 };
   connections = 0;
   unknown = 0;
@@ -33,7 +33,7 @@ export class RecordingObserver implements GrpcObserver {
     this.connections = open;
   }
 
-  connectionRefused(cause: RefusalCause): void {
+  connectionRefused(cause: RejectionCause): void {
     this.refusals.push(cause);
   }
 

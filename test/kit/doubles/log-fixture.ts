@@ -39,7 +39,7 @@ export async function newLogDisk(bytes = segmentBytes): Promise<MemoryDisk> {
 }
 
 /** Returns the corruption error from opening the log. Fails if the log opens. */
-export async function damageOf(disk: Disk, options: OpenOptions = {}): Promise<StorageError> {
+export async function corruptionOf(disk: Disk, options: OpenOptions = {}): Promise<StorageError> {
   const error: unknown = await openLog(disk, options).then(
     () => 'it opened',
     (caught: unknown) => caught,

@@ -4,7 +4,7 @@ import { type LevelRange, supportedLevels } from '../../../src/base/feature-leve
 import { ManualClock } from '../twins/manual-clock.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import type { RecordedMembership } from '../../../src/core/replica/membership/cluster-admin.ts';
-import type { Duty, DutyParts } from '../../../src/core/replica/duty.ts';
+import type { LeaderTask, LeaderTaskContext } from '../../../src/core/replica/leader-task.ts';
 import type { ReplicaEvent } from '../../../src/core/replica/events.ts';
 import type { JoinOptions } from '../../../src/core/replica/membership/joining.ts';
 import { LocalConsensus } from '../../../src/core/replica/consensus/local-consensus.ts';
@@ -14,7 +14,7 @@ import { replicaTimes } from '../../../src/core/replica/times.ts';
 import { openMemberStorage } from '../../../src/server/member-storage.ts';
 import type { Registry } from '../../../src/core/state-machine/interfaces.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
-import { type Command, type CommandBody, stateMachineBounds } from '../../../src/core/state-machine/types.ts';
+import { type Command, type CommandBody, stateMachineLimits } from '../../../src/core/state-machine/types.ts';
 import { MemoryDisk, randomCrash } from '../twins/memory-disk.ts';
 import { MemoryStateEngine } from '../twins/memory-state-engine.ts';
 import { MemoryNetwork } from '../twins/memory-network.ts';
@@ -53,7 +53,7 @@ export interface MemoryClusterOptions {
   readonly createState?: (id: string) => Registry;
   /** The `skipEntries` setting with which a member starts. */
   readonly skipEntries?: (id: string) => readonly EntryName[];
-  readonly duties?: (parts: DutyParts, id: string) => readonly Duty[];
+  readonly duties?: (parts: LeaderTaskContext, id: string) => readonly LeaderTask[];
   /** Feature levels of the build that all members begin with. Default: those of this version. */
   readonly levels?: LevelRange;
   /** Runs each member's two sides on two simulated threads. Default: one thread. */
@@ -179,7 +179,7 @@ export class MemoryCluster {
       },
       times,
       levels,
-      createState: () => this.#options.createState?.(id) ?? new RegistryState(stateMachineBounds, levels),
+      createState: () => this.#options.createState?.(id) ?? new RegistryState(stateMachineLimits, levels),
       duties: (parts) => this.#options.duties?.(parts, id) ?? [],
       flushIntervalMs: 100,
       logKeepBytes: this.#options.logKeepBytes ?? 64 * 1024 * 1024,

@@ -11,7 +11,7 @@ import type {
   CommandResult,
   InstanceName,
 } from '../../../src/core/state-machine/types.ts';
-import { stateMachineBounds } from '../../../src/core/state-machine/types.ts';
+import { stateMachineLimits } from '../../../src/core/state-machine/types.ts';
 
 /** Instances by `service/id`, as one namespace holds them. */
 export type InstanceSet = ReadonlyMap<string, Uint8Array>;
@@ -35,13 +35,13 @@ export class RegistryDriver {
   readonly events: ChangeEvent[] = [];
   /** By revision. */
   readonly sets: ReadonlyMap<string, InstanceSet>[] = [new Map()];
-  readonly #bounds: typeof stateMachineBounds;
+  readonly #bounds: typeof stateMachineLimits;
   readonly #entries: AppliedEntry[] = [];
   #state: RegistryState;
   #told = 0;
 
-  constructor(historyRevisionsMax: number = stateMachineBounds.historyRevisionsMax) {
-    this.#bounds = { ...stateMachineBounds, historyRevisionsMax } as typeof stateMachineBounds;
+  constructor(historyRevisionsMax: number = stateMachineLimits.historyRevisionsMax) {
+    this.#bounds = { ...stateMachineLimits, historyRevisionsMax } as typeof stateMachineLimits;
     this.#state = new RegistryState(this.#bounds);
   }
 

@@ -1,10 +1,10 @@
-import type { QuestionTopic, Answerer } from '../../../src/core/replica/query-topics.ts';
+import type { PeerQueryTopic, PeerQueryHandler } from '../../../src/core/replica/query-topics.ts';
 import { supportedLevels } from '../../../src/base/feature-levels.ts';
 import type { SessionOpener } from '../../../src/registry/api/registry/registry-api.ts';
 import { assert } from '../../../src/base/assert.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { ManualClock } from '../twins/manual-clock.ts';
-import { Questions } from '../../../src/core/replica/questions.ts';
+import { PeerQueries } from '../../../src/core/replica/peer-queries.ts';
 import type { AppliedTurn, RenewResult, Replica, ReplicaStatus } from '../../../src/core/replica/types.ts';
 import type { Registry } from '../../../src/core/state-machine/interfaces.ts';
 import type { Command, CommandResult } from '../../../src/core/state-machine/types.ts';
@@ -34,7 +34,7 @@ export class ReplicaDouble implements Replica {
   /** The caller's deadline for each command. */
   readonly deadlines: (number | undefined)[] = [];
   readonly waits: number[] = [];
-  readonly questions = new Questions();
+  readonly questions = new PeerQueries();
   barriers = 0;
   stateAgeMs = 12;
   /** If set, every call rejects with this error. */
@@ -93,11 +93,11 @@ export class ReplicaDouble implements Replica {
     throw new Error('a backup was asked for');
   }
 
-  ask(member: string, topic: QuestionTopic, question: Uint8Array): Promise<Uint8Array | undefined> {
+  ask(member: string, topic: PeerQueryTopic, question: Uint8Array): Promise<Uint8Array | undefined> {
     return member === this.memberId ? this.questions.answer(member, topic, question) : Promise.resolve(undefined);
   }
 
-  onQuestion(topic: QuestionTopic, answer: Answerer): void {
+  onQuestion(topic: PeerQueryTopic, answer: PeerQueryHandler): void {
     this.questions.set(topic, answer);
   }
 

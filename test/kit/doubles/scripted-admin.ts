@@ -3,7 +3,7 @@ import type { RollcallError } from '../../../src/base/errors.ts';
 import type { MembershipCause } from '../../../src/core/raft/membership.ts';
 import type {
   ClusterAdmin,
-  MembershipOrder,
+  MembershipOperation,
   RecordedMember,
   RecordedMembership,
 } from '../../../src/core/replica/membership/cluster-admin.ts';
@@ -13,14 +13,14 @@ export function recordedMember(memberId: string, extra: Partial<RecordedMember> 
   return { memberId, directoryId, peerAddress: `${memberId}:7401`, kind: 'voter', autoPromote: false, ...extra };
 }
 
-export interface SeenOrder {
-  readonly order: MembershipOrder;
+export interface SeenOperation {
+  readonly order: MembershipOperation;
   readonly force: boolean;
 }
 
 /** A fake ClusterAdmin that applies each operation directly to a list, unless the test rejects it. */
 export class ScriptedAdmin implements ClusterAdmin {
-  readonly orders: SeenOrder[] = [];
+  readonly orders: SeenOperation[] = [];
   /** The cause of each operation that gave one. */
   readonly causes: MembershipCause[] = [];
   readonly transfers: string[] = [];
@@ -44,7 +44,11 @@ export class ScriptedAdmin implements ClusterAdmin {
     return this.current;
   }
 
-  async changeMembership(order: MembershipOrder, force: boolean, cause?: MembershipCause): Promise<RecordedMembership> {
+  async changeMembership(
+    order: MembershipOperation,
+    force: boolean,
+    cause?: MembershipCause,
+  ): Promise<RecordedMembership> {
     this.orders.push({ order, force });
     if (cause !== undefined) this.causes.push(cause);
     this.#refuse();
@@ -66,7 +70,7 @@ export class ScriptedAdmin implements ClusterAdmin {
     if (refusal !== undefined) throw refusal;
   }
 
-  #after(order: MembershipOrder): Pick<RecordedMembership, 'members' | 'removedIds'> {
+  #after(order: MembershipOperation): Pick<RecordedMembership, 'members' | 'removedIds'> {
     const { members, removedIds } = this.current;
     const others = (id: string): RecordedMember[] => members.filter(({ memberId }) => memberId !== id);
     switch (order.kind) {

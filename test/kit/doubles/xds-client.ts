@@ -28,7 +28,7 @@ export interface XdsResource {
   readonly transportSocket?: object;
 }
 
-export interface XdsAnswer {
+export interface DecodedXdsResponse {
   readonly type: string;
   readonly version: string;
   readonly nonce: string;
@@ -77,7 +77,7 @@ export function requestBytes(type: TypeName, fields: object, isDelta = false): B
   return Buffer.from(message.encode(message.fromObject({ typeUrl, ...fields })).finish());
 }
 
-export function answerOf(bytes: Uint8Array, isDelta = false): XdsAnswer {
+export function decodeXdsResponse(bytes: Uint8Array, isDelta = false): DecodedXdsResponse {
   const message = envoyType(`envoy.service.discovery.v3.${isDelta ? 'Delta' : ''}DiscoveryResponse`);
   const response = message.decode(bytes) as unknown as Response;
   const type = envoyType(response.typeUrl.replace(/.*\//, ''));
@@ -100,7 +100,7 @@ export class XdsClient {
   readonly #isDelta: boolean;
   readonly #client: Client;
   readonly #stream: ClientDuplexStream<Buffer, Buffer>;
-  readonly #answers: XdsAnswer[] = [];
+  readonly #answers: DecodedXdsResponse[] = [];
   #wake: () => void = () => undefined;
 
   constructor(address: string, { isDelta = false, token = '' } = {}) {
@@ -113,7 +113,7 @@ export class XdsClient {
     const same = (bytes: Buffer): Buffer => bytes;
     this.#stream = this.#client.makeBidiStreamRequest(path, same, same, metadata);
     this.#stream.on('data', (bytes: Buffer) => {
-      this.#answers.push(answerOf(bytes, isDelta));
+      this.#answers.push(decodeXdsResponse(bytes, isDelta));
       this.#wake();
     });
     this.ended = new Promise((resolve) => this.#stream.on('error', resolve));
@@ -127,7 +127,7 @@ export class XdsClient {
     this.#stream.write(bytes);
   }
 
-  async next(): Promise<XdsAnswer> {
+  async next(): Promise<DecodedXdsResponse> {
     for (;;) {
       const answer = this.#answers.shift();
       if (answer !== undefined) return answer;

@@ -3,13 +3,13 @@ import type { FuzzRun } from './fuzz-run.ts';
 import type { Probe } from './probe.ts';
 import type { Tally } from './tally.ts';
 import type { Vitals } from './vitals.ts';
-import type { Watchman } from './watchman.ts';
-import { mibOf } from './watchman.ts';
+import type { ResourceMonitor } from './resource-monitor.ts';
+import { mibOf } from './resource-monitor.ts';
 
 export interface ReportInput {
   readonly run: FuzzRun;
   readonly probe: Probe;
-  readonly watchman: Watchman;
+  readonly watchman: ResourceMonitor;
   readonly seconds: number;
   readonly breaches: readonly string[];
   readonly command: string;
@@ -47,7 +47,7 @@ function tallyTable(heading: string, tally: Tally): string[] {
   return [`| ${heading} | requests | answered |`, '|---|---|---|', ...rows, ''];
 }
 
-function memoryTable(watchman: Watchman): string[] {
+function memoryTable(watchman: ResourceMonitor): string[] {
   const cell = (vitals: Vitals | undefined): string => {
     if (vitals === undefined) return '-';
     return [vitals.residentBytes, vitals.heapUsedBytes, vitals.externalBytes].map(mibOf).join('/');

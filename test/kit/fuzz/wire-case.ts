@@ -7,7 +7,7 @@ import {
   frameFlags,
   frameTypes,
   settingIds,
-  windowBytesFirst,
+  initialWindowBytes,
 } from '../../../src/frontends/grpc/wire/frames.ts';
 import { blockOf, frameOf, messageOf, settingOf, WirePeer, wordOf } from '../doubles/wire-peer.ts';
 
@@ -35,9 +35,9 @@ class WireCase {
   readonly #streams: ClientStream[] = [];
   /** Frames of the server that were looked at. */
   #seen = 0;
-  #sendWindow = windowBytesFirst;
-  #receiveWindow = windowBytesFirst;
-  #firstWindow = windowBytesFirst;
+  #sendWindow = initialWindowBytes;
+  #receiveWindow = initialWindowBytes;
+  #firstWindow = initialWindowBytes;
   #hasKept = false;
 
   constructor(seed: number) {
@@ -47,7 +47,7 @@ class WireCase {
 
   async run(): Promise<void> {
     const peer = this.#peer;
-    this.#firstWindow = this.#pick([0, 1, 1_000, windowBytesFirst, 2 ** 30]);
+    this.#firstWindow = this.#pick([0, 1, 1_000, initialWindowBytes, 2 ** 30]);
     await this.#send([settingOf(settingIds.initialWindowSize, this.#firstWindow)]);
     for (let steps = 5 + this.#below(40); steps > 0 && !peer.isEnded; steps--) {
       peer.reads = peer.isPaused || this.#below(4) > 0;
@@ -109,7 +109,7 @@ class WireCase {
       const at = this.#below(1_000);
       return messageOf(pattern.subarray(at, at + this.#pick(this.#below(4) === 0 ? lengths : lengths.slice(0, 5))));
     });
-    const windows = { sendWindow: windowBytesFirst, receiveWindow: this.#firstWindow };
+    const windows = { sendWindow: initialWindowBytes, receiveWindow: this.#firstWindow };
     this.#streams.push({
       id,
       bytes: Buffer.concat(messages),

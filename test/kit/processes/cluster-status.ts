@@ -13,7 +13,7 @@ export function isConverged(statuses: readonly Status[]): boolean {
 }
 
 /** Asks members for `Cluster.Status`, each over one kept connection. Close it when done. */
-export class StatusAsker {
+export class StatusClient {
   readonly #calls = new GrpcCalls();
 
   /** undefined where the member does not answer in time. */

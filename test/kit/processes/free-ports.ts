@@ -30,7 +30,7 @@ async function claim(port: number): Promise<boolean> {
 }
 
 /** The first of so many free ports in a row on 127.0.0.1. Nobody else gets them while this process lives. */
-export async function freeRow(count: number): Promise<number> {
+export async function freePortRange(count: number): Promise<number> {
   for (;;) {
     const first = randomInt(portLeast, portLeast + portCount - count + 1);
     const claimed = await Promise.all(Array.from({ length: count }, (_, i) => claim(first + i)));
@@ -40,5 +40,5 @@ export async function freeRow(count: number): Promise<number> {
 
 /** Free ports of 127.0.0.1. Nobody else gets them while this process lives. */
 export function freePorts(count: number): Promise<number[]> {
-  return Promise.all(Array.from({ length: count }, () => freeRow(1)));
+  return Promise.all(Array.from({ length: count }, () => freePortRange(1)));
 }

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { isConverged, type Status, StatusAsker } from './cluster-status.ts';
+import { isConverged, type Status, StatusClient } from './cluster-status.ts';
 import { freePorts } from './free-ports.ts';
 
 /** One member as the scripts run it: ports on 127.0.0.1, a directory, a log file. */
@@ -60,7 +60,7 @@ process.on('exit', () => {
 });
 
 /** Kills the child when this process exits. */
-export function endsWithUs(child: ChildProcess): void {
+export function killOnExit(child: ChildProcess): void {
   living.add(child);
   child.once('exit', () => living.delete(child));
 }
@@ -71,7 +71,7 @@ export class ProcessCluster {
   readonly #options: ProcessClusterOptions;
   readonly #directory: string;
   readonly #processes = new Map<string, ChildProcess>();
-  readonly #status = new StatusAsker();
+  readonly #status = new StatusClient();
 
   constructor(options: ProcessClusterOptions) {
     this.#members = [...options.members];
@@ -141,7 +141,7 @@ export class ProcessCluster {
     const child = spawn(...command, { stdio: ['ignore', log, log], cwd, detached });
     closeSync(log);
     this.#processes.set(id, child);
-    endsWithUs(child);
+    killOnExit(child);
     child.once('exit', (code, signal) => {
       if (this.#processes.get(id) === child) this.#processes.delete(id);
       this.#options.onExit?.(id, code, signal);
@@ -243,7 +243,7 @@ export class ProcessCluster {
     } catch (error) {
       const started = this.members.filter(({ id }) => existsSync(this.logFileOf(id)));
       const lines = started.map(({ id }) => `\n${id}${this.isRunning(id) ? '' : ' (ended)'}: ${this.logTail(id, 1)}`);
-      throw error instanceof WaitedInVain ? new WaitedInVain(error.message + lines.join('')) : error;
+      throw error instanceof WaitTimeoutError ? new WaitTimeoutError(error.message + lines.join('')) : error;
     }
   }
 
@@ -290,15 +290,15 @@ export class ProcessCluster {
 }
 
 /** A wait timed out. During cluster recovery, this counts as a violation. */
-export class WaitedInVain extends Error {}
+export class WaitTimeoutError extends Error {}
 
-/** Polls until `look` gives something. @throws WaitedInVain naming what was waited for. */
+/** Polls until `look` gives something. @throws WaitTimeoutError naming what was waited for. */
 export async function waitFor<T>(what: string, timeoutMs: number, look: () => Promise<T | undefined>): Promise<T> {
   const deadlineMs = performance.now() + timeoutMs;
   for (;;) {
     const found = await look();
     if (found !== undefined) return found;
-    if (performance.now() > deadlineMs) throw new WaitedInVain(`waited ${timeoutMs} ms in vain for ${what}`);
+    if (performance.now() > deadlineMs) throw new WaitTimeoutError(`waited ${timeoutMs} ms in vain for ${what}`);
     await sleep(20);
   }
 }

@@ -13,7 +13,7 @@ export interface Call {
   readonly only?: readonly string[];
 }
 
-export interface Answer {
+export interface RecordedResponse {
   readonly status: number;
   /** The value of `X-Consul-Index`. */
   readonly index?: number;
@@ -24,7 +24,7 @@ export interface Answer {
 }
 
 export interface RecordedCall extends Call {
-  readonly answer: Answer;
+  readonly answer: RecordedResponse;
 }
 
 const shownHeaders = ['content-type', 'x-cache'];
@@ -33,9 +33,9 @@ const jsonType = 'application/json';
 const duringMs = 150;
 
 /** Makes the calls one after the other. */
-export async function play(url: string, calls: readonly Call[]): Promise<readonly Answer[]> {
-  const answers: Answer[] = [];
-  const named = new Map<string, Answer>();
+export async function play(url: string, calls: readonly Call[]): Promise<readonly RecordedResponse[]> {
+  const answers: RecordedResponse[] = [];
+  const named = new Map<string, RecordedResponse>();
   for (const call of calls) {
     const waiting = send(url, call, named);
     if (call.during !== undefined) {
@@ -49,7 +49,7 @@ export async function play(url: string, calls: readonly Call[]): Promise<readonl
   return answers;
 }
 
-async function send(url: string, call: Call, named: ReadonlyMap<string, Answer>): Promise<Answer> {
+async function send(url: string, call: Call, named: ReadonlyMap<string, RecordedResponse>): Promise<RecordedResponse> {
   const [method = '', path = ''] = filled(call.call, named).split(' ');
   const text = typeof call.send === 'string' ? call.send : JSON.stringify(call.send);
   const init = text === undefined ? { method } : { method, body: filled(text, named) };
@@ -72,7 +72,7 @@ async function send(url: string, call: Call, named: ReadonlyMap<string, Answer>)
   };
 }
 
-function filled(text: string, named: ReadonlyMap<string, Answer>): string {
+function filled(text: string, named: ReadonlyMap<string, RecordedResponse>): string {
   return text.replaceAll(/\{(\w+)\.([\w.]+)\}/g, (_, name: string, path: string) => {
     const answer = named.get(name);
     const value = path === 'index' ? answer?.index : path.split('.').reduce(partOf, answer?.body);

@@ -1,4 +1,4 @@
-import type { Answer, RecordedCall } from './recorded-calls.ts';
+import type { RecordedResponse, RecordedCall } from './recorded-calls.ts';
 
 /** An intentional difference from the recording. */
 export interface Wanted {
@@ -42,13 +42,13 @@ export class Comparison {
   }
 
   /** Returns the unintended differences. */
-  differences({ answer, call }: RecordedCall, ours: Answer): readonly string[] {
+  differences({ answer, call }: RecordedCall, ours: RecordedResponse): readonly string[] {
     return [...this.#all(call, answer, ours)]
       .filter(({ at }) => !this.#isWanted(call, at))
       .map((each) => `${call}: ${each.at}: ${textOf(each.recorded)} was recorded, ${textOf(each.ours)} came`);
   }
 
-  *#all(call: string, recorded: Answer, ours: Answer): Generator<Difference, void, undefined> {
+  *#all(call: string, recorded: RecordedResponse, ours: RecordedResponse): Generator<Difference, void, undefined> {
     // If the status differs, skip the other comparisons.
     if (recorded.status !== ours.status)
       return yield { at: `status ${ours.status} for ${recorded.status}`, recorded: recorded.body, ours: ours.body };

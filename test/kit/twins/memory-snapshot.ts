@@ -1,6 +1,6 @@
 import { type Lane, type MemoryNetwork, type Station } from './memory-network.ts';
 import type { OutgoingSnapshot } from '../../../src/core/transport/peer-wire.ts';
-import { PeerRefusal } from '../../../src/core/transport/peer-refusal.ts';
+import { PeerRejection } from '../../../src/core/transport/peer-rejection.ts';
 
 /** The limit on chunks in flight. */
 const windowChunks = 4;
@@ -73,7 +73,7 @@ export class MemorySnapshot implements OutgoingSnapshot {
     this.taker.acceptor.snapshot(this.#chunks).then(
       (answer) => this.#back.post('answer', answer, () => this.#ended(() => this.#succeed(answer))),
       (error: unknown) => {
-        if (!(error instanceof PeerRefusal)) return crash(error);
+        if (!(error instanceof PeerRejection)) return crash(error);
         this.#back.post('answer', nothing, () => this.#ended(() => this.#fail(new Error(error.message))));
       },
     );

@@ -6,7 +6,7 @@ import type { Disk } from '../../../src/core/storage/disk/disk.ts';
 import { MemoryStateMedium } from './memory-state-medium.ts';
 import { MemoryStagedState, MemoryStateStore } from './memory-state-store.ts';
 import type { StateEngine, UnsealedState } from '../../../src/core/storage/state/state-engine.ts';
-import type { StateMark, StateStore } from '../../../src/core/storage/state/state-store.ts';
+import type { StateCheckpoint, StateStore } from '../../../src/core/storage/state/state-store.ts';
 
 export interface MemoryStateEngineOptions {
   /** Holds the directories, with a file CURRENT in each; the pairs are kept beside it. */
@@ -77,7 +77,7 @@ export class MemoryStateEngine implements StateEngine {
     return next;
   }
 
-  async #seal(path: string, staged: MemoryStagedState, mark: StateMark): Promise<void> {
+  async #seal(path: string, staged: MemoryStagedState, mark: StateCheckpoint): Promise<void> {
     await staged.seal(mark);
     await this.#disk.writeWhole(`${path}/CURRENT`, Buffer.from('MANIFEST-000001\n'));
     await this.#disk.syncDirectory(path);

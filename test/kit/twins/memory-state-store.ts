@@ -4,16 +4,26 @@ import { StorageError } from '../../../src/base/errors.ts';
 import { FailStop } from '../../../src/core/storage/disk/fail-stop.ts';
 import type { StoredPair, StoredWrite } from './memory-state-medium.ts';
 import { MemoryStateMedium } from './memory-state-medium.ts';
-import { firstStateKey, markKey, openValue, sealValue } from '../../../src/core/storage/state/state-envelope.ts';
+import {
+  firstStateKey,
+  checkpointKey,
+  decodeEnvelope,
+  encodeEnvelope,
+} from '../../../src/core/storage/state/state-envelope.ts';
 import {
   assertFollows,
-  assertStateMark,
-  decodeStateMark,
-  emptyStateMark,
-  encodeStateMark,
-} from '../../../src/core/storage/state/state-mark.ts';
+  assertStateCheckpoint,
+  decodeStateCheckpoint,
+  emptyStateCheckpoint,
+  encodeStateCheckpoint,
+} from '../../../src/core/storage/state/state-checkpoint.ts';
 import { takeInSlices } from '../../../src/core/storage/state/state-slices.ts';
-import type { StateChange, StateMark, StateSnapshot, StateStore } from '../../../src/core/storage/state/state-store.ts';
+import type {
+  StateChange,
+  StateCheckpoint,
+  StateSnapshot,
+  StateStore,
+} from '../../../src/core/storage/state/state-store.ts';
 
 /**
  * An in-memory fake of LevelStateStore, with the same envelopes and errors. Also the store of a member without a
@@ -24,10 +34,10 @@ export class MemoryStateStore implements StateStore {
   readonly #medium: MemoryStateMedium;
   readonly #clock: Clock;
   readonly #stop: FailStop;
-  #mark: StateMark;
+  #mark: StateCheckpoint;
   #flushing: Promise<void> | undefined;
 
-  private constructor(file: string, medium: MemoryStateMedium, clock: Clock, mark: StateMark) {
+  private constructor(file: string, medium: MemoryStateMedium, clock: Clock, mark: StateCheckpoint) {
     this.#file = file;
     this.#medium = medium;
     this.#clock = clock;
@@ -38,22 +48,22 @@ export class MemoryStateStore implements StateStore {
   /** An empty state that nobody else can open. */
   static empty(clock: Clock): MemoryStateStore {
     const medium = new MemoryStateMedium('memory', false);
-    medium.write([markWrite(emptyStateMark)], true);
+    medium.write([markWrite(emptyStateCheckpoint)], true);
     return MemoryStateStore.open('memory', medium, clock);
   }
 
   /** @throws StorageError 'damaged' as LevelStateStore.open. */
   static open(file: string, medium: MemoryStateMedium, clock: Clock): MemoryStateStore {
     medium.reopen();
-    const sealed = medium.get(markKey);
+    const sealed = medium.get(checkpointKey);
     if (sealed === undefined)
       throw new StorageError('damaged', file, 'has lost its checkpoint, and possibly other records');
-    const mark = decodeStateMark(openValue(markKey, sealed, file));
+    const mark = decodeStateCheckpoint(decodeEnvelope(checkpointKey, sealed, file));
     if (mark === undefined) throw new StorageError('damaged', file, 'its checkpoint cannot be read by this version');
     return new MemoryStateStore(file, medium, clock, mark);
   }
 
-  get mark(): StateMark {
+  get mark(): StateCheckpoint {
     return this.#mark;
   }
 
@@ -62,7 +72,7 @@ export class MemoryStateStore implements StateStore {
     return this.#stop.guardEach(readPairs(view, this.#file, this.#clock, batchMax));
   }
 
-  async flush(changes: Iterable<StateChange>, mark: StateMark): Promise<void> {
+  async flush(changes: Iterable<StateChange>, mark: StateCheckpoint): Promise<void> {
     this.#stop.check();
     assert(this.#flushing === undefined, 'flush of a state store while another is under way');
     this.#flushing = this.#stop.guard(async () => {
@@ -102,11 +112,11 @@ export class MemoryStateStore implements StateStore {
 }
 
 class MemoryStateSnapshot implements StateSnapshot {
-  readonly mark: StateMark;
+  readonly mark: StateCheckpoint;
   readonly #read: (batchMax: number) => AsyncIterable<readonly StateChange[]>;
   #closed = false;
 
-  constructor(mark: StateMark, read: (batchMax: number) => AsyncIterable<readonly StateChange[]>) {
+  constructor(mark: StateCheckpoint, read: (batchMax: number) => AsyncIterable<readonly StateChange[]>) {
     this.mark = mark;
     this.#read = read;
   }
@@ -137,9 +147,9 @@ export class MemoryStagedState {
     return this.#stop.guard(async () => this.#medium.write(await gather(changes, this.#clock), false));
   }
 
-  seal(mark: StateMark): Promise<void> {
+  seal(mark: StateCheckpoint): Promise<void> {
     return this.#stop.guard(async () => {
-      assertStateMark(mark);
+      assertStateCheckpoint(mark);
       this.#medium.write([markWrite(mark)], true);
       this.#medium.syncAll();
     });
@@ -158,8 +168,8 @@ async function gather(changes: Iterable<StateChange>, clock: Clock): Promise<Sto
   return writes;
 }
 
-function markWrite(mark: StateMark): StoredWrite {
-  return { key: markKey, sealed: sealValue(markKey, encodeStateMark(mark)) };
+function markWrite(mark: StateCheckpoint): StoredWrite {
+  return { key: checkpointKey, sealed: encodeEnvelope(checkpointKey, encodeStateCheckpoint(mark)) };
 }
 
 async function* readPairs(
@@ -175,6 +185,6 @@ async function* readPairs(
     yield pairs
       .slice(start, start + batchMax)
       // Copied, since the receiver owns what it gets.
-      .map(({ key, sealed }) => ({ key: key.toString(), value: Buffer.from(openValue(key, sealed, file)) }));
+      .map(({ key, sealed }) => ({ key: key.toString(), value: Buffer.from(decodeEnvelope(key, sealed, file)) }));
   }
 }

@@ -11,7 +11,7 @@ import type {
   PeerWire,
   WireAcceptor,
 } from '../../../src/core/transport/peer-wire.ts';
-import { PeerRefusal } from '../../../src/core/transport/peer-refusal.ts';
+import { PeerRejection } from '../../../src/core/transport/peer-rejection.ts';
 import type { ProbeResult } from '../../../src/core/transport/types.ts';
 
 export interface MemoryTransportOptions extends PeerTransportOptions {
@@ -113,7 +113,7 @@ class MemoryWire implements PeerWire {
           const bytes = taker.acceptor.form(request);
           answer(bytes, () => resolve(bytes));
         } catch (error) {
-          if (!(error instanceof PeerRefusal)) throw error;
+          if (!(error instanceof PeerRejection)) throw error;
           answer(nothing, () => reject(new Error(error.message)));
         }
       });

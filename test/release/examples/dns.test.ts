@@ -9,7 +9,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { runCommand } from '../../kit/processes/command.ts';
 import { freePorts } from '../../kit/processes/free-ports.ts';
-import { endsWithUs, planMember, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { killOnExit, planMember, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
 import { root } from '../../kit/project/project.ts';
 import { stepMs } from './example-cluster.ts';
 
@@ -37,7 +37,7 @@ it('dig, Node and dnsmasq get right answers for 0, 1, 50 and 5,000 instances', a
   writeFileSync(file, readFileSync(join(root, 'examples/mesh/dns/dnsmasq.conf'), 'utf8').replace('7453', `${dns}`));
   const alone = ['--no-daemon', '--no-resolv', '--bind-interfaces', '--listen-address=127.0.0.1'];
   const dnsmasq = spawn('dnsmasq', [...alone, `--port=${forwarder}`, `--conf-file=${file}`], { stdio: 'ignore' });
-  endsWithUs(dnsmasq);
+  killOnExit(dnsmasq);
   onTestFinished(async () => {
     dnsmasq.kill('SIGKILL');
     client.close();

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { ServerCredentials } from '@grpc/grpc-js';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
-import { issue, newAuthority } from '../../../src/cli/serve/authority.ts';
+import { issue, createCa } from '../../../src/cli/serve/certificate-authority.ts';
 import { planMembers, sleep } from '../../kit/processes/process-cluster.ts';
 import { makeTls } from '../../kit/processes/tls-cluster.ts';
 import { stepMs } from './example-cluster.ts';
@@ -99,7 +99,7 @@ it('callers use the secrets that a service names, and check its name', async () 
   copyFileSync(files.ROLLCALL_CA, at('registry-ca.crt'));
   copyFileSync(files.ROLLCALL_CERTIFICATE, at('registry-client.crt'));
   copyFileSync(files.ROLLCALL_KEY, at('registry-client.key'));
-  const authority = await newAuthority('services', Date.now());
+  const authority = await createCa('services', Date.now());
   writeFileSync(at('services-ca.crt'), authority.certificate);
   const certify = async (name: string) => {
     const made = await issue(authority, {

@@ -10,7 +10,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, 
 import { type Architecture, canHoldProgram, makeExecutable } from '../../../scripts/release/executable.ts';
 import { freePorts } from '../../kit/processes/free-ports.ts';
 import { fillLarge } from '../../kit/processes/large-state.ts';
-import { endsWithUs, planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
+import { killOnExit, planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
 import { makeTls } from '../../kit/processes/tls-cluster.ts';
 import { readText, root } from '../../kit/project/project.ts';
 import { soon } from '../../kit/support/remote/places.ts';
@@ -28,7 +28,7 @@ async function rollcall(...args: readonly string[]): Promise<string> {
 /** Runs until the test ends. */
 function start(args: readonly string[], more: NodeJS.ProcessEnv = {}) {
   const child = spawn(file, args, { env: { ...env, ...more }, cwd: directory, stdio: ['ignore', 'pipe', 'ignore'] });
-  endsWithUs(child);
+  killOnExit(child);
   const running = { output: '', child, ended: once(child, 'exit') };
   child.stdout.on('data', (part: Buffer) => (running.output += String(part)));
   onTestFinished(async () => void (child.kill(), await running.ended));

@@ -13,7 +13,7 @@ import { EtcdSource } from '../../../src/sync/registries/etcd-source.ts';
 import { curatorLayout, dubboLayout } from '../../../src/sync/registries/zookeeper-layouts.ts';
 import { ZooKeeperSource } from '../../../src/sync/registries/zookeeper-source.ts';
 import { freePorts } from '../../kit/processes/free-ports.ts';
-import { endsWithUs } from '../../kit/processes/process-cluster.ts';
+import { killOnExit } from '../../kit/processes/process-cluster.ts';
 import { follow, linesOf, remoteOf } from '../../kit/support/sync/helpers.ts';
 
 /** Resolves when the port accepts connections. */
@@ -21,7 +21,7 @@ async function start(program: string, port: number, argsIn: (directory: string) 
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-sync-'));
   const server = spawn(program, argsIn(directory), { stdio: 'ignore' });
   const ended = once(server, 'exit');
-  endsWithUs(server);
+  killOnExit(server);
   onTestFinished(async () => {
     server.kill('SIGKILL');
     await ended;

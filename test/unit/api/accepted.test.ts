@@ -1,7 +1,7 @@
 // Any input that the parsers accept must fit into a command: the state machine asserts its own limits, and a failed
 // assertion ends the member. Both get the same inputs here, so that they cannot drift apart.
 import { describe, expect, it } from 'vitest';
-import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 import { toOperations } from '../../../src/registry/api/sessions/session-operations.ts';
 import { parseSession } from '../../../src/registry/api/sessions/parse-session.ts';
 import {
@@ -16,7 +16,7 @@ import { RollcallError } from '../../../src/base/errors.ts';
 import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { decodeCommand, encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
-import { commandBounds } from '../../../src/core/state-machine/codecs/command-shapes.ts';
+import { commandLimits } from '../../../src/core/state-machine/codecs/command-shapes.ts';
 import type { Command, CommandBody } from '../../../src/core/state-machine/types.ts';
 import { plainEndpoint } from '../../kit/support/api/requests.ts';
 
@@ -201,13 +201,13 @@ describe('the state machine accepts every number that the parsers accept', () =>
   });
 
   it('and the largest spec fits', () => {
-    expect(apiBounds.specBytesMax).toBeLessThanOrEqual(commandBounds.specBytesMax);
+    expect(apiLimits.specBytesMax).toBeLessThanOrEqual(commandLimits.specBytesMax);
     const plain = v1.InstanceSpec.encode(instance).finish();
     const filler = new WireWriter()
-      .bytesPresent(100, new Uint8Array(apiBounds.specBytesMax - plain.length - 5))
+      .bytesPresent(100, new Uint8Array(apiLimits.specBytesMax - plain.length - 5))
       .finish();
     const spec = Buffer.concat([plain, filler]);
-    expect(spec.length).toBe(apiBounds.specBytesMax);
+    expect(spec.length).toBe(apiLimits.specBytesMax);
     const request = new WireWriter().bytesPresent(1, spec).boolPresent(4, true).finish();
     expect(outcome(() => registerCommand(request))).toBe('taken');
   });

@@ -10,7 +10,7 @@ import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import type { Replica } from '../../../src/core/replica/types.ts';
 import {
-  accessBounds,
+  accessTableLimits,
   type AccessCommand,
   accessTableName,
   encodeAccessCommand,
@@ -126,7 +126,7 @@ describe('a renewed token', () => {
     const renew = (i: number): Promise<number> =>
       api.createToken({ ...request, renew: i > 1, hash: hashOf(i) }, caller);
     await expect(renew(2)).rejects.toMatchObject({ reason: 'INVALID_FIELD', field: 'name' });
-    for (let i = 1; i <= accessBounds.tokensOfNameMax; i++) await renew(i);
+    for (let i = 1; i <= accessTableLimits.tokensOfNameMax; i++) await renew(i);
     await expect(renew(99)).rejects.toThrow('has 10 valid tokens, the limit');
     const older = setUp({ level: 7 }).api;
     await older.createToken({ ...request, renew: false, hash: hashOf(1) }, caller);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Admission, type CallKind } from '../../../src/registry/api/admission.ts';
-import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 
 const somebody = { actor: 'anonymous' };
 
@@ -31,7 +31,7 @@ describe('concurrent calls on a member', () => {
     await expect(refused).rejects.toThrow('this member already handles 50 calls of cert:web, the maximum');
     expect(await admission.run('read', { actor: 'cert:db' }, async () => 2)).toBe(2);
     expect(fill(admission, 'read', somebody)).toBe(50);
-    const { callsPerIdentityMax } = apiBounds;
+    const { callsPerIdentityMax } = apiLimits;
     expect(fill(new Admission({ callsPerIdentityMax }), 'read', web)).toBe(callsPerIdentityMax);
   });
 });

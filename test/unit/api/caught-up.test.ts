@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { parseDrain } from '../../../src/registry/api/traffic/parse-traffic.ts';
-import type { DrainAnswer } from '../../../src/registry/api/traffic/traffic-types.ts';
+import type { DrainResponse } from '../../../src/registry/api/traffic/traffic-types.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { peerStatus } from '../../kit/doubles/replica-double.ts';
 import { caller, TrafficDouble } from '../../kit/doubles/traffic-double.ts';
 
 const { v1 } = rollcall;
 
-function drain({ api }: TrafficDouble): Promise<DrainAnswer> {
+function drain({ api }: TrafficDouble): Promise<DrainResponse> {
   return api.drain(parseDrain(v1.DrainRequest.encode({ service: 'web', selector: { all: true } }).finish()), caller);
 }
 

@@ -1,10 +1,10 @@
 import { describe, expect, it, vi } from 'vitest';
-import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 import type { ConfigBatch } from '../../../src/registry/api/config/config-types.ts';
 import { must } from '../../../src/base/assert.ts';
 import { ConfigDouble } from '../../kit/doubles/config-double.ts';
 
-const { configWatchAgeMsMax, configWatchPartBytesMax } = apiBounds;
+const { configWatchAgeMsMax, configWatchPartBytesMax } = apiLimits;
 const second = 1_000;
 
 async function next(double: ConfigDouble, watch: AsyncGenerator<ConfigBatch, void>): Promise<ConfigBatch> {

@@ -1,10 +1,10 @@
 // Pagination of a filtered Discover: short pages, empty pages and the scan limit.
 import { describe, expect, it } from 'vitest';
 import { Admission } from '../../../src/registry/api/admission.ts';
-import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 import { parseDiscover } from '../../../src/registry/api/registry/parse-reads.ts';
 import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
-import type { DiscoverAnswer } from '../../../src/registry/api/types.ts';
+import type { DiscoverResponse } from '../../../src/registry/api/types.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import type { BatchItem } from '../../../src/core/state-machine/types.ts';
@@ -13,7 +13,7 @@ import { plainEndpoint } from '../../kit/support/api/requests.ts';
 
 const { v1 } = rollcall;
 const caller = { actor: 'anonymous', origin: '127.0.0.1:9' };
-const scanMax = apiBounds.discoverScanViewsMax;
+const scanMax = apiLimits.discoverScanViewsMax;
 
 class Harness {
   readonly replica = new ReplicaDouble();
@@ -40,12 +40,12 @@ class Harness {
     }
   }
 
-  discover(rest: rollcall.v1.DiscoverRequest.$Properties): Promise<DiscoverAnswer> {
+  discover(rest: rollcall.v1.DiscoverRequest.$Properties): Promise<DiscoverResponse> {
     return this.api.discover(parseDiscover(v1.DiscoverRequest.encode({ service: 'cart', ...rest }).finish()), caller);
   }
 
-  async pages(rest: rollcall.v1.DiscoverRequest.$Properties): Promise<readonly DiscoverAnswer[]> {
-    const pages: DiscoverAnswer[] = [];
+  async pages(rest: rollcall.v1.DiscoverRequest.$Properties): Promise<readonly DiscoverResponse[]> {
+    const pages: DiscoverResponse[] = [];
     let pageToken = '';
     do {
       const page = await this.discover({ ...rest, pageToken });
@@ -56,7 +56,7 @@ class Harness {
   }
 }
 
-function idsOf(pages: readonly DiscoverAnswer[]): string[] {
+function idsOf(pages: readonly DiscoverResponse[]): string[] {
   return pages.flatMap((page) => page.views.map((view) => v1.InstanceView.decode(view).spec?.id ?? ''));
 }
 
@@ -96,15 +96,15 @@ describe('a discover with a filter', () => {
   it('keeps a page below 4 MiB', async () => {
     const h = new Harness();
     h.fill(1_400, 2, 8_000);
-    const bytesOf = (page: DiscoverAnswer | undefined): number =>
+    const bytesOf = (page: DiscoverResponse | undefined): number =>
       page?.views.reduce((sum, view) => sum + view.length + 4, 0) ?? 0;
     const some = await h.pages({ filter: blue });
     expect(idsOf(some)).toEqual(expectedIds(1_400, 2));
     // All scanned instances count, matching or not, because they determine the cost of the page.
-    expect(some.map((page) => Math.round((10 * bytesOf(page)) / apiBounds.pageBytesMax))).toEqual([5, 5, 4]);
+    expect(some.map((page) => Math.round((10 * bytesOf(page)) / apiLimits.pageBytesMax))).toEqual([5, 5, 4]);
     const whole = await h.discover({ filter: { metadata: [{ key: 'text', operator: 3 }] } });
-    expect(bytesOf(whole)).toBeLessThan(apiBounds.pageBytesMax - 1_000);
-    expect(bytesOf(whole)).toBeGreaterThan(apiBounds.pageBytesMax * 0.9);
+    expect(bytesOf(whole)).toBeLessThan(apiLimits.pageBytesMax - 1_000);
+    expect(bytesOf(whole)).toBeGreaterThan(apiLimits.pageBytesMax * 0.9);
   });
 
   it('reports whether the service is known, even if nothing matches', async () => {

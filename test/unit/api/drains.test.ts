@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 import { permissions } from '../../../src/registry/api/methods/all.ts';
 import {
   parseDrain,
@@ -7,7 +7,7 @@ import {
   parseResolve,
   parseUndrain,
 } from '../../../src/registry/api/traffic/parse-traffic.ts';
-import type { DrainAnswer, UndrainAnswer } from '../../../src/registry/api/traffic/traffic-types.ts';
+import type { DrainResponse, UndrainResponse } from '../../../src/registry/api/traffic/traffic-types.ts';
 import { Access, type AccessChange } from '../../../src/registry/auth/access.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { drainTableName, encodeDrainCommand } from '../../../src/core/state-machine/tables/drain-table.ts';
@@ -16,11 +16,11 @@ import { caller, TrafficDouble } from '../../kit/doubles/traffic-double.ts';
 
 const { v1 } = rollcall;
 
-function drain(double: TrafficDouble, wish: rollcall.v1.DrainRequest.$Properties): Promise<DrainAnswer> {
+function drain(double: TrafficDouble, wish: rollcall.v1.DrainRequest.$Properties): Promise<DrainResponse> {
   return double.api.drain(parseDrain(v1.DrainRequest.encode({ service: 'web', ...wish }).finish()), caller);
 }
 
-function undrain(double: TrafficDouble, wish: rollcall.v1.UndrainRequest.$Properties): Promise<UndrainAnswer> {
+function undrain(double: TrafficDouble, wish: rollcall.v1.UndrainRequest.$Properties): Promise<UndrainResponse> {
   return double.api.undrain(parseUndrain(v1.UndrainRequest.encode({ service: 'web', ...wish }).finish()), caller);
 }
 
@@ -118,7 +118,7 @@ describe('a drain', () => {
   it('is rejected above drainsMax, unless it replaces an existing one', async () => {
     const double = filled();
     const nth = (i: number) => drain(double, { selector: { id: `i${i}` } });
-    for (let i = 1; i < apiBounds.drainsMax; i++) {
+    for (let i = 1; i < apiLimits.drainsMax; i++) {
       const selector = { kind: 'id', value: `i${i}` } as const;
       const drained = {
         kind: 'put',
@@ -136,10 +136,10 @@ describe('a drain', () => {
       });
     }
     await nth(0);
-    await expect(nth(apiBounds.drainsMax)).rejects.toThrow('selector: would exceed the limit of 1000 drains');
+    await expect(nth(apiLimits.drainsMax)).rejects.toThrow('selector: would exceed the limit of 1000 drains');
     await nth(0);
     await undrain(double, { selector: { id: 'i0' } });
-    await nth(apiBounds.drainsMax);
+    await nth(apiLimits.drainsMax);
   });
 
   it('needs feature level 6', async () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 import { parseListPolicies, parseSetPolicy } from '../../../src/registry/api/traffic/parse-policies.ts';
 import { parseResolve } from '../../../src/registry/api/traffic/parse-traffic.ts';
 import { countOverdueRoutes } from '../../../src/registry/api/traffic/policies.ts';
@@ -90,7 +90,7 @@ describe('a route', () => {
     await route(double, { v2: 10 });
     const timeMs = (await list(double, {})).policies[0]?.timeMs ?? 0;
     const overdue = (ms: number): number => countOverdueRoutes(double.replica.state, timeMs + ms);
-    expect([overdue(apiBounds.routeReviewMsDefault), overdue(apiBounds.routeReviewMsDefault + 1)]).toEqual([0, 1]);
+    expect([overdue(apiLimits.routeReviewMsDefault), overdue(apiLimits.routeReviewMsDefault + 1)]).toEqual([0, 1]);
   });
 
   it.each<[rollcall.v1.SetPolicyRequest.$Properties, string]>([
@@ -123,12 +123,12 @@ describe('a route', () => {
 
 it('the history lists changes and removals with their authors, newest first', async () => {
   const double = filled();
-  for (let i = 0; i < apiBounds.policyHistoryMax; i++) await route(double, { v2: i });
+  for (let i = 0; i < apiLimits.policyHistoryMax; i++) await route(double, { v2: i });
   await route(double, { v9: 1 }, 'other');
   await set(double, { tls: { trust: 'ca' } });
   await set(double, { tls: {}, reason: 'no more' });
   const { policies } = await list(double, { service: 'web', history: true });
-  expect(policies).toHaveLength(apiBounds.policyHistoryMax);
+  expect(policies).toHaveLength(apiLimits.policyHistoryMax);
   expect(policies.slice(0, 3)).toMatchObject([
     { policy: { trust: '' }, identity: 'cert:op', reason: 'no more' },
     { policy: { trust: 'ca' } },
@@ -140,13 +140,13 @@ it('the history lists changes and removals with their authors, newest first', as
 it('the policy limit lets even the largest policies fit in one response', async () => {
   const double = filled();
   const shares = Array.from({ length: 8 }, (_, i) => ({
-    version: `${i}`.repeat(apiBounds.versionBytesMax),
+    version: `${i}`.repeat(apiLimits.versionBytesMax),
     percent: 1,
   }));
   const largest = { namespace: 'n'.repeat(128), reason: 'r'.repeat(256), route: { shares } };
-  for (let i = 0; i < apiBounds.policiesMax; i++) await set(double, { ...largest, service: `${i}`.padEnd(128, 's') });
+  for (let i = 0; i < apiLimits.policiesMax; i++) await set(double, { ...largest, service: `${i}`.padEnd(128, 's') });
   await expect(route(double, { v2: 1 })).rejects.toThrow('exceed the limit of 1000 policies');
   expect(await set(double, { ...largest, service: '0'.padEnd(128, 's') })).toMatchObject({ existed: true });
   const response = await responseOf('ListPolicies', { traffic: { listPolicies: () => list(double, {}) } });
-  expect(response.length).toBeLessThan(apiBounds.pageBytesMax);
+  expect(response.length).toBeLessThan(apiLimits.pageBytesMax);
 });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Admission } from '../../../src/registry/api/admission.ts';
-import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 import { ReplicaClusterApi } from '../../../src/registry/api/cluster/cluster-api.ts';
 import { decodePageToken, encodePageToken } from '../../../src/registry/api/registry/page-token.ts';
 import { checkSpec } from '../../../src/registry/api/registry/parse-spec.ts';
@@ -211,8 +211,8 @@ describe('reads', () => {
     for (let i = 0; i < 700; i++) await api.register(register(`i${i}`, {}, 'x'.repeat(8_000)), caller);
     const first = await api.discover(discover, caller);
     const bytes = first.views.reduce((sum, view) => sum + view.length + 4, 0);
-    expect(bytes).toBeLessThan(apiBounds.pageBytesMax - 1_000);
-    expect(bytes).toBeGreaterThan(apiBounds.pageBytesMax * 0.9);
+    expect(bytes).toBeLessThan(apiLimits.pageBytesMax - 1_000);
+    expect(bytes).toBeGreaterThan(apiLimits.pageBytesMax * 0.9);
     const second = await api.discover({ ...discover, pageToken: first.nextPageToken }, caller);
     expect(first.views.length + second.views.length).toBe(700);
     expect(second.nextPageToken).toBe('');
@@ -261,7 +261,7 @@ describe('reads', () => {
     } as const;
     const last = 'i'.repeat(256);
     const long = encodePageToken({ query: longest, firstRevision: Number.MAX_SAFE_INTEGER, last });
-    expect(long.length).toBeLessThanOrEqual(apiBounds.pageTokenBytesMax);
+    expect(long.length).toBeLessThanOrEqual(apiLimits.pageTokenBytesMax);
   });
 
   it('reject a token of a revision that the cluster never had', async () => {
@@ -285,9 +285,9 @@ describe('calls in flight', () => {
   it('are limited: excess calls get a retry hint until a slot is free', async () => {
     const { replica, api } = setUp();
     replica.held = [];
-    const calls = Array.from({ length: apiBounds.callsInFlightMax }, () => api.discover(discover, caller));
+    const calls = Array.from({ length: apiLimits.callsInFlightMax }, () => api.discover(discover, caller));
     const refused = await errorOf(api.discover(discover, caller));
-    expect([refused.reason, refused.retryAfterMs]).toEqual(['OVERLOADED', apiBounds.overloadedRetryAfterMs]);
+    expect([refused.reason, refused.retryAfterMs]).toEqual(['OVERLOADED', apiLimits.overloadedRetryAfterMs]);
     replica.release();
     expect((await Promise.all(calls)).length).toBe(2_048);
     replica.held = undefined;

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 import { ServiceSets, type SetQuery } from '../../../src/registry/api/traffic/service-sets.ts';
 import { compileFilter, matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { RegistryDriver } from '../../kit/doubles/registry-driver.ts';
@@ -76,10 +76,10 @@ describe('ServiceSets', () => {
     }
   });
 
-  it(`caches the ${apiBounds.decodedSetsMax} most recently used sets (decodedSetsMax)`, () => {
+  it(`caches the ${apiLimits.decodedSetsMax} most recently used sets (decodedSetsMax)`, () => {
     const driver = new RegistryDriver();
     const sets = new ServiceSets();
-    const { decodedSetsMax } = apiBounds;
+    const { decodedSetsMax } = apiLimits;
     driver.register('web', 'a');
     const nth = (i: number) => read(sets, driver, query('web', { matcher: { ...matchAll, key: `${i}` } })).set;
     const all = Array.from({ length: decodedSetsMax }, (_, i) => nth(i));
@@ -96,10 +96,10 @@ describe('ServiceSets', () => {
     const sets = new ServiceSets();
     for (let i = 0; i < 100; i++) driver.register('web', `i${i}`);
     const nth = (i: number) => read(sets, driver, query('web', { matcher: { ...matchAll, key: `${i}` } })).set;
-    const all = Array.from({ length: apiBounds.decodedInstancesMax / 100 }, (_, i) => nth(i));
-    expect(sets.instances).toBe(apiBounds.decodedInstancesMax);
+    const all = Array.from({ length: apiLimits.decodedInstancesMax / 100 }, (_, i) => nth(i));
+    expect(sets.instances).toBe(apiLimits.decodedInstancesMax);
     nth(all.length);
-    expect(sets.instances).toBe(apiBounds.decodedInstancesMax);
+    expect(sets.instances).toBe(apiLimits.decodedInstancesMax);
     expect(nth(1)).toBe(all[1]);
     expect(nth(0)).not.toBe(all[0]);
   });

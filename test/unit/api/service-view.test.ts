@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type ServiceQuestion, ServiceView } from '../../../src/registry/api/traffic/service-view.ts';
+import { type ServiceViewQuery, ServiceView } from '../../../src/registry/api/traffic/service-view.ts';
 import type { Access } from '../../../src/registry/auth/access.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { compileFilter, matchAll } from '../../../src/core/filter/compile-filter.ts';
@@ -10,7 +10,7 @@ import { RegistryDriver } from '../../kit/doubles/registry-driver.ts';
 const caller = { actor: 'cert:op' };
 const never = new AbortController().signal;
 
-function question(service: string, changes: Partial<ServiceQuestion> = {}): ServiceQuestion {
+function question(service: string, changes: Partial<ServiceViewQuery> = {}): ServiceViewQuery {
   return { namespace: 'default', service, endpoint: '', protocol: '', matcher: matchAll, ...changes };
 }
 
@@ -47,7 +47,7 @@ function viewed(historyRevisionsMax?: number, access?: Access) {
     await new Promise(setImmediate);
     return woken.splice(0);
   };
-  const follow = (name: string, asked: ServiceQuestion): void => {
+  const follow = (name: string, asked: ServiceViewQuery): void => {
     const { revision } = view.of(asked, caller);
     view.next(asked, revision, caller, never).then(
       () => woken.push(name),

@@ -2,7 +2,7 @@ import { SessionHub } from '../../../src/registry/api/sessions/session-hub.ts';
 import type {
   CheckedOperation,
   CheckedSpec,
-  SessionAnswer,
+  SessionResponse,
   SessionCall,
   SessionResult,
   SessionSink,
@@ -12,11 +12,11 @@ import { rollcall } from '../../../src/gen/rollcall.js';
 import type { InstanceName } from '../../../src/core/state-machine/types.ts';
 import { MemoryCluster, type MemoryClusterOptions } from '../../kit/doubles/memory-cluster.ts';
 
-type Answer<Kind extends SessionAnswer['kind']> = Extract<SessionAnswer, { readonly kind: Kind }>;
+type Answer<Kind extends SessionResponse['kind']> = Extract<SessionResponse, { readonly kind: Kind }>;
 
 /** One stream of a session, as its client sees it. */
 export class TestStream implements SessionSink {
-  readonly answers: SessionAnswer[] = [];
+  readonly answers: SessionResponse[] = [];
   readonly #cluster: MemoryCluster;
   call!: SessionCall;
   ended: { readonly error: RollcallError | undefined } | undefined;
@@ -25,7 +25,7 @@ export class TestStream implements SessionSink {
     this.#cluster = cluster;
   }
 
-  send(answer: SessionAnswer): void {
+  send(answer: SessionResponse): void {
     if (this.ended !== undefined) throw new Error('an answer behind the end');
     this.answers.push(answer);
   }
@@ -35,12 +35,12 @@ export class TestStream implements SessionSink {
     this.ended = { error };
   }
 
-  all<Kind extends SessionAnswer['kind']>(kind: Kind): Answer<Kind>[] {
+  all<Kind extends SessionResponse['kind']>(kind: Kind): Answer<Kind>[] {
     return this.answers.filter((answer): answer is Answer<Kind> => answer.kind === kind);
   }
 
   /** The first matching response of a kind. */
-  next<Kind extends SessionAnswer['kind']>(
+  next<Kind extends SessionResponse['kind']>(
     kind: Kind,
     fits: (answer: Answer<Kind>) => boolean = () => true,
   ): Promise<Answer<Kind>> {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 import { must } from '../../../src/base/assert.ts';
 import { nameOf, remove, restore, SessionCluster, start, update } from './session-cluster.ts';
 
@@ -35,7 +35,7 @@ describe('session streams', () => {
     const all = await SessionCluster.started();
     const { stream } = await all.open('a');
     for (let sequence = 1; sequence <= 3; sequence++) {
-      const operations = Array.from({ length: apiBounds.sessionOperationsMax }, (_, i) => start(`${sequence}-${i}`));
+      const operations = Array.from({ length: apiLimits.sessionOperationsMax }, (_, i) => start(`${sequence}-${i}`));
       stream.call.receive({ kind: 'write', sequence, operations });
     }
     // Writes sent before the half-close are applied first.
@@ -96,21 +96,21 @@ describe('session streams', () => {
   it('are rejected above the limit of the member', async () => {
     const all = await SessionCluster.started();
     const { stream } = await all.open('a');
-    for (let ping = 0; ping <= apiBounds.sessionPingsQueuedMax; ping++)
+    for (let ping = 0; ping <= apiLimits.sessionPingsQueuedMax; ping++)
       stream.call.receive({ kind: 'ping', pingId: 1 });
     expect(await stream.endReason()).toBe('OVERLOADED');
     const { stream: busy } = await all.open('a');
     expect(busy.call.full).toBe(false);
     let room = 0;
     busy.call.onRoom(() => room++);
-    for (let sequence = 1; sequence <= apiBounds.sessionWritesQueuedMax; sequence++) {
+    for (let sequence = 1; sequence <= apiLimits.sessionWritesQueuedMax; sequence++) {
       expect(busy.call.full).toBe(false);
       busy.call.receive({ kind: 'write', sequence, operations: [start(`w${sequence}`)] });
     }
     expect(busy.call.full).toBe(true);
     await all.cluster.until('room', () => (room > 0 ? true : undefined));
     expect(busy.call.full).toBe(false);
-    await busy.next('written', ({ sequence }) => sequence === apiBounds.sessionWritesQueuedMax);
+    await busy.next('written', ({ sequence }) => sequence === apiLimits.sessionWritesQueuedMax);
     await all.stop();
   });
 });

@@ -1,9 +1,9 @@
 // One session stream against a scripted replica: when it waits, and whether it cleans up.
 import { SeededRandom } from '../../../src/base/random.ts';
 import { describe, expect, it } from 'vitest';
-import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 import { SessionHub } from '../../../src/registry/api/sessions/session-hub.ts';
-import type { SessionAnswer, SessionCall, SessionMessage } from '../../../src/registry/api/types.ts';
+import type { SessionResponse, SessionCall, SessionMessage } from '../../../src/registry/api/types.ts';
 import { must } from '../../../src/base/assert.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import type { Command, CommandResult } from '../../../src/core/state-machine/types.ts';
@@ -17,7 +17,7 @@ async function settled(): Promise<void> {
 
 interface TestStream {
   readonly call: SessionCall;
-  readonly answers: SessionAnswer[];
+  readonly answers: SessionResponse[];
   /** The reason of the end, '' for one without an error; undefined: it goes on. */
   ended: string | undefined;
 }
@@ -35,10 +35,10 @@ class Harness {
   }
 
   open(sessionId = 0, attachment = 0, clusterId = ''): TestStream {
-    const answers: SessionAnswer[] = [];
+    const answers: SessionResponse[] = [];
     const stream: { -readonly [Key in keyof TestStream]?: TestStream[Key] } = { answers, ended: undefined };
     const sink = {
-      send: (answer: SessionAnswer) => void answers.push(answer),
+      send: (answer: SessionResponse) => void answers.push(answer),
       end: (error: RollcallError | undefined) => void (stream.ended = error?.reason ?? ''),
     };
     const request = { sessionId, ttlMs: sessionId === 0 ? 5_000 : 0, requestId: '', attachment, clusterId };
@@ -80,7 +80,7 @@ describe('a stream that opens', () => {
       return replica.commands.length > before;
     };
     replica.held = [];
-    expect([await tookOver(apiBounds.sessionStateAgeMsMax + 1), present.ended]).toEqual([false, undefined]);
+    expect([await tookOver(apiLimits.sessionStateAgeMsMax + 1), present.ended]).toEqual([false, undefined]);
     // One barrier before the takeover, and one after it.
     for (const commands of [2, 2]) {
       replica.release();
@@ -88,7 +88,7 @@ describe('a stream that opens', () => {
       expect(replica.commands).toHaveLength(commands);
     }
     expect(present.ended).toBe('SESSION_TAKEN');
-    expect(await tookOver(apiBounds.sessionStateAgeMsMax)).toBe(true);
+    expect(await tookOver(apiLimits.sessionStateAgeMsMax)).toBe(true);
   });
 
   it('cannot take over a local session with an id from another cluster', async () => {
@@ -157,17 +157,17 @@ describe('ended streams', () => {
   it('release their write slots, even during a retry delay', async () => {
     const { hub, replica, open } = bound(new Harness());
     replica.refusal = new RollcallError('NO_LEADER', 'none', { retryAfterMs: 100 });
-    const opening = Array.from({ length: apiBounds.sessionWritesInFlightMax }, () => open());
+    const opening = Array.from({ length: apiLimits.sessionWritesInFlightMax }, () => open());
     await settled();
     for (const { call } of opening) call.close();
     await settled();
     replica.refusal = undefined;
     const next = open();
-    for (let sequence = 1; sequence <= apiBounds.sessionWritesInFlightMax + 1; sequence++) {
+    for (let sequence = 1; sequence <= apiLimits.sessionWritesInFlightMax + 1; sequence++) {
       next.call.receive(write(sequence, 'x'));
       await settled();
     }
-    expect(next.answers.at(-1)).toMatchObject({ sequence: apiBounds.sessionWritesInFlightMax + 1 });
+    expect(next.answers.at(-1)).toMatchObject({ sequence: apiLimits.sessionWritesInFlightMax + 1 });
     expect(hub.streams).toBe(1);
   });
 
@@ -176,7 +176,7 @@ describe('ended streams', () => {
     replica.refusal = new RollcallError('NO_LEADER', 'none', { retryAfterMs: 100 });
     const spec = { name: nameOf('x'), bytes: new Uint8Array(1024 * 1024), unknownFields: 0 };
     const large = { kind: 'register', spec, restore: false, ownIncarnation: 0 } as const;
-    const streams = Array.from({ length: apiBounds.sessionBytesQueuedMax / spec.bytes.length }, () => open());
+    const streams = Array.from({ length: apiLimits.sessionBytesQueuedMax / spec.bytes.length }, () => open());
     for (const { call } of streams) call.receive({ kind: 'write', sequence: 1, operations: [large] });
     expect(streams.map(({ call }) => call.full)).not.toContain(false);
     must(streams.pop(), 'stream').call.close();

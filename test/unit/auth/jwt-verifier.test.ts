@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { type CryptoKey, exportSPKI, importJWK, SignJWT, UnsecuredJWT } from 'jose';
 import { describe, expect, it, vi } from 'vitest';
-import { jwtAlgorithms, jwtBounds, JwtVerifier } from '../../../src/registry/auth/jwt-verifier.ts';
+import { jwtAlgorithms, jwtLimits, JwtVerifier } from '../../../src/registry/auth/jwt-verifier.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
@@ -12,8 +12,8 @@ const key = await newKey('first');
 const other = await newKey('second');
 const secret = 'planted-secret';
 
-async function verifierWith(keys: KeysDouble, bounds: Partial<typeof jwtBounds> = {}): Promise<JwtVerifier> {
-  return JwtVerifier.open([issuerWith(keys)], clock, { ...jwtBounds, ...bounds });
+async function verifierWith(keys: KeysDouble, bounds: Partial<typeof jwtLimits> = {}): Promise<JwtVerifier> {
+  return JwtVerifier.open([issuerWith(keys)], clock, { ...jwtLimits, ...bounds });
 }
 
 async function refusalOf(verifier: JwtVerifier, token: string): Promise<RollcallError> {
@@ -103,8 +103,8 @@ describe('a token is rejected', () => {
 
   it('if it is longer than the limit', async () => {
     const verifier = await verifierWith(new KeysDouble(key));
-    expect((await refusalOf(verifier, 'x'.repeat(jwtBounds.tokenUnitsMax))).message).toMatch(/not a JWT/);
-    expect((await refusalOf(verifier, 'x'.repeat(jwtBounds.tokenUnitsMax + 1))).message).toMatch(/more than 8192/);
+    expect((await refusalOf(verifier, 'x'.repeat(jwtLimits.tokenUnitsMax))).message).toMatch(/not a JWT/);
+    expect((await refusalOf(verifier, 'x'.repeat(jwtLimits.tokenUnitsMax + 1))).message).toMatch(/more than 8192/);
   });
 
   it('after any change of one character that alters its meaning', async () => {
@@ -169,7 +169,7 @@ describe('many tokens at once', () => {
     const signatures = watchedSignatures();
     const all = await Promise.all(forged.map((token) => refusalOf(verifier, token)));
     expect(new Set(all.map(({ message }) => message))).toEqual(new Set(['the token has an invalid signature']));
-    expect(signatures).toEqual({ count: 40, most: jwtBounds.atOnceMax });
+    expect(signatures).toEqual({ count: 40, most: jwtLimits.atOnceMax });
     expect(await verifier.verify(await signed(clock, key))).toMatchObject({ subject: 'web' });
   });
 

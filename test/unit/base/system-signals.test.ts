@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
-import { withoutEchoes } from '../../../src/base/system-signals.ts';
+import { withoutDuplicateSignals } from '../../../src/base/system-signals.ts';
 
 it('drops only immediate duplicates of stop signals', () => {
   let nowMs = 5;
   const heard: string[] = [];
-  const hear = withoutEchoes((signal: string) => heard.push(signal), { monotonicMs: () => nowMs });
+  const hear = withoutDuplicateSignals((signal: string) => heard.push(signal), { monotonicMs: () => nowMs });
   for (const signal of ['SIGTERM', 'SIGTERM', 'SIGINT', 'SIGUSR1', 'SIGUSR1']) hear(signal);
   expect(heard.splice(0)).toEqual(['SIGTERM', 'SIGINT', 'SIGUSR1', 'SIGUSR1']);
   nowMs += 1_000;

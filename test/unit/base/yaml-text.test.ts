@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { FileError, shownProblem } from '../../../src/base/text/file-text.ts';
+import { FileError, formatFileProblem } from '../../../src/base/text/file-text.ts';
 import { readYaml } from '../../../src/base/text/yaml-text.ts';
 
 const valuesIn = (text: string): unknown[] => readYaml(text, 'f').map(({ value }) => value);
@@ -8,7 +8,7 @@ function problemsIn(text: string): string[] {
   try {
     readYaml(text, 'f');
   } catch (error) {
-    if (error instanceof FileError) return error.problems.map(shownProblem);
+    if (error instanceof FileError) return error.problems.map(formatFileProblem);
     throw error;
   }
   return [];

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { applyBounds } from '../../../src/cli/registry/apply-bounds.ts';
+import { applyLimits } from '../../../src/cli/registry/apply-limits.ts';
 import { batchesOf } from '../../../src/cli/registry/apply-command.ts';
 import { checkUnique, parseDeclared } from '../../../src/cli/registry/apply-file.ts';
-import { FileError, shownProblem } from '../../../src/base/text/file-text.ts';
+import { FileError, formatFileProblem } from '../../../src/base/text/file-text.ts';
 import { cli, cliWith } from '../../kit/support/cli/run-cli.ts';
 
 const one = 'service: db\nid: a\nendpoints: [sql=postgres://10.0.0.9:5432]\n';
@@ -11,7 +11,7 @@ function problemsOf(text: string): string[] {
   try {
     checkUnique(parseDeclared(text, 'f.yaml', 'default'));
   } catch (error) {
-    if (error instanceof FileError) return error.problems.map(shownProblem);
+    if (error instanceof FileError) return error.problems.map(formatFileProblem);
     throw error;
   }
   return [];
@@ -144,13 +144,13 @@ describe('instance files', () => {
 
   it('lists all errors, up to a limit', async () => {
     const wrong = Array.from(
-      { length: applyBounds.problemsShown + 5 },
+      { length: applyLimits.problemsShown + 5 },
       () => '- { service: a, id: a/b, endpoints: [x=y://h:1] }',
     );
     const { stderr } = await cliWith(`instances:\n${wrong.join('\n')}`, 'apply', '-f', '-');
     const problems = stderr.split('\n');
-    expect(problems.filter((line) => line.includes('is "a/b"'))).toHaveLength(applyBounds.problemsShown);
-    expect(problems[applyBounds.problemsShown]).toBe('and 5 more');
+    expect(problems.filter((line) => line.includes('is "a/b"'))).toHaveLength(applyLimits.problemsShown);
+    expect(problems[applyLimits.problemsShown]).toBe('and 5 more');
   });
 
   it('limits batches to 1,000 instances, or fewer if they are large', () => {
@@ -164,19 +164,19 @@ describe('instance files', () => {
       }));
     const sizes = (count: number, tag: string): number[] => batchesOf(declared(count, tag)).map(({ length }) => length);
     expect(sizes(0, '')).toEqual([]);
-    expect(sizes(applyBounds.batchInstancesMax, '')).toEqual([1_000]);
-    expect(sizes(applyBounds.batchInstancesMax + 1, '')).toEqual([1_000, 1]);
+    expect(sizes(applyLimits.batchInstancesMax, '')).toEqual([1_000]);
+    expect(sizes(applyLimits.batchInstancesMax + 1, '')).toEqual([1_000, 1]);
     const large = batchesOf(declared(40, 'x'.repeat(60_000)));
     expect(large.flat()).toHaveLength(40);
     for (const batch of large) {
       const bytes = batch.reduce((sum, { instance }) => sum + JSON.stringify(instance).length, 0);
-      expect(bytes).toBeLessThanOrEqual(applyBounds.batchBytesMax);
+      expect(bytes).toBeLessThanOrEqual(applyLimits.batchBytesMax);
     }
     expect(large.length).toBe(3);
   });
 
   it('rejects more instances than the limit', () => {
-    const declared = Array.from({ length: applyBounds.instancesMax + 1 }, (_, i) => ({
+    const declared = Array.from({ length: applyLimits.instancesMax + 1 }, (_, i) => ({
       instance: { namespace: 'n', service: 's', id: `${i}`, endpoints: [] },
       file: 'f',
       line: 1,

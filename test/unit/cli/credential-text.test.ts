@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { keepingPut } from '../../../src/cli/config/config-put.ts';
-import { momentOf } from '../../../src/cli/access/credential-text.ts';
+import { putPreserving } from '../../../src/cli/config/config-put.ts';
+import { formatDateTime } from '../../../src/cli/access/credential-text.ts';
 import { cliErrorOf } from '../../../src/cli/exit-codes.ts';
 import type { RollcallClient } from '../../../src/client/client.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 
 describe('a credential', () => {
   it('shows its expiry to the minute', () => {
-    expect(momentOf(Date.UTC(2027, 2, 21, 14, 5, 30))).toBe('2027-03-21 14:05 UTC');
+    expect(formatDateTime(Date.UTC(2027, 2, 21, 14, 5, 30))).toBe('2027-03-21 14:05 UTC');
   });
 
   it('gets a hint to replace it if it has expired', () => {
@@ -23,7 +23,7 @@ describe('a change of a key that the user may not read', () => {
   const put = (allowed: boolean): Promise<unknown> => {
     const config = { get: () => Promise.reject(denied) };
     const access = { whoAmI: () => Promise.resolve({ allowed, identity: 'token:ci' }) };
-    return keepingPut({ access, config } as unknown as RollcallClient, 'default', 'web/x', Buffer.from('1'), {});
+    return putPreserving({ access, config } as unknown as RollcallClient, 'default', 'web/x', Buffer.from('1'), {});
   };
 
   it('asks for --secret or --no-secret only if the user has write permission', async () => {

@@ -2,33 +2,33 @@
 import { expect, it } from 'vitest';
 import { responseLimits } from '../../../src/registry/api/response-limits.ts';
 import { featureLevels } from '../../../src/base/feature-levels.ts';
-import { apiBounds } from '../../../src/base/limits/bounds.ts';
+import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 import { lockLimits } from '../../../src/registry/api/locks/locks-api.ts';
-import { serviceCountBounds } from '../../../src/registry/api/registry/service-counts.ts';
+import { serviceCountLimits } from '../../../src/registry/api/registry/service-counts.ts';
 import { must } from '../../../src/base/assert.ts';
-import { applyBounds } from '../../../src/cli/registry/apply-bounds.ts';
+import { applyLimits } from '../../../src/cli/registry/apply-limits.ts';
 import { clientLimits } from '../../../src/client/limits.ts';
-import { responseBounds } from '../../../src/frontends/consul/responses/response-work.ts';
-import { waitingBounds } from '../../../src/frontends/consul/waiting.ts';
+import { consulResponseLimits } from '../../../src/frontends/consul/responses/response-work.ts';
+import { blockingQueryLimits } from '../../../src/frontends/consul/blocking-queries.ts';
 import { dnsLimits } from '../../../src/frontends/dns/dns-server.ts';
 import { grpcLimits } from '../../../src/frontends/grpc/limits.ts';
-import { checkerBounds } from '../../../src/registry/health/checker.ts';
-import { eventStreamBounds } from '../../../src/frontends/http/event-streams.ts';
+import { checkerLimits } from '../../../src/registry/health/checker.ts';
+import { eventStreamLimits } from '../../../src/frontends/http/event-streams.ts';
 import { httpLimits } from '../../../src/daemon/http/http-server.ts';
 import { membersMax, removedIdsMax } from '../../../src/core/raft/membership.ts';
 import { movedBytesMax } from '../../../src/core/replica/entry-weight.ts';
 import { forwardLimits } from '../../../src/core/replica/forwarding/forward-limits.ts';
-import { growthBounds } from '../../../src/core/replica/refusals.ts';
-import { writeBounds } from '../../../src/core/replica/serving/write-calls.ts';
+import { growthLimits } from '../../../src/core/replica/rejections.ts';
+import { writeLimits } from '../../../src/core/replica/serving/write-calls.ts';
 import { configKeys, initialMembersMax } from '../../../src/server/config-schema.ts';
 import { webConnectionsMax } from '../../../src/server/web-server.ts';
-import { stateMachineBounds } from '../../../src/core/state-machine/types.ts';
+import { stateMachineLimits } from '../../../src/core/state-machine/types.ts';
 import { limitBytesMax } from '../../../src/core/storage/disk/disk-space.ts';
 import { logBufferBytesMax } from '../../../src/daemon/telemetry/log-destination.ts';
-import { watchBounds } from '../../../src/core/watch/watch-bounds.ts';
+import { watchHubLimits } from '../../../src/core/watch/watch-limits.ts';
 import { configTable } from '../../../src/core/state-machine/tables/config-commands.ts';
-import { configBounds } from '../../../src/core/state-machine/tables/config-table.ts';
-import { xdsBounds } from '../../../src/frontends/xds/bounds.ts';
+import { configTableLimits } from '../../../src/core/state-machine/tables/config-table.ts';
+import { xdsLimits } from '../../../src/frontends/xds/limits.ts';
 import { readText } from '../../kit/project/project.ts';
 
 const defaults = new Map(configKeys().map(({ path, defaultValue }) => [path, defaultValue]));
@@ -71,49 +71,49 @@ const election = [set('raft.electionTicksMin') * tickMs, set('raft.electionTicks
 const limits: readonly (readonly [string, string])[] = [
   [
     'name of a service',
-    `1 to ${apiBounds.serviceBytesMax} of \`a-z\`, \`0-9\`, \`-\`, \`.\` and \`_\`; ` +
+    `1 to ${apiLimits.serviceBytesMax} of \`a-z\`, \`0-9\`, \`-\`, \`.\` and \`_\`; ` +
       `\`_\` needs feature level ${featureLevels['service-underscore']}`,
   ],
-  ['namespace', `1 to ${apiBounds.serviceBytesMax} of \`a-z\`, \`0-9\`, \`-\` and \`.\``],
-  ['id', `1 to ${apiBounds.idBytesMax} printable ASCII characters, without space, \`/\` and \`"\``],
-  ['endpoints', `1 to ${apiBounds.endpointsMax}`],
-  ['name of an endpoint', bytes(apiBounds.endpointNameBytesMax)],
-  ['protocol', bytes(apiBounds.protocolBytesMax)],
-  ['host name', bytes(apiBounds.hostNameBytesMax)],
-  ['version', bytes(apiBounds.versionBytesMax)],
-  ['weight', `0 to ${count(apiBounds.weightMax)}`],
-  ['tags', count(apiBounds.tagsMax)],
-  ['one tag', bytes(apiBounds.tagBytesMax)],
-  ['pairs of metadata', count(apiBounds.metadataPairsMax)],
-  ['one key of metadata', bytes(apiBounds.metadataKeyBytesMax)],
-  ['metadata together', bytes(apiBounds.metadataBytesMax)],
-  ['region, zone', bytes(apiBounds.localityBytesMax)],
-  ['the whole instance', bytes(apiBounds.specBytesMax)],
-  ['time to live', `${time(apiBounds.ttlMsMin)} to ${time(apiBounds.ttlMsMax)}`],
-  ['interval of a health check', `${time(apiBounds.checkIntervalMsMin)} to ${time(apiBounds.checkIntervalMsMax)}`],
+  ['namespace', `1 to ${apiLimits.serviceBytesMax} of \`a-z\`, \`0-9\`, \`-\` and \`.\``],
+  ['id', `1 to ${apiLimits.idBytesMax} printable ASCII characters, without space, \`/\` and \`"\``],
+  ['endpoints', `1 to ${apiLimits.endpointsMax}`],
+  ['name of an endpoint', bytes(apiLimits.endpointNameBytesMax)],
+  ['protocol', bytes(apiLimits.protocolBytesMax)],
+  ['host name', bytes(apiLimits.hostNameBytesMax)],
+  ['version', bytes(apiLimits.versionBytesMax)],
+  ['weight', `0 to ${count(apiLimits.weightMax)}`],
+  ['tags', count(apiLimits.tagsMax)],
+  ['one tag', bytes(apiLimits.tagBytesMax)],
+  ['pairs of metadata', count(apiLimits.metadataPairsMax)],
+  ['one key of metadata', bytes(apiLimits.metadataKeyBytesMax)],
+  ['metadata together', bytes(apiLimits.metadataBytesMax)],
+  ['region, zone', bytes(apiLimits.localityBytesMax)],
+  ['the whole instance', bytes(apiLimits.specBytesMax)],
+  ['time to live', `${time(apiLimits.ttlMsMin)} to ${time(apiLimits.ttlMsMax)}`],
+  ['interval of a health check', `${time(apiLimits.checkIntervalMsMin)} to ${time(apiLimits.checkIntervalMsMax)}`],
   [
     'time that one health check may take',
-    `${time(apiBounds.checkTimeoutMsMin)} to ${time(apiBounds.checkTimeoutMsMax)}`,
+    `${time(apiLimits.checkTimeoutMsMin)} to ${time(apiLimits.checkTimeoutMsMax)}`,
   ],
 
-  ['a request', bytes(apiBounds.requestBytesMax)],
-  ['instances of a `BatchRegister`, operations of a session write', count(apiBounds.batchItemsMax)],
-  ['leases of a `KeepAlive` request', count(apiBounds.leaseIdsMax)],
-  ['request id', bytes(apiBounds.requestIdBytesMax)],
-  ['time for which a request id is remembered', `${stateMachineBounds.requestIdTtlMs / 1_000} s`],
-  ['reason of a change', bytes(apiBounds.reasonBytesMax)],
-  ['tags, conditions, zones or regions of a filter', count(apiBounds.filterTagsMax)],
-  ['ids of a filter', count(apiBounds.filterIdsMax)],
-  ['range of versions', bytes(apiBounds.versionRangeBytesMax)],
-  ['the whole filter', bytes(apiBounds.filterBytesMax)],
-  ['interval of progress marks', `at least ${time(apiBounds.progressIntervalMsMin)}`],
-  ['instances in an answer to `Resolve`', count(apiBounds.resolvedMax)],
-  ['key of a setting', `1 to ${count(configBounds.keyBytesMax)} printable ASCII characters, without space`],
-  ['value of a key', bytes(apiBounds.configValueBytesMax)],
-  ['comparisons and changes of a `Txn`', count(configBounds.operationsMax)],
+  ['a request', bytes(apiLimits.requestBytesMax)],
+  ['instances of a `BatchRegister`, operations of a session write', count(apiLimits.batchItemsMax)],
+  ['leases of a `KeepAlive` request', count(apiLimits.leaseIdsMax)],
+  ['request id', bytes(apiLimits.requestIdBytesMax)],
+  ['time for which a request id is remembered', `${stateMachineLimits.requestIdTtlMs / 1_000} s`],
+  ['reason of a change', bytes(apiLimits.reasonBytesMax)],
+  ['tags, conditions, zones or regions of a filter', count(apiLimits.filterTagsMax)],
+  ['ids of a filter', count(apiLimits.filterIdsMax)],
+  ['range of versions', bytes(apiLimits.versionRangeBytesMax)],
+  ['the whole filter', bytes(apiLimits.filterBytesMax)],
+  ['interval of progress marks', `at least ${time(apiLimits.progressIntervalMsMin)}`],
+  ['instances in an answer to `Resolve`', count(apiLimits.resolvedMax)],
+  ['key of a setting', `1 to ${count(configTableLimits.keyBytesMax)} printable ASCII characters, without space`],
+  ['value of a key', bytes(apiLimits.configValueBytesMax)],
+  ['comparisons and changes of a `Txn`', count(configTableLimits.operationsMax)],
   [
     'time that a drain lasts',
-    `${time(apiBounds.drainTtlMsMin)} to ${time(apiBounds.drainTtlMsMax)}, or until it is ended`,
+    `${time(apiLimits.drainTtlMsMin)} to ${time(apiLimits.drainTtlMsMax)}, or until it is ended`,
   ],
 
   ['calls in progress', count(set('limits.callsInFlightMax'))],
@@ -128,48 +128,48 @@ const limits: readonly (readonly [string, string])[] = [
   ],
   ['watches of a connection', count(set('limits.watchesPerConnectionMax'))],
   ['bytes waiting for a slow watcher', bytes(set('limits.watchBacklogBytesMax'))],
-  ['bytes waiting for all slow watchers', bytes(watchBounds.backlogsBytesMax)],
-  ['snapshots on their way to watchers', bytes(watchBounds.snapshotBytesMax)],
-  ['unanswered pings of a session', count(apiBounds.sessionPingsQueuedMax)],
+  ['bytes waiting for all slow watchers', bytes(watchHubLimits.backlogsBytesMax)],
+  ['snapshots on their way to watchers', bytes(watchHubLimits.snapshotBytesMax)],
+  ['unanswered pings of a session', count(apiLimits.sessionPingsQueuedMax)],
   ['unread answers of a session', count(grpcLimits.sessionUnsentEndMax)],
-  ['writes in progress', count(writeBounds.callsMax)],
+  ['writes in progress', count(writeLimits.callsMax)],
   ['writes that a follower has forwarded, with their possible results', bytes(forwardLimits.windowBytesMax)],
   ['the registry as a whole, with its history', bytes(set('storage.stateBytesMax'))],
   ['changes that the state store lacks', bytes(set('storage.unflushedBytesMax'))],
-  ['services without instances in the metrics', count(serviceCountBounds.goneMax)],
-  ['health checks at the same time', count(checkerBounds.probesMax)],
+  ['services without instances in the metrics', count(serviceCountLimits.goneMax)],
+  ['health checks at the same time', count(checkerLimits.probesMax)],
   ['log lines waiting for their reader', bytes(logBufferBytesMax)],
 
-  ['xDS streams', count(xdsBounds.streamsMax)],
-  ['resources that xDS clients follow', count(xdsBounds.subscriptionsMax)],
-  ['event streams', count(eventStreamBounds.streamsMax)],
-  ["blocking queries of Consul's API", count(waitingBounds.waitingMax)],
-  ["unread responses of Consul's API", bytes(responseBounds.retainedBytesMax)],
+  ['xDS streams', count(xdsLimits.streamsMax)],
+  ['resources that xDS clients follow', count(xdsLimits.subscriptionsMax)],
+  ['event streams', count(eventStreamLimits.streamsMax)],
+  ["blocking queries of Consul's API", count(blockingQueryLimits.waitingMax)],
+  ["unread responses of Consul's API", bytes(consulResponseLimits.retainedBytesMax)],
   ['unread responses of gRPC, and of the HTTP API', bytes(responseLimits.unreadBytesMax)],
   ['connections to the web port', count(webConnectionsMax)],
   ['DNS connections', count(dnsLimits.connectionsMax)],
-  ['watches of settings', count(apiBounds.configWatchesMax)],
-  ['session streams', count(apiBounds.sessionStreamsMax)],
-  ['digests for the call map', count(apiBounds.mapDigestsMax)],
+  ['watches of settings', count(apiLimits.configWatchesMax)],
+  ['session streams', count(apiLimits.sessionStreamsMax)],
+  ['digests for the call map', count(apiLimits.mapDigestsMax)],
 
   ['members that form a cluster', `1 to ${initialMembersMax}`],
   ['members, including learners', count(membersMax)],
   ['removed ids that the cluster remembers', count(removedIdsMax)],
-  ['leases, sessions included', count(growthBounds.leasesMax)],
-  ['services with instances', count(growthBounds.servicesMax)],
-  ['request ids remembered', count(stateMachineBounds.requestIdsMax)],
-  ['drains', count(apiBounds.drainsMax)],
-  ['routes, TLS policies, fallbacks and remotes', count(apiBounds.policiesMax)],
-  ['settings', count(apiBounds.configKeysMax)],
+  ['leases, sessions included', count(growthLimits.leasesMax)],
+  ['services with instances', count(growthLimits.servicesMax)],
+  ['request ids remembered', count(stateMachineLimits.requestIdsMax)],
+  ['drains', count(apiLimits.drainsMax)],
+  ['routes, TLS policies, fallbacks and remotes', count(apiLimits.policiesMax)],
+  ['settings', count(apiLimits.configKeysMax)],
   ['values that a `Txn` replaces or deletes', bytes(movedBytesMax)],
-  ['versions of a key', count(stateMachineBounds.keyVersionsMax)],
+  ['versions of a key', count(stateMachineLimits.keyVersionsMax)],
   [
     'deleted keys with their versions',
-    `${count(stateMachineBounds.deletedKeysMax)} keys, ${bytes(stateMachineBounds.deletedKeyBytesMax)}`,
+    `${count(stateMachineLimits.deletedKeysMax)} keys, ${bytes(stateMachineLimits.deletedKeyBytesMax)}`,
   ],
   [
     'changes kept for watches of settings that resume',
-    `${count(stateMachineBounds.tableChangesMax)} changes, ${bytes(configTable.changeBytesMax ?? 0)}`,
+    `${count(stateMachineLimits.tableChangesMax)} changes, ${bytes(configTable.changeBytesMax ?? 0)}`,
   ],
   ['locks that are held', count(lockLimits.locksMax)],
   ['calls that wait for locks', count(lockLimits.waitersMax)],
@@ -177,9 +177,9 @@ const limits: readonly (readonly [string, string])[] = [
   ['log kept for members that lag', bytes(set('storage.logKeepBytes'))],
   [
     'changes kept for watches that resume',
-    `${count(stateMachineBounds.historyRevisionsMax)} revisions, ${bytes(stateMachineBounds.historyBytesMax)}`,
+    `${count(stateMachineLimits.historyRevisionsMax)} revisions, ${bytes(stateMachineLimits.historyBytesMax)}`,
   ],
-  ['instances that change at one revision', count(stateMachineBounds.eventsPerRevisionMax)],
+  ['instances that change at one revision', count(stateMachineLimits.eventsPerRevisionMax)],
 
   ['interval of heartbeats', time(set('raft.heartbeatTicks') * tickMs)],
   ['silence of the leader before an election', `${time(election[0])} to ${time(election[1])}`],
@@ -203,8 +203,8 @@ const limits: readonly (readonly [string, string])[] = [
   ['waiting operations of a session', count(clientLimits.sessionQueuedMax)],
   ['leases kept alive', count(clientLimits.leasesMax)],
   ['unread events of a watch', count(clientLimits.watchQueueEventsMax)],
-  ['instances of one `rollcall apply`', count(applyBounds.instancesMax)],
-  ['files of one `rollcall apply`', bytes(applyBounds.bytesMax)],
+  ['instances of one `rollcall apply`', count(applyLimits.instancesMax)],
+  ['files of one `rollcall apply`', bytes(applyLimits.bytesMax)],
 ];
 
 it('docs/operating/limits.md has the limits of the code', () => {
@@ -213,8 +213,8 @@ it('docs/operating/limits.md has the limits of the code', () => {
 });
 
 it('limits that share a row are equal', () => {
-  expect(apiBounds.namespaceBytesMax).toBe(apiBounds.serviceBytesMax);
-  expect(apiBounds.sessionOperationsMax).toBe(apiBounds.batchItemsMax);
-  const { filterTagsMax, filterMetadataMax, filterValuesMax, filterZonesMax, filterRegionsMax } = apiBounds;
+  expect(apiLimits.namespaceBytesMax).toBe(apiLimits.serviceBytesMax);
+  expect(apiLimits.sessionOperationsMax).toBe(apiLimits.batchItemsMax);
+  const { filterTagsMax, filterMetadataMax, filterValuesMax, filterZonesMax, filterRegionsMax } = apiLimits;
   expect(new Set([filterTagsMax, filterMetadataMax, filterValuesMax, filterZonesMax, filterRegionsMax]).size).toBe(1);
 });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { FileError, shownProblem } from '../../../src/base/text/file-text.ts';
+import { FileError, formatFileProblem } from '../../../src/base/text/file-text.ts';
 import { gatewayConfigOf } from '../../../src/gateway/config.ts';
 import { readText } from '../../kit/project/project.ts';
 
@@ -60,7 +60,7 @@ it.each([
   try {
     configOf(text);
   } catch (error) {
-    if (error instanceof FileError) problems = error.problems.map(shownProblem);
+    if (error instanceof FileError) problems = error.problems.map(formatFileProblem);
   }
   expect(problems).toEqual([typeof message === 'string' ? message : expect.stringMatching(message)]);
 });

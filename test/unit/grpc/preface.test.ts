@@ -1,22 +1,22 @@
 import { describe, expect, it } from 'vitest';
-import { judgePreface, prefaceBytes } from '../../../src/frontends/grpc/preface.ts';
+import { detectProtocol, prefaceBytes } from '../../../src/frontends/grpc/preface.ts';
 import { clientHello } from '../../kit/support/grpc/raw-http2.ts';
 
 describe('judgePreface', () => {
   it('waits for the whole preface and the head of the first frame', () => {
     expect(prefaceBytes).toBe(33);
     for (let length = 0; length < prefaceBytes; length++) {
-      expect(judgePreface(clientHello.subarray(0, length)), `${length} bytes`).toBe('more');
+      expect(detectProtocol(clientHello.subarray(0, length)), `${length} bytes`).toBe('more');
     }
-    expect(judgePreface(clientHello)).toBe('http2');
-    expect(judgePreface(Buffer.concat([clientHello, Buffer.alloc(500)]))).toBe('http2');
+    expect(detectProtocol(clientHello)).toBe('http2');
+    expect(detectProtocol(Buffer.concat([clientHello, Buffer.alloc(500)]))).toBe('http2');
   });
 
   it('rejects a preface with any byte changed', () => {
     for (let at = 0; at < 24; at++) {
       const changed = Buffer.from(clientHello);
       changed[at] = 0x7e;
-      expect(judgePreface(changed), `byte ${at}`).toBe('garbage');
+      expect(detectProtocol(changed), `byte ${at}`).toBe('garbage');
     }
   });
 
@@ -32,6 +32,6 @@ describe('judgePreface', () => {
     ['\u0016\u0003\u0001', 'tls'],
     ['\u0000', 'garbage'],
   ])('classifies %j', (text, verdict) => {
-    expect(judgePreface(Buffer.from(text, 'latin1'))).toBe(verdict);
+    expect(detectProtocol(Buffer.from(text, 'latin1'))).toBe(verdict);
   });
 });

@@ -1,17 +1,17 @@
 import { describe, expect, it } from 'vitest';
-import type { SessionAnswer, SessionResult } from '../../../src/registry/api/types.ts';
+import type { SessionResponse, SessionResult } from '../../../src/registry/api/types.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { encodeRpcStatus } from '../../../src/base/encoding/rpc-status.ts';
 import { google, rollcall } from '../../../src/gen/rollcall.js';
-import { renderSessionAnswer } from '../../../src/frontends/grpc/render-session.ts';
+import { renderSessionResponse } from '../../../src/frontends/grpc/render-session.ts';
 import { sentFields } from '../../kit/doubles/sent-fields.ts';
 
 const { v1 } = rollcall;
 const header = { revision: 9, member: 'a', clusterId: 'c1', consistency: 'linearizable', ageMs: 0 } as const;
 const name = { namespace: 'default', service: 'cart', id: 'i' };
 
-function shown(answer: SessionAnswer): object {
-  return sentFields(v1.SessionResponse.decode(Uint8Array.from(renderSessionAnswer(answer))));
+function shown(answer: SessionResponse): object {
+  return sentFields(v1.SessionResponse.decode(Uint8Array.from(renderSessionResponse(answer))));
 }
 
 describe('a session response', () => {

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { checkerBounds } from '../../../src/registry/health/checker.ts';
+import { checkerLimits } from '../../../src/registry/health/checker.ts';
 import { specOf, statusOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import type { MemoryClusterOptions } from '../../kit/doubles/memory-cluster.ts';
 import { CheckedCluster } from '../../kit/support/health/checked-cluster.ts';
@@ -121,7 +121,7 @@ describe('checks', () => {
     const failures = Array.from({ length: count }, (_, i) => cluster.failure(`web-${i}`));
     expect(failures.every((failure) => failure === refused.failure)).toBe(true);
     expect(cluster.replica('a').status().lastIndex - lastIndex).toBeLessThan(100);
-    expect(count).toBeGreaterThan(checkerBounds.probesMax);
+    expect(count).toBeGreaterThan(checkerLimits.probesMax);
   });
 });
 

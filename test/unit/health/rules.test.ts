@@ -3,10 +3,10 @@ import { describe, expect, it } from 'vitest';
 import { idHashOf } from '../../../src/base/instances/choose-instances.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { checkOf } from '../../../src/registry/health/check.ts';
-import { CheckOrder } from '../../../src/registry/health/check-order.ts';
+import { CheckAssignment } from '../../../src/registry/health/check-assignment.ts';
 import { conclude } from '../../../src/registry/health/conclusion.ts';
-import { type Opinion, opinionAfter } from '../../../src/registry/health/opinion.ts';
-import { Sayings } from '../../../src/registry/health/sayings.ts';
+import { type LocalStatus, nextLocalStatus } from '../../../src/registry/health/local-status.ts';
+import { DeltaBuffer } from '../../../src/registry/health/delta-buffer.ts';
 import { viewOf } from '../../kit/support/health/views.ts';
 
 const { v1 } = rollcall;
@@ -15,7 +15,7 @@ describe('the assignment of checks to members', () => {
   const hashes = Array.from({ length: 3_000 }, (_, i) => idHashOf(`default/web/web-${i}`));
 
   it('gives each member an equal share as primary and as secondary', () => {
-    const order = new CheckOrder(['c', 'a', 'b']);
+    const order = new CheckAssignment(['c', 'a', 'b']);
     const pairs = hashes.map((hash) => order.firstTwo(hash).join(''));
     for (const pair of ['ab', 'ac', 'ba', 'bc', 'ca', 'cb']) {
       const share = pairs.filter((one) => one === pair).length / hashes.length;
@@ -24,24 +24,24 @@ describe('the assignment of checks to members', () => {
   });
 
   it('ignores the order of members, and moves as few instances as possible', () => {
-    const three = new CheckOrder(['a', 'b', 'c']);
-    const other = new CheckOrder(['b', 'c', 'a']);
+    const three = new CheckAssignment(['a', 'b', 'c']);
+    const other = new CheckAssignment(['b', 'c', 'a']);
     expect(hashes.map((hash) => other.firstTwo(hash))).toEqual(hashes.map((hash) => three.firstTwo(hash)));
-    const two = new CheckOrder(['a', 'b']);
+    const two = new CheckAssignment(['a', 'b']);
     const [later, before] = [two, three].map((order) => hashes.map((hash) => order.firstTwo(hash)));
     expect(later?.map(([first]) => first)).toEqual(before?.map(([first, second]) => (first === 'c' ? second : first)));
   });
 
   it('has no secondary with one member, and no primary with none', () => {
-    expect(new CheckOrder(['a']).firstTwo(7)).toEqual(['a', undefined]);
-    expect(new CheckOrder([]).firstTwo(7)).toEqual([undefined, undefined]);
+    expect(new CheckAssignment(['a']).firstTwo(7)).toEqual(['a', undefined]);
+    expect(new CheckAssignment([]).firstTwo(7)).toEqual([undefined, undefined]);
   });
 });
 
 describe('the local status on one member', () => {
-  const after = (before: Opinion | undefined, failures: readonly number[]): readonly number[] => {
+  const after = (before: LocalStatus | undefined, failures: readonly number[]): readonly number[] => {
     let opinion = before;
-    return failures.map((failure) => (opinion = opinionAfter(opinion, failure, { rise: 3, fall: 2 })).failure);
+    return failures.map((failure) => (opinion = nextLocalStatus(opinion, failure, { rise: 3, fall: 2 })).failure);
   };
 
   it('changes after `fall` failures or `rise` passes in a row', () => {
@@ -82,7 +82,7 @@ describe('the aggregate status', () => {
 });
 
 describe('the delta buffer', () => {
-  const sayings = (): Sayings<number> => new Sayings<number>((a, b) => a === b);
+  const sayings = (): DeltaBuffer<number> => new DeltaBuffer<number>((a, b) => a === b);
 
   it('resends changes until they are acknowledged', () => {
     const said = sayings();

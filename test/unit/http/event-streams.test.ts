@@ -4,7 +4,7 @@ import type { Reason } from '../../../src/base/errors.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { fileDescriptors } from '../../../src/frontends/grpc/file-descriptors.ts';
 import { EventStreams } from '../../../src/frontends/http/event-streams.ts';
-import { JsonFront, type JsonFrontOptions } from '../../../src/frontends/http/json-front.ts';
+import { JsonFrontEnd, type JsonFrontEndOptions } from '../../../src/frontends/http/json-front-end.ts';
 import type { Page } from '../../../src/daemon/http/routes.ts';
 import { textOf } from '../../kit/doubles/consul-cluster.ts';
 import { SmallQuotas } from '../../kit/doubles/small-quotas.ts';
@@ -14,7 +14,7 @@ function watched(reason: Reason, accept: string): Promise<Page> {
   const assertServing = (): never => {
     throw new RollcallError(reason, 'because', reason === 'OVERLOADED' ? { retryAfterMs: 5_000 } : {});
   };
-  const front = new JsonFront({ assertServing, files: fileDescriptors } as unknown as JsonFrontOptions);
+  const front = new JsonFrontEnd({ assertServing, files: fileDescriptors } as unknown as JsonFrontEndOptions);
   return front.watch({ url: '/?service=web', headers: { accept } } as unknown as IncomingMessage);
 }
 

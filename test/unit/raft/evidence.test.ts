@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { candidaciesGivenUpMax, yieldTicks, yieldsMax } from '../../../src/core/raft/elections.ts';
+import { abandonedCandidaciesMax, yieldTicks, yieldsMax } from '../../../src/core/raft/elections.ts';
 import { learnerOf, membershipOf } from '../../kit/twins/memberships.ts';
 import { Network } from './network.ts';
 import { appendFrom, coreWith, drain, emptyBase, entriesOf, fromB, fromC, makeLeader } from './single.ts';
@@ -220,16 +220,16 @@ describe('an active suspicion', () => {
     expect(core.role).toBe('leader');
   });
 
-  it(`abandons ${candidaciesGivenUpMax} candidacies, then falls back to election timeouts`, () => {
+  it(`abandons ${abandonedCandidaciesMax} candidacies, then falls back to election timeouts`, () => {
     const core = follower();
     core.suspectLeader();
-    for (let times = 0; times <= candidaciesGivenUpMax; times++) {
+    for (let times = 0; times <= abandonedCandidaciesMax; times++) {
       drain(core);
       core.step({ kind: 'vote-reply', ...fromC, term: core.term + 1, preVote: true, granted: true });
       drain(core);
       expect(core.role).toBe('candidate');
       core.step({ kind: 'vote-reply', ...fromC, term: core.term, preVote: false, granted: false });
-      expect(core.retrySuspicion()).toBe(times < candidaciesGivenUpMax);
+      expect(core.retrySuspicion()).toBe(times < abandonedCandidaciesMax);
     }
     expect([core.role, core.retrySuspicion()]).toEqual(['candidate', false]);
     core.step({ kind: 'vote-reply', ...fromB, term: core.term, preVote: false, granted: true });

@@ -2,10 +2,10 @@
 import { expect, it } from 'vitest';
 import { tablesLevel } from '../../../src/base/feature-levels.ts';
 import { fields, text, varint } from '../../../src/base/encoding/record-shape.ts';
-import type { Duty, DutyParts } from '../../../src/core/replica/duty.ts';
+import type { LeaderTask, LeaderTaskContext } from '../../../src/core/replica/leader-task.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import type { Table } from '../../../src/core/state-machine/tables/table.ts';
-import { type CommandBody, stateMachineBounds } from '../../../src/core/state-machine/types.ts';
+import { type CommandBody, stateMachineLimits } from '../../../src/core/state-machine/types.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import { othersOf, started } from './cluster-helpers.ts';
 
@@ -30,10 +30,10 @@ function add(id: string, by: number): CommandBody {
 }
 
 /** Counts how often a member becomes leader. */
-class CountLeaders implements Duty {
-  readonly #parts: DutyParts;
+class CountLeaders implements LeaderTask {
+  readonly #parts: LeaderTaskContext;
   #isNew = false;
-  constructor(parts: DutyParts) {
+  constructor(parts: LeaderTaskContext) {
     this.#parts = parts;
   }
   lead(): void {
@@ -56,7 +56,7 @@ it('an external table, leader task and reader survive a leader change, a restart
     levels,
     logKeepBytes: 4 * 1024,
     segmentBytes: 64 * 1024,
-    createState: () => new RegistryState(stateMachineBounds, levels, [sums]),
+    createState: () => new RegistryState(stateMachineLimits, levels, [sums]),
     duties: (parts) => [new CountLeaders(parts)],
   });
   const sumAt = (id: string, key: string): number =>

@@ -2,11 +2,11 @@ import { describe, expect, it } from 'vitest';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { WireError } from '../../../src/base/encoding/wire-reader.ts';
 import {
-  decodeAnswer,
+  decodeResponse,
   decodeRequest,
-  encodeAnswer,
+  encodeResponse,
   encodeRequest,
-  type ForwardAnswer,
+  type ForwardResponse,
   type ForwardRequest,
 } from '../../../src/core/replica/forwarding/forward-codec.ts';
 
@@ -31,7 +31,7 @@ const requests: ForwardRequest[] = [
   },
 ];
 
-const answers: ForwardAnswer[] = [
+const answers: ForwardResponse[] = [
   {
     kind: 'executed',
     outcomes: [
@@ -57,11 +57,11 @@ describe('forwarded calls', () => {
   });
 
   it.each(answers)('round-trips a $kind response', (answer) => {
-    expect(decodeAnswer(encodeAnswer(answer))).toEqual(answer);
+    expect(decodeResponse(encodeResponse(answer))).toEqual(answer);
   });
 
   it('preserves the reason, message and retry hint of an error', () => {
-    const decoded = decodeAnswer(encodeAnswer(answers[0] as ForwardAnswer));
+    const decoded = decodeResponse(encodeResponse(answers[0] as ForwardResponse));
     const outcome = decoded.kind === 'executed' ? decoded.outcomes[1] : undefined;
     expect(outcome?.ok === false && [outcome.error.reason, outcome.error.message, outcome.error.retryAfterMs]).toEqual([
       'NOT_PROPOSED',
@@ -71,7 +71,7 @@ describe('forwarded calls', () => {
   });
 
   it('rejects every truncation, and every bit flip that does not yield another valid message', () => {
-    for (const bytes of [...requests.map(encodeRequest), ...answers.map(encodeAnswer)]) {
+    for (const bytes of [...requests.map(encodeRequest), ...answers.map(encodeResponse)]) {
       for (let length = 0; length < bytes.length; length++) expectTypedRefusal(bytes.subarray(0, length), true);
       for (let bit = 0; bit < bytes.length * 8; bit++) {
         const flipped = Uint8Array.from(bytes);
@@ -83,7 +83,7 @@ describe('forwarded calls', () => {
 });
 
 function expectTypedRefusal(bytes: Uint8Array, must: boolean): void {
-  for (const decode of [decodeRequest, decodeAnswer]) {
+  for (const decode of [decodeRequest, decodeResponse]) {
     let error: unknown;
     try {
       decode(bytes);

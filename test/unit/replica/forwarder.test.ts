@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { ForwardAnswer } from '../../../src/core/replica/forwarding/forward-codec.ts';
-import { encodeAnswer, encodeRequest } from '../../../src/core/replica/forwarding/forward-codec.ts';
-import { Forwarder, lateAnswerTicks } from '../../../src/core/replica/forwarding/forwarder.ts';
+import type { ForwardResponse } from '../../../src/core/replica/forwarding/forward-codec.ts';
+import { encodeResponse, encodeRequest } from '../../../src/core/replica/forwarding/forward-codec.ts';
+import { Forwarder, lateResponseTicks } from '../../../src/core/replica/forwarding/forwarder.ts';
 import type { Forwarded } from '../../../src/core/transport/types.ts';
 
 /** A connection to one boot of a peer. */
@@ -29,7 +29,7 @@ function asking(): Forwarder {
 describe('Forwarder', () => {
   it('drops the response to a request from an earlier boot, whose id may be reused', () => {
     const wire = new Wire();
-    const answers: ((answer: ForwardAnswer) => void)[] = [];
+    const answers: ((answer: ForwardResponse) => void)[] = [];
     const forwarder = new Forwarder({
       forward: wire.forward,
       askTimeoutTicks: 10,
@@ -47,7 +47,7 @@ describe('Forwarder', () => {
 
   it('fails requests to the old leader as soon as the leader changes', () => {
     const forwarder = asking();
-    const answers: (ForwardAnswer | undefined)[] = [];
+    const answers: (ForwardResponse | undefined)[] = [];
     const ask = (to: string): boolean =>
       forwarder.ask(to, { kind: 'hash-query', index: 1 }, (answer) => answers.push(answer));
     forwarder.leaderChanged('b');
@@ -64,17 +64,17 @@ describe('Forwarder', () => {
 
   it('waits briefly for the old leader to answer non-idempotent requests', () => {
     const forwarder = asking();
-    const answers: (ForwardAnswer | undefined)[] = [];
+    const answers: (ForwardResponse | undefined)[] = [];
     forwarder.leaderChanged('b');
     for (let question = 0; question < 2; question++) {
       forwarder.ask('b', { kind: 'hash-query', index: 1 }, (answer) => answers.push(answer), false);
     }
     forwarder.leaderChanged('c');
-    const answer: ForwardAnswer = { kind: 'hash', hash: 'x' };
-    forwarder.receive('b', 3, [{ id: 1, answer: true, body: encodeAnswer(answer) }]);
-    forwarder.tick(lateAnswerTicks - 1);
+    const answer: ForwardResponse = { kind: 'hash', hash: 'x' };
+    forwarder.receive('b', 3, [{ id: 1, answer: true, body: encodeResponse(answer) }]);
+    forwarder.tick(lateResponseTicks - 1);
     expect(answers).toEqual([answer]);
-    forwarder.tick(lateAnswerTicks);
+    forwarder.tick(lateResponseTicks);
     expect(answers).toEqual([answer, undefined]);
   });
 
@@ -103,7 +103,7 @@ describe('Forwarder', () => {
 
   it('fails all pending requests when it stops, and accepts no more', () => {
     const forwarder = asking();
-    const heard: (ForwardAnswer | undefined)[] = [];
+    const heard: (ForwardResponse | undefined)[] = [];
     for (let i = 0; i < 3; i++) forwarder.ask('b', { kind: 'hash-query', index: i }, (answer) => heard.push(answer));
     forwarder.stop();
     expect(heard).toEqual([undefined, undefined, undefined]);

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { encodeAnswer } from '../../../src/core/replica/forwarding/forward-codec.ts';
+import { encodeResponse } from '../../../src/core/replica/forwarding/forward-codec.ts';
 import { Forwarder } from '../../../src/core/replica/forwarding/forwarder.ts';
 import { HashCheck } from '../../../src/core/replica/serving/hash-check.ts';
 import { StateHashes } from '../../../src/core/replica/serving/state-hashes.ts';
@@ -48,7 +48,7 @@ describe('a leader that compares the hashes of states', () => {
   function answer(from: string, hash: string): void {
     const question = asked.find(({ to }) => to === from);
     if (question === undefined) throw new Error(`${from} was not asked`);
-    forwarder.receive(from, 1, [{ id: question.id, answer: true, body: encodeAnswer({ kind: 'hash', hash }) }]);
+    forwarder.receive(from, 1, [{ id: question.id, answer: true, body: encodeResponse({ kind: 'hash', hash }) }]);
   }
 
   it('queries all members, and detects its own divergence once a majority has another hash', () => {

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { encodeAnswer, type ForwardAnswer } from '../../../src/core/replica/forwarding/forward-codec.ts';
+import { encodeResponse, type ForwardResponse } from '../../../src/core/replica/forwarding/forward-codec.ts';
 import { forwardLimits } from '../../../src/core/replica/forwarding/forward-limits.ts';
 import { PeerRequests, type PeerRequestsOptions } from '../../../src/core/replica/serving/peer-requests.ts';
 import { WriteCalls } from '../../../src/core/replica/serving/write-calls.ts';
@@ -55,13 +55,13 @@ it('a leader returns only the results that fit to a follower without a window', 
     done({ ok: true, result: { kind: 'table-changed', revision: 1, result: new Uint8Array(mib) } });
   const options = { calls: { add }, nowMs: () => 0, admit: () => 0, schedule: () => undefined };
   const commands = Array.from({ length: 20 }, () => ({ command, remainingMs: Infinity }));
-  const responses: ForwardAnswer[] = [];
+  const responses: ForwardResponse[] = [];
   new PeerRequests(options as unknown as PeerRequestsOptions).handle('b', { kind: 'execute', commands }, (each) =>
     responses.push(each),
   );
   const outcomes = commands.map((_, i) => (i < 6 ? { ok: true } : { error: { reason: 'OUTCOME_UNKNOWN' } }));
   expect(responses).toMatchObject([{ outcomes }]);
-  expect(encodeAnswer(must(responses[0], 'a response')).length).toBeLessThan(forwardLimits.messageBytesMax);
+  expect(encodeResponse(must(responses[0], 'a response')).length).toBeLessThan(forwardLimits.messageBytesMax);
 });
 
 it('an oversized or failed peer message fails only its request', async () => {

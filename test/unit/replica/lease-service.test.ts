@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { featureLevels } from '../../../src/base/feature-levels.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
-import { leaseBounds, LeaseService } from '../../../src/core/replica/leases/lease-service.ts';
+import { leaseServiceLimits, LeaseService } from '../../../src/core/replica/leases/lease-service.ts';
 import type { RenewResult } from '../../../src/core/replica/types.ts';
 import type { WriteOutcome } from '../../../src/core/replica/types.ts';
 import { encodeKeyCommand } from '../../../src/core/state-machine/tables/config-commands.ts';
@@ -116,7 +116,8 @@ describe('LeaseService', () => {
 
   it('gives many renewals within one tick a round of their own', () => {
     const renew = (count: number): void => void bench.leases.renew(Array.from({ length: count }, () => 99));
-    for (const count of [leaseBounds.patientRenewalsMax - 1, 1, leaseBounds.patientRenewalsMax - 1]) renew(count);
+    for (const count of [leaseServiceLimits.patientRenewalsMax - 1, 1, leaseServiceLimits.patientRenewalsMax - 1])
+      renew(count);
     bench.ticks(1);
     renew(1);
     expect(bench.patience).toEqual([true, false, true, true]);
@@ -271,10 +272,10 @@ describe('LeaseService', () => {
   });
 
   it('limits proposals in flight, and continues as they complete', () => {
-    const more = leaseBounds.proposalsMax + 10;
+    const more = leaseServiceLimits.proposalsMax + 10;
     for (let i = 0; i < more; i++) bench.run({ kind: 'grant-lease', ttlMs: 1_000 });
     bench.ticks(ttlTicks + 20);
-    expect(bench.proposals).toHaveLength(leaseBounds.proposalsMax);
+    expect(bench.proposals).toHaveLength(leaseServiceLimits.proposalsMax);
     bench.commitProposals();
     bench.ticks(1);
     expect(bench.proposals).toHaveLength(11);
@@ -284,7 +285,7 @@ describe('LeaseService', () => {
 
   it('loads many leases over several turns with full TTL, and a renewed one immediately', async () => {
     bench.leases.follow();
-    const count = 2 * leaseBounds.leasesPerTurnMax + 5;
+    const count = 2 * leaseServiceLimits.leasesPerTurnMax + 5;
     for (let i = 0; i < count; i++) bench.run({ kind: 'grant-lease', ttlMs: ttlTicks * 50 });
     bench.leases.lead(term);
     const renewal = bench.leases.renew([count, count + 2]);
@@ -301,18 +302,18 @@ describe('LeaseService', () => {
   });
 
   it('pauses queued expiries after a stall until a quorum confirms leadership', async () => {
-    for (let i = 0; i < leaseBounds.expiriesPerTurnMax + 10; i++)
+    for (let i = 0; i < leaseServiceLimits.expiriesPerTurnMax + 10; i++)
       bench.run({ kind: 'grant-lease', ttlMs: ttlTicks * 50 });
     for (let i = 0; i <= ttlTicks; i++) bench.leases.tick(++bench.tick, false);
-    expect(bench.proposals).toHaveLength(leaseBounds.expiriesPerTurnMax);
+    expect(bench.proposals).toHaveLength(leaseServiceLimits.expiriesPerTurnMax);
     bench.leases.tick(++bench.tick, true);
     bench.runTurns();
-    expect(bench.proposals).toHaveLength(leaseBounds.expiriesPerTurnMax);
+    expect(bench.proposals).toHaveLength(leaseServiceLimits.expiriesPerTurnMax);
     bench.rounds.at(-1)?.confirm();
     await Promise.resolve();
     await Promise.resolve();
     bench.ticks(2);
-    expect(bench.proposals).toHaveLength(leaseBounds.expiriesPerTurnMax + 11);
+    expect(bench.proposals).toHaveLength(leaseServiceLimits.expiriesPerTurnMax + 11);
   });
 
   it('randomizes the lease id range once, as soon as the feature level allows it', () => {

@@ -13,7 +13,7 @@ import {
 } from '../../../src/core/replica/serving/skipped-entries.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import type { Table } from '../../../src/core/state-machine/tables/table.ts';
-import { type CommandBody, stateMachineBounds } from '../../../src/core/state-machine/types.ts';
+import { type CommandBody, stateMachineLimits } from '../../../src/core/state-machine/types.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import { started } from './cluster-helpers.ts';
 
@@ -49,7 +49,7 @@ class FaultyCluster {
     this.faulty = faulty;
     this.cluster = new MemoryCluster({
       ids: [...faulty, ...able],
-      createState: (id) => new RegistryState(stateMachineBounds, supportedLevels, [notes(() => faulty.includes(id))]),
+      createState: (id) => new RegistryState(stateMachineLimits, supportedLevels, [notes(() => faulty.includes(id))]),
       skipEntries: () => this.skips,
     });
   }

@@ -3,7 +3,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { FullDisk } from '../../../src/core/replica/serving/full-disk.ts';
 import type { BackupPart } from '../../../src/core/replica/types.ts';
-import { type BackupHead, readBackup } from '../../../src/core/storage/snapshots/backup-file.ts';
+import { type BackupHeader, readBackup } from '../../../src/core/storage/snapshots/backup-file.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import { followerOf, refusalOf, started } from './cluster-helpers.ts';
 
@@ -23,9 +23,9 @@ async function readAll(cluster: MemoryCluster, member: string, isStale = false):
   }
 }
 
-async function contentOf(parts: readonly BackupPart[]): Promise<{ head: BackupHead; keys: string[]; mark: unknown }> {
+async function contentOf(parts: readonly BackupPart[]): Promise<{ head: BackupHeader; keys: string[]; mark: unknown }> {
   let mark: unknown;
-  let head: BackupHead | undefined;
+  let head: BackupHeader | undefined;
   const keys: string[] = [];
   for await (const pairs of readBackup(chunksOf(parts), (found, state) => ([head, mark] = [found, state.mark]))) {
     keys.push(...pairs.map(({ key }) => key));

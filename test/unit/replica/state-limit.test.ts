@@ -1,6 +1,6 @@
 // All members would run out of memory at the same entry: the leader rejects what would add to a full registry.
 import { expect, it } from 'vitest';
-import { growthBounds } from '../../../src/core/replica/refusals.ts';
+import { growthLimits } from '../../../src/core/replica/rejections.ts';
 import type { Registry } from '../../../src/core/state-machine/interfaces.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import type { CommandBody } from '../../../src/core/state-machine/types.ts';
@@ -55,9 +55,9 @@ it('a registry with leasesMax leases grants no further one, on every member, and
     return found;
   };
   for (const member of [leader, followerOf(cluster, leader)]) {
-    said.leases = growthBounds.leasesMax - 1;
+    said.leases = growthLimits.leasesMax - 1;
     expect(await outcomes(member)).toEqual(granting.map(() => 'no refusal'));
-    said.leases = growthBounds.leasesMax;
+    said.leases = growthLimits.leasesMax;
     expect(await outcomes(member)).toEqual(granting.map(() => 'OVERLOADED'));
     expect(await refusalOf(cluster, cluster.register(member, 'persistent'))).toBe('no refusal');
   }
@@ -65,7 +65,7 @@ it('a registry with leasesMax leases grants no further one, on every member, and
 });
 
 it('a registry with servicesMax services rejects instances of a new service', async () => {
-  const said = { services: growthBounds.servicesMax - 1 };
+  const said = { services: growthLimits.servicesMax - 1 };
   const cluster = clusterOf(said);
   const leader = await started(cluster);
   const register = (service: string): Promise<string> => {
@@ -75,7 +75,7 @@ it('a registry with servicesMax services rejects instances of a new service', as
     return refusalOf(cluster, cluster.execute(leader, body));
   };
   expect(await register('last')).toBe('no refusal');
-  said.services = growthBounds.servicesMax;
+  said.services = growthLimits.servicesMax;
   expect(await register('last')).toBe('no refusal');
   expect(await register('further')).toBe('OVERLOADED');
   await cluster.stop();

@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
-import type { ForwardAnswer, ForwardRequest } from '../../../src/core/replica/forwarding/forward-codec.ts';
+import type { ForwardResponse, ForwardRequest } from '../../../src/core/replica/forwarding/forward-codec.ts';
 import { entryWeightMax } from '../../../src/core/replica/entry-weight.ts';
-import { stopping } from '../../../src/core/replica/refusals.ts';
-import { toExecuteOutcome, WriteCalls, writeBounds } from '../../../src/core/replica/serving/write-calls.ts';
+import { stopping } from '../../../src/core/replica/rejections.ts';
+import { toExecuteOutcome, WriteCalls, writeLimits } from '../../../src/core/replica/serving/write-calls.ts';
 import type { WriteOutcome } from '../../../src/core/replica/types.ts';
 import { decodeBatch, encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
 import type { CommandResult } from '../../../src/core/state-machine/types.ts';
@@ -28,7 +28,7 @@ describe('WriteCalls', () => {
   let asks: {
     to: string;
     request: ForwardRequest;
-    onAnswer: (answer: ForwardAnswer | undefined) => void;
+    onAnswer: (answer: ForwardResponse | undefined) => void;
     isRepeatable: boolean;
   }[];
   let connected: boolean;
@@ -119,24 +119,24 @@ describe('WriteCalls', () => {
 
   it('splits entries at the command limit', () => {
     calls.leaderChanged('a');
-    for (let i = 0; i <= writeBounds.batchCommandsMax; i++) calls.add(command(1_000), 'client', record('call'));
+    for (let i = 0; i <= writeLimits.batchCommandsMax; i++) calls.add(command(1_000), 'client', record('call'));
     calls.dispatch();
-    expect(proposals.map(({ data }) => decodeBatch(data).commands.length)).toEqual([writeBounds.batchCommandsMax, 1]);
+    expect(proposals.map(({ data }) => decodeBatch(data).commands.length)).toEqual([writeLimits.batchCommandsMax, 1]);
   });
 
   it('queues calls at the limit of entries in flight', () => {
     calls.leaderChanged('a');
-    for (let i = 0; i < writeBounds.proposalsInFlightMax; i++) {
+    for (let i = 0; i < writeLimits.proposalsInFlightMax; i++) {
       calls.add(command(1_000), 'client', record('first'));
       calls.dispatch();
     }
     calls.add(command(1_000), 'client', record('late'));
     calls.dispatch();
-    expect(proposals).toHaveLength(writeBounds.proposalsInFlightMax);
+    expect(proposals).toHaveLength(writeLimits.proposalsInFlightMax);
     calls.proposed({ id: proposals[0]?.id ?? 0, result: { accepted: true, index: 1, term: 1 } });
     calls.applied(1, 1, [result]);
     calls.dispatch();
-    expect(proposals).toHaveLength(writeBounds.proposalsInFlightMax + 1);
+    expect(proposals).toHaveLength(writeLimits.proposalsInFlightMax + 1);
   });
 
   it('stamps each batch with the time since the previous one, or 0 for a new leader', () => {
@@ -270,7 +270,7 @@ describe('WriteCalls', () => {
 
   it('does not count proposals from an earlier leadership toward the limit', () => {
     calls.leaderChanged('a');
-    for (let i = 0; i < writeBounds.proposalsInFlightMax; i++) {
+    for (let i = 0; i < writeLimits.proposalsInFlightMax; i++) {
       calls.add(command(1_000), 'client', record('old'));
       calls.dispatch();
       calls.proposed({ id: proposals.at(-1)?.id ?? 0, result: { accepted: true, index: 100 + i, term: 1 } });
@@ -279,7 +279,7 @@ describe('WriteCalls', () => {
     calls.leaderChanged('a');
     calls.add(command(1_000), 'client', record('new'));
     calls.dispatch();
-    expect(proposals).toHaveLength(writeBounds.proposalsInFlightMax + 1);
+    expect(proposals).toHaveLength(writeLimits.proposalsInFlightMax + 1);
     calls.proposed({ id: proposals.at(-1)?.id ?? 0, result: { accepted: true, index: 100, term: 3 } });
     calls.applied(100, 3, [result]);
     expect(outcomes).toEqual(['new: lease-granted']);
@@ -305,7 +305,7 @@ describe('WriteCalls', () => {
   });
 
   it('rejects calls above the limit as OVERLOADED until there is capacity', () => {
-    for (let i = 0; i < writeBounds.callsMax; i++) calls.add(command(1_000), 'client', () => undefined);
+    for (let i = 0; i < writeLimits.callsMax; i++) calls.add(command(1_000), 'client', () => undefined);
     calls.add(command(1_000), 'client', record('too many'));
     expect(outcomes).toEqual(['too many: OVERLOADED']);
     calls.tick(timeoutTicks);
@@ -353,7 +353,7 @@ describe('WriteCalls', () => {
 
   it('counts the bytes of forwarded calls until they settle', () => {
     calls.leaderChanged('b');
-    const large = new Uint8Array(writeBounds.callBytesMax);
+    const large = new Uint8Array(writeLimits.callBytesMax);
     calls.add(large, 'client', record('large'));
     calls.dispatch();
     calls.add(new Uint8Array(1), 'client', record('above'));
@@ -395,7 +395,7 @@ describe('WriteCalls', () => {
   });
 });
 
-function notProposed(): Extract<ForwardAnswer, { kind: 'executed' }>['outcomes'][number] {
+function notProposed(): Extract<ForwardResponse, { kind: 'executed' }>['outcomes'][number] {
   const fromPeer: { outcome: WriteOutcome | undefined } = { outcome: undefined };
   const other = new WriteCalls({
     clock: new ManualClock(),

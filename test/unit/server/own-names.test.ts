@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { memberUri } from '../../../src/base/security/certificate-names.ts';
-import { issue, newAuthority } from '../../../src/cli/serve/authority.ts';
+import { issue, createCa } from '../../../src/cli/serve/certificate-authority.ts';
 import { memberConfigOf } from '../../../src/server/config.ts';
 import { ownNames } from '../../../src/server/own-names.ts';
 import { ReplacedFiles } from '../../kit/support/transport/certificates.ts';
@@ -19,7 +19,7 @@ listen: { client: "127.0.0.1:7400", peer: "127.0.0.1:7401", http: "127.0.0.1:740
 
 it('recognizes the host names in the configuration and the current certificate', async () => {
   const nowMs = Date.now();
-  const authority = await newAuthority('members', nowMs);
+  const authority = await createCa('members', nowMs);
   const certificateFor = async (...hosts: readonly string[]) =>
     issue(authority, { name: 'a', uri: memberUri('a'), hosts, nowMs });
   const files = new ReplacedFiles({

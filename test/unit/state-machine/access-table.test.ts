@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import {
-  accessBounds,
+  accessTableLimits,
   type AccessCommand,
   accessRevision,
   accessTableName,
@@ -57,7 +57,7 @@ describe('the access table', () => {
 
   it('limits the tokens per name, and revokes one or all of them', () => {
     const { change, driver, withdrawn } = started(8);
-    const { tokensOfNameMax } = accessBounds;
+    const { tokensOfNameMax } = accessTableLimits;
     const token = { name: 'ci', createdMs: 1, expiresMs: 0, createdBy: 'cert:op' } as const;
     change({ kind: 'put-token', ...token, hash: hashOf(1) });
     for (let i = 2; i <= tokensOfNameMax; i++) {

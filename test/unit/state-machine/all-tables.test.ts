@@ -10,11 +10,11 @@ import { configKeysIn, configVersionsIn } from '../../../src/core/state-machine/
 import type { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import type { Command } from '../../../src/core/state-machine/types.ts';
 import { metaOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
-import { drawBounds } from '../../kit/doubles/drawn-bounds.ts';
+import { randomLimits } from '../../kit/doubles/random-limits.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
 import { command, Driver, reload } from '../../kit/support/state-machine/driver.ts';
 import { type TableStep, tableSteps } from './table-steps.ts';
-import { type Present, resolve, type Step, steps } from './twin-steps.ts';
+import { type Present, resolve, type Step, steps } from './model-steps.ts';
 
 /** The most events that one of these commands needs: a token revocation with its change markers. */
 const eventsMin = 4;
@@ -96,7 +96,7 @@ describe('a state with all tables', () => {
     const seen = new Set<string>();
     fc.assert(
       fc.property(fc.nat(), entries, (seed, list) => {
-        const driver = new Driver(drawBounds(new SeededRandom(seed), eventsMin));
+        const driver = new Driver(randomLimits(new SeededRandom(seed), eventsMin));
         driver.raiseLevel(supportedLevels.max);
         let loaded = reload(driver.flush(), driver.state.position, driver.bounds).state;
         let term = 1;

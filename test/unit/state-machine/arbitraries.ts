@@ -6,7 +6,7 @@ import type {
   CommandResult,
   InstanceName,
   Lifetime,
-  RefusalProblem,
+  RejectionProblem,
   SessionOperation,
   SessionOutcome,
 } from '../../../src/core/state-machine/types.ts';
@@ -137,7 +137,7 @@ const reasons = fc.constantFrom(
 );
 
 /** The problems that predate feature level 4. */
-export const problems: readonly RefusalProblem[] = [
+export const problems: readonly RejectionProblem[] = [
   'instance-absent',
   'instance-there',
   'instance-ending',
@@ -154,7 +154,7 @@ export const problems: readonly RefusalProblem[] = [
   'request-id-reused',
   'request-ids-full',
 ];
-export const allProblems: readonly RefusalProblem[] = [...problems, 'instance-changed'];
+export const allProblems: readonly RejectionProblem[] = [...problems, 'instance-changed'];
 
 /** An incarnation is never above the revision of the result. */
 const below = (revision: number): fc.Arbitrary<number> => numbers.map((value) => Math.min(value, revision));

@@ -7,7 +7,7 @@ import {
   encodeBatch,
   encodeCommand,
 } from '../../../src/core/state-machine/codecs/command-codec.ts';
-import { commandBounds } from '../../../src/core/state-machine/codecs/command-shapes.ts';
+import { commandLimits } from '../../../src/core/state-machine/codecs/command-shapes.ts';
 import { decodeResult, encodeResult } from '../../../src/core/state-machine/codecs/result-codec.ts';
 import type { BatchItem, Command, CommandBody, CommandResult } from '../../../src/core/state-machine/types.ts';
 import { commands, numbers, results } from './arbitraries.ts';
@@ -142,8 +142,8 @@ describe('command codec', () => {
   it('enforces its exact limits when encoding and decoding', () => {
     const fits: Command[] = [
       grant({ reason: 'r'.repeat(256), actor: 'é'.repeat(128), origin: 'o'.repeat(256), requestId: 'x'.repeat(64) }),
-      command({ kind: 'grant-lease', ttlMs: commandBounds.ttlMsMax }),
-      command({ kind: 'update', name, spec: new Uint8Array(commandBounds.specBytesMax), incarnation: 1 }),
+      command({ kind: 'grant-lease', ttlMs: commandLimits.ttlMsMax }),
+      command({ kind: 'update', name, spec: new Uint8Array(commandLimits.specBytesMax), incarnation: 1 }),
       command({ kind: 'deregister', name: { ...name, id: '~'.repeat(256) }, incarnation: 0 }),
       command({ kind: 'deregister', name: { ...name, service: 'a'.repeat(128) }, incarnation: 0 }),
       batchOf(1_000),
@@ -160,10 +160,10 @@ describe('command codec', () => {
       grant({ origin: 'o'.repeat(257) }),
       grant({ requestId: 'x'.repeat(65) }),
       grant({ requestId: 'a b' }),
-      command({ kind: 'grant-lease', ttlMs: commandBounds.ttlMsMax + 1 }),
+      command({ kind: 'grant-lease', ttlMs: commandLimits.ttlMsMax + 1 }),
       command({ kind: 'grant-lease', ttlMs: 0 }),
       command({ kind: 'revoke-lease', leaseId: 0 }),
-      command({ kind: 'update', name, spec: new Uint8Array(commandBounds.specBytesMax + 1), incarnation: 1 }),
+      command({ kind: 'update', name, spec: new Uint8Array(commandLimits.specBytesMax + 1), incarnation: 1 }),
       command({ kind: 'update', name, spec: new Uint8Array(1), incarnation: 0 }),
       command({ kind: 'deregister', name: { ...name, id: '~'.repeat(257) }, incarnation: 0 }),
       command({ kind: 'deregister', name: { ...name, id: 'a/b' }, incarnation: 0 }),
@@ -176,7 +176,7 @@ describe('command codec', () => {
       batchOf(1_001),
       batchOf(0),
       batchOf(2, { name }),
-      batchOf(1, { spec: new Uint8Array(commandBounds.specBytesMax + 1) }),
+      batchOf(1, { spec: new Uint8Array(commandLimits.specBytesMax + 1) }),
       writeOf(1_001),
       writeOf(0),
       writeOf(2, { name }),

@@ -9,7 +9,7 @@ import {
   drainTableName,
   encodeDrainCommand,
 } from '../../../src/core/state-machine/tables/drain-table.ts';
-import type { CommandBody, Verdict } from '../../../src/core/state-machine/types.ts';
+import type { CommandBody, InstanceCheckResult } from '../../../src/core/state-machine/types.ts';
 import { conditionOf, isCallable, metaOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { Driver, nameOf, register, reload } from '../../kit/support/state-machine/driver.ts';
 
@@ -26,7 +26,7 @@ function drain(selector: DrainSelector, ttlMs = 0): CommandBody {
 }
 
 function judge(term: number, ...verdicts: [id: string, specRevision: number, failure: number][]): CommandBody {
-  const judged = ([id, specRevision, failure]: (typeof verdicts)[number]): Verdict => {
+  const judged = ([id, specRevision, failure]: (typeof verdicts)[number]): InstanceCheckResult => {
     return { name: nameOf(id), incarnation: specRevision, specRevision, failure };
   };
   return { kind: 'judge-instances', term, verdicts: verdicts.map(judged) };

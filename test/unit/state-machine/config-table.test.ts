@@ -15,7 +15,7 @@ import {
   encodeConfigCommand,
 } from '../../../src/core/state-machine/tables/config-table.ts';
 import type { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
-import { stateMachineBounds } from '../../../src/core/state-machine/types.ts';
+import { stateMachineLimits } from '../../../src/core/state-machine/types.ts';
 import { Driver, reload } from '../../kit/support/state-machine/driver.ts';
 
 const namespace = 'default';
@@ -65,7 +65,7 @@ class Model {
 
   history(within: string, key: string): unknown[] {
     const all = this.#versions(within, key).map((version, i) => ({ version: i + 1, ...version }));
-    return all.slice(-stateMachineBounds.keyVersionsMax);
+    return all.slice(-stateMachineLimits.keyVersionsMax);
   }
 
   keys(within: string, prefix: string): string[] {
@@ -90,7 +90,7 @@ function textOf(operation: ConfigOperation, versions: readonly Version[]): strin
   if ('value' in operation) return Buffer.from(operation.value).toString();
   if (operation.kind === 'delete') return '';
   const present = versions.length;
-  const known = versions.map((each, i) => ({ ...each, version: i + 1 })).slice(-stateMachineBounds.keyVersionsMax);
+  const known = versions.map((each, i) => ({ ...each, version: i + 1 })).slice(-stateMachineLimits.keyVersionsMax);
   const values = known.filter(({ isDeleted }) => !isDeleted);
   if (operation.version > 0) return values.find(({ version }) => version === operation.version)?.text;
   return values.findLast(({ version }) => version < present)?.text;
@@ -187,7 +187,7 @@ describe('deleted keys', () => {
     change(driver, { then: [put('back', '1')] });
     change(driver, { then: [remove('back')] });
     change(driver, { then: [put('back', '2')] });
-    for (let i = 1; i < stateMachineBounds.deletedKeysMax; i += 1) {
+    for (let i = 1; i < stateMachineLimits.deletedKeysMax; i += 1) {
       change(driver, { then: [put(`k${i}`, '1')] });
       change(driver, { then: [remove(`k${i}`)] });
     }
@@ -200,14 +200,14 @@ describe('deleted keys', () => {
   it('stay within their byte limit, so that deleting frees space in a full state', () => {
     const driver = new Driver();
     driver.raiseLevel(7);
-    const count = Math.ceil(stateMachineBounds.deletedKeyBytesMax / 500_000) + 1;
+    const count = Math.ceil(stateMachineLimits.deletedKeyBytesMax / 500_000) + 1;
     const value = new Uint8Array(500_000);
     for (let i = 0; i < count; i += 1) {
       change(driver, { then: [{ kind: 'put', key: `k${i}`, value, flags: 0, isSecret: false }] });
       change(driver, { then: [remove(`k${i}`)] });
     }
     expect([versionsOf(driver, 'k0'), versionsOf(driver, `k${count - 1}`)]).toEqual([0, 2]);
-    expect(driver.state.table('config').size.bytes).toBeLessThan(stateMachineBounds.deletedKeyBytesMax + 100_000);
+    expect(driver.state.table('config').size.bytes).toBeLessThan(stateMachineLimits.deletedKeyBytesMax + 100_000);
     expect(must(driver.entries.at(-1), 'an entry').data.length).toBeLessThan(1_000);
   });
 

@@ -34,7 +34,7 @@ import type {
   CommandBody,
   CommandResult,
   InstanceName,
-  Verdict,
+  InstanceCheckResult,
 } from '../../../src/core/state-machine/types.ts';
 import { conditionOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { golden } from '../../kit/project/golden.ts';
@@ -147,7 +147,7 @@ const resultsOfLevel5: Readonly<Record<string, CommandResult>> = {
     item: 0,
   },
 };
-const judged = (id: string, specRevision: number): Verdict => {
+const judged = (id: string, specRevision: number): InstanceCheckResult => {
   return { name: nameOf(id), incarnation: specRevision, specRevision, failure: 2 };
 };
 const zone = { namespace: 'default', service: 'web', selector: { kind: 'zone', value: 'z' } } as const;

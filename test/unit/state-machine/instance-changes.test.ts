@@ -1,6 +1,6 @@
 import { beforeEach, expect, it } from 'vitest';
 import { decodeCommand, encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
-import { commandBounds } from '../../../src/core/state-machine/codecs/command-shapes.ts';
+import { commandLimits } from '../../../src/core/state-machine/codecs/command-shapes.ts';
 import { type InstanceChange, mayGrow } from '../../../src/core/state-machine/types.ts';
 import { golden } from '../../kit/project/golden.ts';
 import { command, Driver, nameOf, reload, specBytes } from '../../kit/support/state-machine/driver.ts';
@@ -53,7 +53,7 @@ it.each([put('b', 0), put('b', 1), remove('b', 1), verify('b', 3), verify('c', 1
 );
 
 it('takes over and removes the largest number of leased instances', () => {
-  const ids = Array.from({ length: commandBounds.itemsMax }, (_, i) => `i${i}`);
+  const ids = Array.from({ length: commandLimits.itemsMax }, (_, i) => `i${i}`);
   const conditions = { ifAbsent: false, ifIncarnation: 0, keepEqual: false };
   const items = ids.map((id) => ({ name: nameOf(id), spec: specBytes('one'), ...conditions }));
   driver.apply({ kind: 'batch-register', lifetime: { kind: 'ttl', ttlMs: 1_000 }, items });

@@ -15,7 +15,7 @@ import {
   encodeConfigCommand,
 } from '../../../src/core/state-machine/tables/config-table.ts';
 import { keySessionIn, leaseMsOf, sizeOfKeys } from '../../../src/core/state-machine/tables/key-sessions.ts';
-import { type KeyStep, stepBounds, type StepsResult } from '../../../src/core/state-machine/tables/key-steps.ts';
+import { type KeyStep, stepLimits, type StepsResult } from '../../../src/core/state-machine/tables/key-steps.ts';
 import { movedBytesMax } from '../../../src/core/replica/entry-weight.ts';
 import { golden } from '../../kit/project/golden.ts';
 import { Driver, reload, specBytes } from '../../kit/support/state-machine/driver.ts';
@@ -304,7 +304,7 @@ describe('limits', () => {
   it('the maximum number of steps and the largest values are accepted', () => {
     const driver = started();
     const leaseId = open(driver);
-    const { rowsMax, stepsMax } = stepBounds;
+    const { rowsMax, stepsMax } = stepLimits;
     const many = Array.from({ length: stepsMax }, (_, i) => lock(`k${i}`, leaseId));
     expect(steps(driver, many).rows).toHaveLength(stepsMax);
     expect(() => steps(driver, [...many, lock('x', leaseId)])).toThrow(/a list of 129/);

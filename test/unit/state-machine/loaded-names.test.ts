@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
 import { WireError, WireReader } from '../../../src/base/encoding/wire-reader.ts';
 import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
-import { historyKey, historyPlaceAt, KeyParser, parseKey } from '../../../src/core/state-machine/keys.ts';
+import { historyKey, parseHistoryKeyAt, KeyParser, parseKey } from '../../../src/core/state-machine/keys.ts';
 import { LoadedNames, skipInstanceId, skipText } from '../../../src/core/state-machine/persistence/loaded-names.ts';
 import { isInstanceId, isInstanceIdCode } from '../../../src/core/state-machine/names.ts';
 
@@ -47,7 +47,7 @@ describe('a key of the history as bytes', () => {
   it.each([0, 9, 0xa, 0x3e7, 0xffff])('parses like its text form for index %i', (index) => {
     const revision = Number.MAX_SAFE_INTEGER;
     const key = Buffer.from(historyKey(revision, index));
-    expect(historyPlaceAt(key, 0, key.length)).toEqual({ revision, index });
+    expect(parseHistoryKeyAt(key, 0, key.length)).toEqual({ revision, index });
   });
 });
 

@@ -9,7 +9,7 @@ import {
   type LockResult,
   locksIn,
   lockTableName,
-  shareIn,
+  claimIn,
   waitersIn,
 } from '../../../src/core/state-machine/tables/lock-table.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
@@ -166,7 +166,7 @@ it('after random calls, each lock has one live holder, tokens increase, and ende
         last = { fence: held.fence, leaseId: held.holder.leaseId };
       }
       for (const each of leases)
-        expect(shareIn(table(), each, at('job'))?.isHeld).toBe(queue.includes(each) ? each === queue[0] : undefined);
+        expect(claimIn(table(), each, at('job'))?.isHeld).toBe(queue.includes(each) ? each === queue[0] : undefined);
     }
     const { stateHash } = reload(driver.flush(), driver.state.position);
     expect(stateHash).toBe(driver.state.stateHash());

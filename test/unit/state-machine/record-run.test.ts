@@ -8,10 +8,10 @@ import {
   runBytesMin,
 } from '../../../src/core/state-machine/persistence/record-run.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
-import { unpackRecords } from '../../../src/core/storage/state/flat-blocks.ts';
+import { unpackRecords } from '../../../src/core/storage/state/cache-blocks.ts';
 import { golden } from '../../kit/project/golden.ts';
 import { Driver, nameOf, register } from '../../kit/support/state-machine/driver.ts';
-import { joined, reloadFlat } from '../../kit/support/state-machine/flat-load.ts';
+import { joined, reloadFromCache } from '../../kit/support/state-machine/cache-load.ts';
 
 function runsOf(lengths: readonly number[]): Buffer[] {
   const runs: Buffer[] = [];
@@ -73,7 +73,7 @@ describe('a state from runs', () => {
       }
     };
     registerAll();
-    const state = reloadFlat(driver.state, driver.flush(), driver.bounds);
+    const state = reloadFromCache(driver.state, driver.flush(), driver.bounds);
     expect(state.counts().instances).toBe(5);
     registerAll();
     for (const entry of driver.entries.slice(5)) state.apply(entry);
@@ -84,7 +84,7 @@ describe('a state from runs', () => {
     'with %i instances in a service equals the original and behaves like it',
     (count) => {
       const driver = filled(count);
-      const state = reloadFlat(driver.state, driver.flush(), driver.bounds);
+      const state = reloadFromCache(driver.state, driver.flush(), driver.bounds);
       const seen = (one: RegistryState): unknown => ({
         sizes: [one.counts(), one.storedBytes, one.historyFloor, one.stateHash()],
         services: one.services('default', '', '', 9),
@@ -101,7 +101,7 @@ describe('a state from runs', () => {
       }
       for (const entry of driver.entries.slice(applied)) state.apply(entry);
       expect(seen(state)).toEqual(seen(driver.state));
-      expect(seen(reloadFlat(state, driver.flush(), driver.bounds))).toEqual(seen(driver.state));
+      expect(seen(reloadFromCache(state, driver.flush(), driver.bounds))).toEqual(seen(driver.state));
     },
   );
 });

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { InvariantError, must } from '../../../src/base/assert.ts';
 import { encodeBatch, encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
 import type { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
-import type { CommandBody, CommandResult, RefusalReason } from '../../../src/core/state-machine/types.ts';
+import type { CommandBody, CommandResult, RejectionReason } from '../../../src/core/state-machine/types.ts';
 import { metaOf, specOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { command, Driver, nameOf, persistent, register, specBytes } from '../../kit/support/state-machine/driver.ts';
 
@@ -34,7 +34,7 @@ function metaIn(state: RegistryState, id: string): ReturnType<typeof metaOf> {
 function expectRefused(
   driver: Driver,
   body: CommandBody,
-  reason: RefusalReason,
+  reason: RejectionReason,
   field: string,
   stamp: { term?: number } = {},
 ): void {

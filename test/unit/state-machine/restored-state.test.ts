@@ -16,7 +16,10 @@ import {
   lockTableName,
   waitersIn,
 } from '../../../src/core/state-machine/tables/lock-table.ts';
-import { type RestoreOrder, RestoredState } from '../../../src/core/state-machine/persistence/restored-state.ts';
+import {
+  type RestoredStateOptions,
+  RestoredState,
+} from '../../../src/core/state-machine/persistence/restored-state.ts';
 import type { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import { metaOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { golden } from '../../kit/project/golden.ts';
@@ -25,7 +28,12 @@ import { Driver, nameOf, register, reload, specBytes, start, write } from '../..
 const lock = { namespace: 'default', name: 'job' } as const;
 /** Offset added to lease ids. The old cluster's first lease is 2. */
 const shift = 2 ** 40;
-const order: RestoreOrder = { revision: 2 ** 50, featureLevel: 8, firstLeaseId: shift + 2, revokesTokens: false };
+const order: RestoredStateOptions = {
+  revision: 2 ** 50,
+  featureLevel: 8,
+  firstLeaseId: shift + 2,
+  revokesTokens: false,
+};
 
 /** Leases 2 (holds the lock and an instance), 3 (waits for it), 4 (of an instance), and a session, 5. */
 function formerCluster(): Driver {
@@ -55,7 +63,7 @@ function formerCluster(): Driver {
   return driver;
 }
 
-function restoredFrom(from: Pick<Driver, 'state' | 'flush'>, change: Partial<RestoreOrder> = {}) {
+function restoredFrom(from: Pick<Driver, 'state' | 'flush'>, change: Partial<RestoredStateOptions> = {}) {
   const restored = new RestoredState(from.state, { ...order, ...change });
   const counters = restored.counters();
   const records = new Map([[counters.key, counters.value]]);

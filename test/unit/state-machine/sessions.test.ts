@@ -4,7 +4,7 @@ import type { RegistryState } from '../../../src/core/state-machine/registry-sta
 import type {
   CommandBody,
   CommandResult,
-  RefusalReason,
+  RejectionReason,
   SessionChange,
   SessionOperation,
   SessionOutcome,
@@ -39,7 +39,7 @@ function leaseOf(state: RegistryState, id: string): number {
   return metaOf(must(state.view('default', 'web', id), id)).leaseId;
 }
 
-function expectRefused(driver: Driver, body: CommandBody, reason: RefusalReason, field: string): void {
+function expectRefused(driver: Driver, body: CommandBody, reason: RejectionReason, field: string): void {
   const { revision } = driver.state.position;
   const hash = driver.state.stateHash();
   const { result, ...changes } = driver.apply(body);

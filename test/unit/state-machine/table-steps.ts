@@ -8,7 +8,7 @@ import {
   type Rule,
   verbs,
 } from '../../../src/core/state-machine/tables/access-table.ts';
-import { commandBounds } from '../../../src/core/state-machine/codecs/command-shapes.ts';
+import { commandLimits } from '../../../src/core/state-machine/codecs/command-shapes.ts';
 import type { DrainSelector } from '../../../src/core/state-machine/codecs/condition-codec.ts';
 import { encodeKeyCommand, type KeyCommand } from '../../../src/core/state-machine/tables/config-commands.ts';
 import {
@@ -34,7 +34,7 @@ import {
   policyTableName,
 } from '../../../src/core/state-machine/tables/policy-table.ts';
 import type { CommandBody } from '../../../src/core/state-machine/types.ts';
-import type { Present } from './twin-steps.ts';
+import type { Present } from './model-steps.ts';
 
 /** A table command or a related one. Its lease and term are chosen when it runs. */
 export type TableStep = (present: Present, term: number) => CommandBody;
@@ -82,7 +82,7 @@ function largestPut(key: string): CommandBody {
     const put = { kind: 'put', key, value: new Uint8Array(bytes), flags: 0, isSecret: false } as const;
     return encodeConfigCommand({ namespace: 'default', compare: [], then: [put], otherwise: [] });
   };
-  const { specBytesMax } = commandBounds;
+  const { specBytesMax } = commandLimits;
   return changeOf(configTableName, encodedWith(2 * specBytesMax - encodedWith(specBytesMax).length));
 }
 

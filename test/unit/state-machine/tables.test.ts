@@ -5,7 +5,7 @@ import { encodeBatch, encodeCommand } from '../../../src/core/state-machine/code
 import { parseKey, tableChangeKey, tableRecordKey } from '../../../src/core/state-machine/keys.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import type { Table } from '../../../src/core/state-machine/tables/table.ts';
-import { type CommandBody, stateMachineBounds } from '../../../src/core/state-machine/types.ts';
+import { type CommandBody, stateMachineLimits } from '../../../src/core/state-machine/types.ts';
 
 type Note = { scope: string; id: string; value: string };
 const note = fields<Note>({ scope: text, id: text, value: text });
@@ -26,7 +26,7 @@ const notes: Table<Note, { revision: number }> = {
 };
 
 const levels = { min: 1, max: 5 };
-const bounds = { ...stateMachineBounds, historyRevisionsMax: 2 };
+const bounds = { ...stateMachineLimits, historyRevisionsMax: 2 };
 let state: RegistryState;
 
 function run(...bodies: readonly CommandBody[]): void {

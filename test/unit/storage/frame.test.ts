@@ -9,7 +9,7 @@ import {
   framePagesMax,
   pageBytes,
   pagesFor,
-  payloadRoom,
+  payloadCapacity,
   readEntries,
   readFrame,
   readPage,
@@ -67,7 +67,7 @@ describe('a frame', () => {
   });
 
   it('holds the largest entry and not one byte more', () => {
-    expect(pagesFor(payloadRoom(framePagesMax))).toBe(frameBytesMax / pageBytes);
+    expect(pagesFor(payloadCapacity(framePagesMax))).toBe(frameBytesMax / pageBytes);
     const largest = entryAfter(emptyBase, 1, entryDataBytesMax);
     const reading = readFrame(segmentWith([largest]), 0, head.segment);
     expect(reading.kind).toBe('intact');

@@ -5,7 +5,7 @@ import type { MemoryDisk } from '../../kit/twins/memory-disk.ts';
 import { keepNothing } from '../../kit/twins/memory-disk.ts';
 import { segmentPath } from '../../../src/core/storage/log/segment.ts';
 import { baseOf, emptyBase, entriesAfter, entryAfter, pick, shown } from '../../kit/doubles/log-entries.ts';
-import { damageOf, newLogDisk, openLog, pageBytes } from '../../kit/doubles/log-fixture.ts';
+import { corruptionOf, newLogDisk, openLog, pageBytes } from '../../kit/doubles/log-fixture.ts';
 import { effort } from '../../kit/project/effort.ts';
 
 /** Pages of a frame, and the bytes between two cuts within a page. */
@@ -115,7 +115,7 @@ describe('an unacknowledged last frame', () => {
           const kept = frameIsWhole ? [...found.acknowledged, ...found.pending] : found.acknowledged;
           expect(shown(recovered.entries)).toEqual(shown(kept));
         } else {
-          expect(await damageOf(disk)).toMatchObject({ file: found.path, offset: pageAt });
+          expect(await corruptionOf(disk)).toMatchObject({ file: found.path, offset: pageAt });
         }
       }
     });
@@ -124,7 +124,7 @@ describe('an unacknowledged last frame', () => {
   it('is reported as corrupt if it is missing although its entries were applied', async () => {
     const found = await unfinished(3, 'same');
     const disk = found.disk.crash(keepNothing);
-    expect(await damageOf(disk.fork(), { appliedIndex: 5 })).toMatchObject({ file: found.path, offset: found.at });
+    expect(await corruptionOf(disk.fork(), { appliedIndex: 5 })).toMatchObject({ file: found.path, offset: found.at });
     const { recovered } = await openLog(disk.fork(), { appliedIndex: 4 });
     expect(recovered.entries.length).toBe(4);
   });

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import {
   finishNewDirectory,
   newDirectory,
-  takeNewDirectory,
+  activateNewDirectory,
 } from '../../../src/core/storage/directory/new-directory.ts';
 import { keepAll, keepNothing, MemoryDisk } from '../../kit/twins/memory-disk.ts';
 import { turns } from '../../kit/doubles/log-fixture.ts';
@@ -48,13 +48,13 @@ it('replaces the old parts and keeps them, wherever it was interrupted', async (
     let done = false;
     for (const choice of [keepAll, keepNothing]) {
       const disk = before.fork();
-      void takeNewDirectory(disk).then(() => {
+      void activateNewDirectory(disk).then(() => {
         done = true;
       });
       await turns(moment);
       if (!done) interrupted += 1;
       const after = disk.crash(choice);
-      await takeNewDirectory(after);
+      await activateNewDirectory(after);
       for (const [folder, content] of Object.entries(wanted)) expect(await contentOf(after, folder)).toBe(content);
       expect(await after.exists(newDirectory)).toBe(false);
     }
@@ -67,6 +67,6 @@ it('ignores incompletely staged parts', async () => {
   const disk = new MemoryDisk();
   await write(disk, '', 'old', ['identity.json']);
   await write(disk, `${newDirectory}/`, 'new', ['identity.json']);
-  await takeNewDirectory(disk);
+  await activateNewDirectory(disk);
   expect(disk.contentOf('identity.json').toString()).toBe('old');
 });

@@ -3,7 +3,7 @@ import { must } from '../../../src/base/assert.ts';
 import { StorageError } from '../../../src/base/errors.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { votersOnly } from '../../../src/core/raft/membership.ts';
-import { readMark } from '../../../src/core/storage/log/compaction-mark.ts';
+import { readCheckpoint } from '../../../src/core/storage/log/log-checkpoint.ts';
 import type { MembershipRecord } from '../../../src/core/storage/log/entry-log.ts';
 import type { DiskFault, DiskStep } from '../../kit/twins/memory-disk.ts';
 import { keepAll, keepNothing, MemoryDisk, randomCrash } from '../../kit/twins/memory-disk.ts';
@@ -265,7 +265,7 @@ describe('a crash at any moment', () => {
         await turns(settled);
         // Only the log's segments, one spare and the checkpoint remain.
         const names = await after.list('log');
-        const first = must(await readMark(after), 'mark').firstSegment;
+        const first = must(await readCheckpoint(after), 'mark').firstSegment;
         const numbers = names.map(segmentNumber).filter((number) => number !== undefined);
         expect(numbers).toEqual(numbers.map((_number, position) => first + position));
         expect(names.length).toBe(numbers.length + 1);

@@ -3,7 +3,7 @@ import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import type { LogDestination } from '../../../src/daemon/telemetry/log-destination.ts';
 import type { LogOptions } from '../../../src/daemon/telemetry/logger.ts';
 import { openLog } from '../../../src/daemon/telemetry/logger.ts';
-import { RateGate } from '../../../src/server/telemetry/rate-gate.ts';
+import { LogThrottle } from '../../../src/server/telemetry/log-throttle.ts';
 
 class Lines implements LogDestination {
   readonly lines: string[] = [];
@@ -82,7 +82,7 @@ describe('openLog', () => {
 describe('RateGate', () => {
   it('allows one line per kind and interval, and counts suppressed lines', () => {
     const clock = new ManualClock();
-    const gate = new RateGate(clock, 100);
+    const gate = new LogThrottle(clock, 100);
     expect(gate.pass('a')).toBe(0);
     expect(gate.pass('a')).toBeUndefined();
     expect(gate.pass('b')).toBe(0);

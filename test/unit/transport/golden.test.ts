@@ -3,13 +3,17 @@
 import { describe, expect, it } from 'vitest';
 import type { Message } from '../../../src/core/raft/types.ts';
 import {
-  decodeAnswer,
+  decodeResponse,
   decodeRequest,
-  encodeAnswer,
+  encodeResponse,
   encodeRequest,
 } from '../../../src/core/replica/forwarding/forward-codec.ts';
-import type { ForwardAnswer, ForwardRequest } from '../../../src/core/replica/forwarding/forward-codec.ts';
-import { decodeOrder, encodeOrder, type HandedOrder } from '../../../src/core/replica/membership/order-codec.ts';
+import type { ForwardResponse, ForwardRequest } from '../../../src/core/replica/forwarding/forward-codec.ts';
+import {
+  decodeOperation,
+  encodeOperation,
+  type ForwardedOperation,
+} from '../../../src/core/replica/membership/operation-codec.ts';
 import {
   decodeBatchIdentity,
   decodeBatchItems,
@@ -76,13 +80,13 @@ const requests: readonly ForwardRequest[] = [
   { kind: 'hash-verdict', index: 300, hashes: new Map([['a', hash]]) },
   { kind: 'order', order: Uint8Array.of(123, 125) },
 ];
-const answers: readonly ForwardAnswer[] = [
+const answers: readonly ForwardResponse[] = [
   { kind: 'executed', outcomes: [{ ok: true, result: Uint8Array.of(1, 2) }] },
   { kind: 'renewed', results: [{ leaseId: 300, status: 'unavailable', ttlMs: 0 }] },
   { kind: 'hash', hash },
   { kind: 'ordered', outcome: { ok: true, result: Uint8Array.of(123, 125) } },
 ];
-const orders: readonly HandedOrder[] = [
+const orders: readonly ForwardedOperation[] = [
   { kind: 'membership', order: { kind: 'add', peerAddress: 'd:7401', autoPromote: true }, force: false },
   { kind: 'membership', order: { kind: 'promote', memberId: 'd' }, force: true },
   { kind: 'membership', order: { kind: 'remove', memberId: 'c' }, force: false },
@@ -113,8 +117,8 @@ describe('golden files of feature level 1', () => {
         ['snapshot', encodeSnapshotHead(snapshot)],
         ['form', encodeForm(form)],
         ...named('request', requests, encodeRequest),
-        ...named('answer', answers, encodeAnswer),
-        ...named('order', orders, encodeOrder),
+        ...named('answer', answers, encodeResponse),
+        ...named('order', orders, encodeOperation),
       ]),
     );
     const read = <T>(what: string, decode: (bytes: Uint8Array) => T): T[] =>
@@ -124,7 +128,7 @@ describe('golden files of feature level 1', () => {
     expect(read('snapshot', decodeSnapshotHead)).toEqual([snapshot]);
     expect(read('form', decodeForm)).toEqual([form]);
     expect(read('request', decodeRequest)).toEqual(requests);
-    expect(read('answer', decodeAnswer)).toEqual(answers);
-    expect(read('order', decodeOrder)).toEqual(orders);
+    expect(read('answer', decodeResponse)).toEqual(answers);
+    expect(read('order', decodeOperation)).toEqual(orders);
   });
 });

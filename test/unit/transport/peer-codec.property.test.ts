@@ -7,14 +7,14 @@ import {
   decodeBatchItems,
   decodeForm,
   decodeIdentity,
-  decodeSnapshotAnswer,
+  decodeSnapshotResponse,
   decodeSnapshotBody,
   decodeSnapshotHead,
   encodeBatchHead,
   encodeForm,
   encodeIdentity,
   encodeItems,
-  encodeSnapshotAnswer,
+  encodeSnapshotResponse,
   encodeSnapshotBody,
   encodeSnapshotHead,
   type PeerIdentity,
@@ -116,7 +116,7 @@ describe('every decoder', () => {
     decodeIdentity,
     decodeSnapshotHead,
     decodeSnapshotBody,
-    decodeSnapshotAnswer,
+    decodeSnapshotAnswer: decodeSnapshotResponse,
     decodeForm,
   };
   it.each(Object.entries(decoders))('%s decodes random bytes or throws WireError', (_name, decode) => {
@@ -152,7 +152,7 @@ describe('other messages round-trip', () => {
         expect(decodeSnapshotHead(rollcall.raft.v1.SnapshotChunk.encode(generated).finish())).toEqual(head);
         expect(decodeSnapshotBody(encodeSnapshotBody(body))).toEqual(body);
         expect(decodeSnapshotBody(encodeSnapshotBody(new Uint8Array(0)))).toBeUndefined();
-        expect(decodeSnapshotAnswer(encodeSnapshotAnswer(index))).toBe(index);
+        expect(decodeSnapshotResponse(encodeSnapshotResponse(index))).toBe(index);
       }),
     );
   });

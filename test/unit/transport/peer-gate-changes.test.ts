@@ -3,9 +3,9 @@ import { InvariantError } from '../../../src/base/assert.ts';
 import { decodeIdentity, type PeerIdentity } from '../../../src/core/transport/peer-codec.ts';
 import { b, fromB, local } from './gate-identities.ts';
 import { PeerGate } from '../../../src/core/transport/peer-gate.ts';
-import type { PeerRefusal } from '../../../src/core/transport/peer-refusal.ts';
+import type { PeerRejection } from '../../../src/core/transport/peer-rejection.ts';
 
-function refusalOf(gate: PeerGate, identity: PeerIdentity): PeerRefusal {
+function refusalOf(gate: PeerGate, identity: PeerIdentity): PeerRejection {
   const verdict = gate.check(identity, 'open');
   if (verdict.kind !== 'refuse') throw new Error(`${identity.memberId} was let pass`);
   return verdict.refusal;

@@ -2,7 +2,7 @@ import { must } from '../../../src/base/assert.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import { matchAll } from '../../../src/core/filter/compile-filter.ts';
-import type { WatchBounds } from '../../../src/core/watch/watch-bounds.ts';
+import type { WatchHubLimits } from '../../../src/core/watch/watch-limits.ts';
 import type { WatchSpec, WatchStream } from '../../../src/core/watch/types.ts';
 import { WatchHub } from '../../../src/core/watch/watch-hub.ts';
 import type { TestSink } from './follower.ts';
@@ -28,7 +28,7 @@ export class Harness {
   readonly hub: WatchHub;
   ageMs = 3;
 
-  constructor(bounds: Partial<WatchBounds> = {}, historyRevisionsMax?: number) {
+  constructor(bounds: Partial<WatchHubLimits> = {}, historyRevisionsMax?: number) {
     const { clock } = this;
     const driver = new RegistryDriver(historyRevisionsMax);
     this.driver = driver;

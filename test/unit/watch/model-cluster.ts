@@ -6,7 +6,7 @@ import { WireReader } from '../../../src/base/encoding/wire-reader.ts';
 import type { Uint64 } from '../../../src/base/encoding/wire-writer.ts';
 import type { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import type { ChangeEvent } from '../../../src/core/state-machine/types.ts';
-import type { WatchBounds } from '../../../src/core/watch/watch-bounds.ts';
+import type { WatchHubLimits } from '../../../src/core/watch/watch-limits.ts';
 import type { WatchStream } from '../../../src/core/watch/types.ts';
 import { WatchHub } from '../../../src/core/watch/watch-hub.ts';
 import type { ChangeModel } from '../../kit/doubles/change-model.ts';
@@ -22,11 +22,11 @@ export class ModelMember {
   hub: WatchHub;
   replacements = 0;
   readonly #model: ChangeModel;
-  readonly #bounds: Partial<WatchBounds>;
+  readonly #bounds: Partial<WatchHubLimits>;
   #files = new StateFiles();
   #untold: ChangeEvent[] = [];
 
-  constructor(id: string, model: ChangeModel, clock: ManualClock, bounds: Partial<WatchBounds>) {
+  constructor(id: string, model: ChangeModel, clock: ManualClock, bounds: Partial<WatchHubLimits>) {
     this.id = id;
     this.clock = clock;
     this.#model = model;

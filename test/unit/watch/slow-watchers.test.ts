@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import type { WatchBounds } from '../../../src/core/watch/watch-bounds.ts';
-import { watchBounds } from '../../../src/core/watch/watch-bounds.ts';
+import type { WatchHubLimits } from '../../../src/core/watch/watch-limits.ts';
+import { watchHubLimits } from '../../../src/core/watch/watch-limits.ts';
 import type { WatchSpec, WatchStream } from '../../../src/core/watch/types.ts';
 import { TestSink } from './follower.ts';
 import { eventsOf, Harness, transcript } from './hub-harness.ts';
 import { registerBody } from '../../kit/doubles/registry-driver.ts';
 
-const small: Partial<WatchBounds> = { backlogBytesMax: 1_000, plainCatchUpBytesMax: 500 };
+const small: Partial<WatchHubLimits> = { backlogBytesMax: 1_000, plainCatchUpBytesMax: 500 };
 
 /** A client that takes one response and no more. */
 function stalled(h: Harness, spec: Partial<WatchSpec> = {}): { readonly sink: TestSink; readonly stream: WatchStream } {
@@ -317,7 +317,7 @@ describe('memory use of slow watchers', () => {
   });
 
   it('is limited for the backlogs of all streams together', () => {
-    expect(watchBounds.backlogsBytesMax).toBe(64 * 1024 * 1024);
+    expect(watchHubLimits.backlogsBytesMax).toBe(64 * 1024 * 1024);
     const h = new Harness({ backlogsBytesMax: 2_000 });
     const readers = ['a', 'b', 'c'].map((service) => stalled(h, { service }));
     for (let i = 0; i < 30; i++) for (const service of ['a', 'b', 'c']) change(h, 1, 1, service);

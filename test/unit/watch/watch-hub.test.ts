@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { RollcallError } from '../../../src/base/errors.ts';
-import { watchBounds } from '../../../src/core/watch/watch-bounds.ts';
+import { watchHubLimits } from '../../../src/core/watch/watch-limits.ts';
 import type { WatchStream } from '../../../src/core/watch/types.ts';
 import { google, rollcall } from '../../../src/gen/rollcall.js';
 import { TestSink } from './follower.ts';
@@ -287,7 +287,7 @@ describe('stream limits', () => {
   it('accepts 1,000 watches and rejects one more', () => {
     const h = new Harness();
     const stream = h.hub.open(new TestSink());
-    const max = watchBounds.watchesPerStreamMax;
+    const max = watchHubLimits.watchesPerStreamMax;
     expect(max).toBe(1_000);
     for (let watchId = 1; watchId <= max; watchId++) h.watch(stream, { watchId });
     expect(reasonOf(() => h.watch(stream, { watchId: max + 1 }))).toBe('OVERLOADED');

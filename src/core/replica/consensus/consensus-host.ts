@@ -2,14 +2,14 @@ import { unreachable } from '../../../base/assert.ts';
 import { bytesOf } from './byte-batch.ts';
 import {
   beatTicks,
-  carryOut,
-  type ConsensusAsk,
-  type ConsensusTell,
+  invokeCall,
+  type ConsensusRequest,
+  type ConsensusNotification,
   packForwarded,
   packTurn,
-  type ServingAsk,
-  type ServingTell,
-  type ToldEvent,
+  type ServingRequest,
+  type ServingNotification,
+  type RelayedEvent,
   unpackForwarded,
 } from './consensus-messages.ts';
 import type { ConsensusEvents, ConsensusPort, ConsensusStatus } from './consensus-port.ts';
@@ -35,7 +35,7 @@ const statusTicks = 2;
 export class ConsensusHost {
   readonly #options: ConsensusHostOptions;
   readonly #consensus: ConsensusPort;
-  readonly #link: ThreadLink<ServingAsk, ServingTell, ConsensusAsk, ConsensusTell>;
+  readonly #link: ThreadLink<ServingRequest, ServingNotification, ConsensusRequest, ConsensusNotification>;
   #started = false;
   #eligible = true;
   /** Ticks since the last `beat` of the serving side. */
@@ -66,8 +66,8 @@ export class ConsensusHost {
 
   #events(): ConsensusEvents {
     const link = this.#link;
-    const telling = <Event extends ToldEvent>(kind: Event): ConsensusEvents[Event] => {
-      const tell = (...args: readonly unknown[]): void => link.tell(() => ({ kind, args }) as ServingTell);
+    const telling = <Event extends RelayedEvent>(kind: Event): ConsensusEvents[Event] => {
+      const tell = (...args: readonly unknown[]): void => link.tell(() => ({ kind, args }) as ServingNotification);
       return tell as ConsensusEvents[Event];
     };
     return {
@@ -138,11 +138,11 @@ export class ConsensusHost {
     this.#link.tell(() => ({ kind: 'status', json, connected }));
   }
 
-  #told(tell: ConsensusTell, bytes: ArrayBuffer): void {
+  #told(tell: ConsensusNotification, bytes: ArrayBuffer): void {
     const consensus = this.#consensus;
     if ('args' in tell) {
       if (tell.kind === 'start') this.#started = true;
-      if (tell.kind !== 'setEligible') return void carryOut(consensus, tell);
+      if (tell.kind !== 'setEligible') return void invokeCall(consensus, tell);
       [this.#eligible] = tell.args;
       return consensus.setEligible(this.#eligible && !this.#servingSilent);
     }
@@ -173,12 +173,12 @@ export class ConsensusHost {
     if (wasSilent) this.#consensus.setEligible(this.#eligible);
   }
 
-  async #asked(ask: ConsensusAsk): Promise<unknown> {
+  async #asked(ask: ConsensusRequest): Promise<unknown> {
     const consensus = this.#consensus;
     if (ask.kind === 'send-snapshot') {
       return consensus.sendSnapshot(ask.to, ask.term, ask.base, this.#link.body(ask.source));
     }
-    const answer = await carryOut(consensus, ask);
+    const answer = await invokeCall(consensus, ask);
     if (ask.kind === 'settle' && this.#started) this.#tellFacts();
     return answer;
   }

@@ -26,7 +26,7 @@ type Calls<T, Method extends keyof T> = {
 }[Method];
 
 /** Methods of the consensus side that return a result. */
-export type AskedMethod =
+export type RequestMethod =
   | 'listen'
   | 'askForm'
   | 'create'
@@ -44,8 +44,8 @@ export type AskedMethod =
   | 'stop';
 
 /** A request to the consensus side. */
-export type ConsensusAsk =
-  | Calls<ConsensusPort, AskedMethod>
+export type ConsensusRequest =
+  | Calls<ConsensusPort, RequestMethod>
   | {
       readonly kind: 'send-snapshot';
       readonly to: MemberId;
@@ -55,11 +55,17 @@ export type ConsensusAsk =
     };
 
 /** Methods of the consensus side that return nothing. */
-export type ToldMethod = 'setFormState' | 'start' | 'readIndex' | 'setEligible' | 'raiseLevel' | 'reportSnapshot';
+export type NotificationMethod =
+  | 'setFormState'
+  | 'start'
+  | 'readIndex'
+  | 'setEligible'
+  | 'raiseLevel'
+  | 'reportSnapshot';
 
 /** A one-way notification to the consensus side. */
-export type ConsensusTell =
-  | Calls<ConsensusPort, ToldMethod | 'reportApplied' | 'halt'>
+export type ConsensusNotification =
+  | Calls<ConsensusPort, NotificationMethod | 'reportApplied' | 'halt'>
   | { readonly kind: 'propose'; readonly id: number; readonly data: ByteRange }
   | {
       readonly kind: 'forward';
@@ -71,16 +77,16 @@ export type ConsensusTell =
   | { readonly kind: 'beat' };
 
 /** A request to the serving side. */
-export type ServingAsk =
+export type ServingRequest =
   | Calls<ConsensusEvents, 'activateSnapshot'>
   | { readonly kind: 'snapshot'; readonly incoming: Omit<IncomingSnapshot, 'body'>; readonly source: number };
 
 /** Events that are passed to the serving side unchanged. */
-export type ToldEvent = 'onStateReplaced' | 'onConnected' | 'onUnreachable' | 'onSuspected' | 'onRemoved';
+export type RelayedEvent = 'onStateReplaced' | 'onConnected' | 'onUnreachable' | 'onSuspected' | 'onRemoved';
 
 /** A one-way notification to the serving side. */
-export type ServingTell =
-  | Calls<ConsensusEvents, ToldEvent | 'onSnapshotDurable' | 'onUnsent' | 'onLate'>
+export type ServingNotification =
+  | Calls<ConsensusEvents, RelayedEvent | 'onSnapshotDurable' | 'onUnsent' | 'onLate'>
   | { readonly kind: 'facts'; readonly durableIndex: number; readonly keptBytes: number }
   /** A ConsensusStatus as JSON: most are superseded before they are read, and a string is cheap to receive. */
   | { readonly kind: 'status'; readonly json: string; readonly connected: readonly MemberId[] }
@@ -96,7 +102,7 @@ export type ServingTell =
   | { readonly kind: 'fatal'; readonly error: PlainError };
 
 /** Executes a call from the other thread. */
-export function carryOut<T>(target: T, call: { readonly kind: keyof T; readonly args: readonly unknown[] }): unknown {
+export function invokeCall<T>(target: T, call: { readonly kind: keyof T; readonly args: readonly unknown[] }): unknown {
   return Reflect.apply(target[call.kind] as (...args: unknown[]) => unknown, target, call.args);
 }
 

@@ -17,7 +17,7 @@ export interface ProposalOutcome {
 }
 
 /** The members of the cluster, from the log of this member. */
-export interface MembershipNews {
+export interface MembershipUpdate {
   /** The effective membership: the latest in the log, committed or not. */
   readonly inForce: Membership;
   readonly committed: Membership;
@@ -38,7 +38,7 @@ export interface ConsensusTurn {
   readonly voidedReads: readonly ReadContext[];
   readonly snapshotsWanted: readonly MemberId[];
   /** Set if either membership has changed. */
-  readonly membership: MembershipNews | undefined;
+  readonly membership: MembershipUpdate | undefined;
   readonly transfersEnded: readonly TransferEnd[];
 }
 
@@ -62,7 +62,7 @@ export class CollectedTurn {
   #snapshotsWanted: MemberId[] = [];
   #transfersEnded: TransferEnd[] = [];
   #softState: SoftState | undefined;
-  membership: MembershipNews | undefined;
+  membership: MembershipUpdate | undefined;
 
   get empty(): boolean {
     const { proposed } = this;

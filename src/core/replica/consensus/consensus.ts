@@ -7,7 +7,7 @@ import { encodeFeatureLevel } from '../../raft/system-entries.ts';
 import type { TransferResult } from '../../raft/transfer.ts';
 import type { LogBase, MemberId, Message, ReadContext, Ready, SnapshotMessage } from '../../raft/types.ts';
 import type { Transport } from '../../transport/types.ts';
-import { CollectedTurn, type ConsensusTurn, type MembershipNews, type ProposalOutcome } from './consensus-turn.ts';
+import { CollectedTurn, type ConsensusTurn, type MembershipUpdate, type ProposalOutcome } from './consensus-turn.ts';
 import { type LateKind, SilenceWatch } from './lateness.ts';
 import type { Persister } from './persister.ts';
 import { SlowDisk } from './slow-disk.ts';
@@ -26,7 +26,7 @@ export interface ConsensusListener {
   /** A snapshot with this base replaces the persisted state: load it again. Called before the next turn. */
   onStateReplaced(base: LogBase): void;
   /** The peers may have changed. Called before anything is sent to a new one. */
-  onMembership(news: MembershipNews): void;
+  onMembership(news: MembershipUpdate): void;
   /** For metrics: how late something was, ms. */
   onLate(kind: LateKind, ms: number): void;
   /** An invariant is broken or a write has failed: the member must exit. */
@@ -326,7 +326,7 @@ export class Consensus {
     collected.add(ready);
   }
 
-  #membershipNews(): MembershipNews {
+  #membershipNews(): MembershipUpdate {
     const inForce = this.#core.membership;
     const committed = this.#core.committedMembership;
     const committedIndex = inForce === committed ? this.#core.status().membershipIndex : 0;

@@ -3,7 +3,7 @@ import { configuredIdOf } from '../../../base/member-ids.ts';
 import { type Membership, membersOf } from '../../raft/membership.ts';
 import type { MemberId } from '../../raft/types.ts';
 import type { PeerAddress } from '../../transport/types.ts';
-import type { MembershipNews } from './consensus-turn.ts';
+import type { MembershipUpdate } from './consensus-turn.ts';
 
 export interface PeerListOptions {
   readonly memberId: MemberId;
@@ -43,7 +43,7 @@ export class PeerList {
    * Removed members stay peers until the change is committed, since it may be undone. They stay connected for a while
    * after that. Later, their calls are rejected because of the removal.
    */
-  changed({ inForce, committed }: MembershipNews): void {
+  changed({ inForce, committed }: MembershipUpdate): void {
     const peers = this.#peersOf(inForce === committed ? [inForce] : [inForce, committed]);
     const isPeer = ({ memberId }: PeerAddress): boolean => peers.some((one) => one.memberId === memberId);
     const leaving = this.#peers.filter((peer) => !isPeer(peer));

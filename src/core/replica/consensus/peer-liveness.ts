@@ -14,7 +14,7 @@ export interface PeerLivenessOptions {
 /** Whether a peer was heard since the liveness check began. */
 export type WasHeard = (id: MemberId) => boolean;
 
-interface Question {
+interface LivenessCheck {
   readonly sinceMs: number;
   readonly isEnough: (wasHeard: WasHeard) => boolean;
   ticksLeft: number;
@@ -28,7 +28,7 @@ interface Question {
  */
 export class PeerLiveness {
   readonly #options: PeerLivenessOptions;
-  #questions: Question[] = [];
+  #questions: LivenessCheck[] = [];
 
   constructor(options: PeerLivenessOptions) {
     this.#options = options;
@@ -59,7 +59,7 @@ export class PeerLiveness {
     for (const { reject } of this.#questions.splice(0)) reject(error);
   }
 
-  #isProven({ sinceMs, isEnough }: Question): boolean {
+  #isProven({ sinceMs, isEnough }: LivenessCheck): boolean {
     const peers = this.#options.peers();
     return isEnough((id) =>
       peers.some((peer) => peer.memberId === id && peer.connected && (peer.lastHeardMs ?? -1) > sinceMs),

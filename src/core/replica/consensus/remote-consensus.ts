@@ -3,15 +3,15 @@ import type { Clock, Timer } from '../../../base/clock.ts';
 import type { LogBase, MemberId } from '../../raft/types.ts';
 import type { Forwarded } from '../../transport/types.ts';
 import {
-  type AskedMethod,
+  type RequestMethod,
   beatTicks,
-  carryOut,
-  type ConsensusAsk,
-  type ConsensusTell,
+  invokeCall,
+  type ConsensusRequest,
+  type ConsensusNotification,
   packForwarded,
-  type ServingAsk,
-  type ServingTell,
-  type ToldMethod,
+  type ServingRequest,
+  type ServingNotification,
+  type NotificationMethod,
   unpackForwarded,
   unpackTurn,
 } from './consensus-messages.ts';
@@ -61,7 +61,7 @@ export class RemoteConsensus implements ConsensusPort {
   readonly raiseLevel: ConsensusPort['raiseLevel'] = this.#telling('raiseLevel');
   readonly reportSnapshot: ConsensusPort['reportSnapshot'] = this.#telling('reportSnapshot');
   readonly #options: RemoteConsensusOptions;
-  readonly #link: ThreadLink<ConsensusAsk, ConsensusTell, ServingAsk, ServingTell>;
+  readonly #link: ThreadLink<ConsensusRequest, ConsensusNotification, ServingRequest, ServingNotification>;
   readonly #gate: TickGate;
   #events: ConsensusEvents | undefined;
   /** Kept as JSON, and parsed on first use. */
@@ -184,14 +184,15 @@ export class RemoteConsensus implements ConsensusPort {
   }
 
   /** Creates a proxy method that runs on the other thread and returns its result. */
-  #asking<Method extends AskedMethod>(kind: Method): ConsensusPort[Method] {
-    const ask = (...args: readonly unknown[]): Promise<unknown> => this.#link.ask({ kind, args } as ConsensusAsk);
+  #asking<Method extends RequestMethod>(kind: Method): ConsensusPort[Method] {
+    const ask = (...args: readonly unknown[]): Promise<unknown> => this.#link.ask({ kind, args } as ConsensusRequest);
     return ask as ConsensusPort[Method];
   }
 
   /** Creates a one-way proxy method. */
-  #telling<Method extends ToldMethod>(kind: Method): ConsensusPort[Method] {
-    const tell = (...args: readonly unknown[]): void => this.#link.tell(() => ({ kind, args }) as ConsensusTell);
+  #telling<Method extends NotificationMethod>(kind: Method): ConsensusPort[Method] {
+    const tell = (...args: readonly unknown[]): void =>
+      this.#link.tell(() => ({ kind, args }) as ConsensusNotification);
     return tell as ConsensusPort[Method];
   }
 
@@ -207,13 +208,13 @@ export class RemoteConsensus implements ConsensusPort {
     return must(this.#events, 'serving side of a consensus side');
   }
 
-  #told(tell: ServingTell, bytes: ArrayBuffer): void {
+  #told(tell: ServingNotification, bytes: ArrayBuffer): void {
     const events = this.#attached;
     if ('args' in tell) {
       if (tell.kind === 'onConnected') this.#connected.add(tell.args[0]);
       // Until the next status: the reason may only be a full queue.
       if (tell.kind === 'onUnreachable') this.#connected.delete(tell.args[0]);
-      return void carryOut(events, tell);
+      return void invokeCall(events, tell);
     }
     switch (tell.kind) {
       case 'facts':
@@ -244,8 +245,8 @@ export class RemoteConsensus implements ConsensusPort {
     for (const peer of connected) this.#connected.add(peer);
   }
 
-  async #asked(ask: ServingAsk): Promise<unknown> {
-    if (ask.kind === 'activateSnapshot') return carryOut(this.#attached, ask);
+  async #asked(ask: ServingRequest): Promise<unknown> {
+    if (ask.kind === 'activateSnapshot') return invokeCall(this.#attached, ask);
     return this.#attached.onSnapshot({ ...ask.incoming, body: this.#link.body(ask.source) });
   }
 }

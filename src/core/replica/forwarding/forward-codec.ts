@@ -1,4 +1,4 @@
-import { questionTopics, type QuestionTopic } from '../query-topics.ts';
+import { peerQueryTopics, type PeerQueryTopic } from '../query-topics.ts';
 import { type Reason, reasonCodes, RollcallError } from '../../../base/errors.ts';
 import { WireError, WireReader } from '../../../base/encoding/wire-reader.ts';
 import { WireWriter } from '../../../base/encoding/wire-writer.ts';
@@ -20,18 +20,18 @@ export type ForwardRequest =
   | { readonly kind: 'hash-query'; readonly index: number }
   /** The hashes of several members at one index. Each receiver draws its own conclusion. No response. */
   | { readonly kind: 'hash-verdict'; readonly index: number; readonly hashes: ReadonlyMap<string, string> }
-  /** An admin operation for the leader: see order-codec.ts. */
+  /** An admin operation for the leader: see operation-codec.ts. */
   | { readonly kind: 'order'; readonly order: Uint8Array }
   /** The disk of the sender has lost its state, so the leader should send a snapshot. No response. */
   | { readonly kind: 'state-wanted' }
   /** A query from a higher-level component to its counterpart on another member. */
-  | { readonly kind: 'question'; readonly topic: QuestionTopic; readonly question: Uint8Array };
+  | { readonly kind: 'question'; readonly topic: PeerQueryTopic; readonly question: Uint8Array };
 
 export type ExecuteOutcome =
   | { readonly ok: true; readonly result: Uint8Array }
   | { readonly ok: false; readonly error: RollcallError };
 
-export type ForwardAnswer =
+export type ForwardResponse =
   | { readonly kind: 'executed'; readonly outcomes: readonly ExecuteOutcome[] }
   | { readonly kind: 'renewed'; readonly results: readonly RenewResult[] }
   /** '' if the member has not applied the index, or has forgotten the hash. */
@@ -74,7 +74,7 @@ export function encodeRequest(request: ForwardRequest): Uint8Array {
       writer.beginMessage(6);
       break;
     case 'question':
-      writer.beginMessage(7).uint(1, questionTopics.indexOf(request.topic)).bytesPresent(2, request.question);
+      writer.beginMessage(7).uint(1, peerQueryTopics.indexOf(request.topic)).bytesPresent(2, request.question);
       break;
   }
   return writer.endMessage().finishPooled();
@@ -111,7 +111,7 @@ export function decodeRequest(bytes: Uint8Array): ForwardRequest {
   }
 }
 
-export function encodeAnswer(answer: ForwardAnswer): Uint8Array {
+export function encodeResponse(answer: ForwardResponse): Uint8Array {
   writer.reset();
   switch (answer.kind) {
     case 'executed':
@@ -140,8 +140,8 @@ export function encodeAnswer(answer: ForwardAnswer): Uint8Array {
   return writer.endMessage().finishPooled();
 }
 
-/** Throws WireError for anything that `encodeAnswer` does not write. */
-export function decodeAnswer(bytes: Uint8Array): ForwardAnswer {
+/** Throws WireError for anything that `encodeResponse` does not write. */
+export function decodeResponse(bytes: Uint8Array): ForwardResponse {
   const { field, body } = onlyField(bytes);
   switch (field) {
     case 1: {
@@ -181,10 +181,10 @@ export function decodeAnswer(bytes: Uint8Array): ForwardAnswer {
 }
 
 function decodeQuestion(body: WireReader): ForwardRequest {
-  let topic: QuestionTopic | undefined = questionTopics[0];
+  let topic: PeerQueryTopic | undefined = peerQueryTopics[0];
   let question: Uint8Array = new Uint8Array(0);
   while (body.next()) {
-    if (body.field === 1) topic = questionTopics[body.uint()];
+    if (body.field === 1) topic = peerQueryTopics[body.uint()];
     else question = expectField(body, 2).bytes();
   }
   if (topic === undefined) throw new WireError('query with an unknown topic', body.offset);

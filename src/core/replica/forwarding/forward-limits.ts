@@ -1,6 +1,6 @@
 import { WireReader } from '../../../base/encoding/wire-reader.ts';
 import { configTable } from '../../state-machine/tables/config-commands.ts';
-import { stepBounds } from '../../state-machine/tables/key-steps.ts';
+import { stepLimits } from '../../state-machine/tables/key-steps.ts';
 import type { Command } from '../../state-machine/types.ts';
 
 /** Forwarded messages share the peer link and its queue with Raft, so they stay below the limits of the transport. */
@@ -15,7 +15,7 @@ export const forwardLimits = {
 
 /** The key and the numbers of one row. */
 const rowBytesMax = 576;
-const readResultBytesMax = stepBounds.readBytesMax + (stepBounds.rowsMax + stepBounds.stepsMax) * rowBytesMax;
+const readResultBytesMax = stepLimits.readBytesMax + (stepLimits.rowsMax + stepLimits.stepsMax) * rowBytesMax;
 
 /** The most stored data that a command returns. All other results are about as small as their commands. */
 export function resultBytesOf({ body }: Command): number {

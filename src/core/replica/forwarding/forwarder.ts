@@ -3,8 +3,8 @@ import { WireError } from '../../../base/encoding/wire-reader.ts';
 import type { MemberId } from '../../raft/types.ts';
 import type { Forwarded } from '../../transport/types.ts';
 import type { ConsensusPort } from '../consensus/consensus-port.ts';
-import { decodeAnswer, decodeRequest, encodeAnswer, encodeRequest } from './forward-codec.ts';
-import type { ForwardAnswer, ForwardRequest } from './forward-codec.ts';
+import { decodeResponse, decodeRequest, encodeResponse, encodeRequest } from './forward-codec.ts';
+import type { ForwardResponse, ForwardRequest } from './forward-codec.ts';
 import { TickDeadlines } from '../tick-deadlines.ts';
 import { forwardLimits } from './forward-limits.ts';
 
@@ -12,12 +12,12 @@ import { forwardLimits } from './forward-limits.ts';
 const pendingAsksMax = 65_536;
 
 /** How long a former leader may still respond after a transfer. Only non-idempotent requests wait for it. */
-export const lateAnswerTicks = 2;
+export const lateResponseTicks = 2;
 
-interface Ask {
+interface PendingRequest {
   readonly id: number;
   readonly to: MemberId;
-  readonly onAnswer: (answer: ForwardAnswer | undefined) => void;
+  readonly onAnswer: (answer: ForwardResponse | undefined) => void;
   readonly isRepeatable: boolean;
   settled: boolean;
 }
@@ -27,7 +27,7 @@ export interface ForwarderOptions {
   readonly forward: ConsensusPort['forward'];
   readonly askTimeoutTicks: number;
   /** Handles a request from a peer. Call `answer` at most once; some requests have no response. */
-  readonly onRequest: (from: MemberId, request: ForwardRequest, answer: (answer: ForwardAnswer) => void) => void;
+  readonly onRequest: (from: MemberId, request: ForwardRequest, answer: (answer: ForwardResponse) => void) => void;
   /** A peer has sent invalid bytes. The member continues. */
   readonly onMalformed: (from: MemberId, error: WireError) => void;
   /** A message for a peer could not be encoded, or is too large. It is dropped, and the member continues. */
@@ -37,10 +37,10 @@ export interface ForwarderOptions {
 /** Carries requests and responses between the serving sides of members. Each request is answered or reported lost. */
 export class Forwarder {
   readonly #options: ForwarderOptions;
-  readonly #asks = new Map<number, Ask>();
-  readonly #deadlines: TickDeadlines<Ask>;
+  readonly #asks = new Map<number, PendingRequest>();
+  readonly #deadlines: TickDeadlines<PendingRequest>;
   /** Non-idempotent requests to a former leader. */
-  readonly #late = new TickDeadlines<Ask>(lateAnswerTicks);
+  readonly #late = new TickDeadlines<PendingRequest>(lateResponseTicks);
   /** The latest request id from each peer, with the peer's boot. */
   readonly #heard = new Map<MemberId, { readonly boot: number; readonly id: number }>();
   #stopped = false;
@@ -62,14 +62,14 @@ export class Forwarder {
   ask(
     to: MemberId,
     request: ForwardRequest,
-    onAnswer: (answer: ForwardAnswer | undefined) => void,
+    onAnswer: (answer: ForwardResponse | undefined) => void,
     isRepeatable = true,
   ): boolean {
     if (this.#stopped || this.#asks.size >= pendingAsksMax) return false;
     const id = this.#nextId++;
     const body = this.#encode(to, encodeRequest, request);
     if (body === undefined || !this.#options.forward(to, 0, [{ id, answer: false, body }])) return false;
-    const ask: Ask = { id, to, onAnswer, isRepeatable, settled: false };
+    const ask: PendingRequest = { id, to, onAnswer, isRepeatable, settled: false };
     this.#asks.set(id, ask);
     this.#deadlines.add(ask, this.#nowTick);
     return true;
@@ -139,7 +139,8 @@ export class Forwarder {
       assert(!answered, 'a forwarded call is answered once');
       answered = true;
       // Every kind of request treats an empty response as a lost one, without waiting for its timeout.
-      const body = this.#encode(from, encodeAnswer, answer) ?? encodeAnswer({ kind: 'answered', answer: undefined });
+      const body =
+        this.#encode(from, encodeResponse, answer) ?? encodeResponse({ kind: 'answered', answer: undefined });
       // Ids restart at each boot, so respond only to the boot that sent the request. A later boot could match the
       // response to another request.
       this.#options.forward(from, boot, [{ id: item.id, answer: true, body }]);
@@ -161,10 +162,10 @@ export class Forwarder {
     const ask = this.#asks.get(item.id);
     // The response is late, or for an earlier start of this member.
     if (ask === undefined || ask.settled || ask.to !== from) return;
-    this.#settle(ask, decodeAnswer(item.body));
+    this.#settle(ask, decodeResponse(item.body));
   }
 
-  #settle(ask: Ask, answer: ForwardAnswer | undefined): void {
+  #settle(ask: PendingRequest, answer: ForwardResponse | undefined): void {
     this.#asks.delete(ask.id);
     if (ask.settled) return;
     ask.settled = true;

@@ -5,13 +5,13 @@ import { keySessionIn } from '../../state-machine/tables/key-sessions.ts';
 import type { Registry } from '../../state-machine/interfaces.ts';
 import type { ApplyOutcome, Command, CommandBody } from '../../state-machine/types.ts';
 import type { MemberId } from '../../raft/types.ts';
-import type { ForwardAnswer } from '../forwarding/forward-codec.ts';
+import type { ForwardResponse } from '../forwarding/forward-codec.ts';
 import type { Forwarder } from '../forwarding/forwarder.ts';
-import type { Duty } from '../duty.ts';
+import type { LeaderTask } from '../leader-task.ts';
 import { type DueLease, LeaseDeadlines } from './lease-deadlines.ts';
 import type { RenewResult, WriteOutcome } from '../types.ts';
 
-export const leaseBounds = {
+export const leaseServiceLimits = {
   /** Limit on expiries per tick. The rest are due at the next tick. */
   expiriesPerTickMax: 1_000,
   /** Limit on proposals in flight. Further expiries wait, to leave capacity for client writes. */
@@ -79,7 +79,7 @@ interface Leadership {
  * round that began after its arrival, so a replaced leader never acknowledges one. The end of a lease goes through the
  * log. Other members answer 'unavailable'.
  */
-export class LeaseService implements Duty {
+export class LeaseService implements LeaderTask {
   readonly #options: LeaseServiceOptions;
   #leadership: Leadership | undefined;
   #nowTick = 0;
@@ -170,7 +170,7 @@ export class LeaseService implements Duty {
       this.#confirmAnew(leadership);
       return;
     }
-    const { expiriesPerTickMax, proposalsMax } = leaseBounds;
+    const { expiriesPerTickMax, proposalsMax } = leaseServiceLimits;
     const room = Math.min(expiriesPerTickMax, proposalsMax - leadership.underWay - leadership.toExpire.length);
     const due = leadership.deadlines.due(nowTick, room).filter(({ leaseId }) => !this.#goesOn(leadership, leaseId));
     if (due.length > 0) this.#options.onExpired(due.length);
@@ -202,7 +202,7 @@ export class LeaseService implements Duty {
   /** Starts some leases in each turn. A million at once would block the event loop for a second. */
   #takeIn(leadership: Leadership): void {
     if (this.#leadership !== leadership) return;
-    const { leasesPerTurnMax } = leaseBounds;
+    const { leasesPerTurnMax } = leaseServiceLimits;
     const leases = this.#options.state().liveLeases(leadership.takenInTo, leasesPerTurnMax);
     for (const lease of leases) {
       if (!leadership.deadlines.has(lease.leaseId)) leadership.deadlines.begin(lease, this.#nowTick);
@@ -223,7 +223,7 @@ export class LeaseService implements Duty {
   /** True: these renewals wait for the next heartbeat. False: they start a round, which also confirms the others. */
   #mayWait(leadership: Leadership, leaseIds: readonly number[]): boolean {
     this.#patientRenewals += leaseIds.length;
-    const areFew = this.#patientRenewals < leaseBounds.patientRenewalsMax;
+    const areFew = this.#patientRenewals < leaseServiceLimits.patientRenewalsMax;
     if (areFew && leaseIds.every((leaseId) => this.#isPatient(leadership, leaseId))) return true;
     this.#patientRenewals = 0;
     return false;
@@ -235,14 +235,14 @@ export class LeaseService implements Duty {
    */
   #isPatient({ deadlines }: Leadership, leaseId: number): boolean {
     const lengthTicks = deadlines.lengthTicks(leaseId);
-    return lengthTicks === 0 || lengthTicks >= leaseBounds.patientHeartbeatsMin * this.#options.heartbeatTicks;
+    return lengthTicks === 0 || lengthTicks >= leaseServiceLimits.patientHeartbeatsMin * this.#options.heartbeatTicks;
   }
 
   #expireSome(leadership: Leadership): void {
     leadership.expiring = false;
     // After a stall, the others wait until leadership is confirmed.
     if (this.#leadership !== leadership || !leadership.confirmed) return;
-    for (const { leaseId, epoch } of leadership.toExpire.splice(0, leaseBounds.expiriesPerTurnMax)) {
+    for (const { leaseId, epoch } of leadership.toExpire.splice(0, leaseServiceLimits.expiriesPerTurnMax)) {
       this.#expire(leadership, leaseId, epoch);
     }
     if (leadership.toExpire.length === 0) return;
@@ -291,7 +291,7 @@ export class LeaseService implements Duty {
     // A copy, since an immediate rejection puts the id back into the set, and the loop would never end.
     const leaseIds = Array.from(leadership.toReap);
     for (const leaseId of leaseIds) {
-      if (leadership.underWay >= leaseBounds.proposalsMax) return;
+      if (leadership.underWay >= leaseServiceLimits.proposalsMax) return;
       leadership.toReap.delete(leaseId);
       leadership.underWay++;
       const command = this.#command({ kind: 'reap-lease', leaseId }, 'rest of an ended lease');
@@ -351,7 +351,7 @@ export function renewAt(
   forwarder: Pick<Forwarder, 'ask'>,
 ): Promise<readonly RenewResult[]> {
   return new Promise((resolve) => {
-    const onAnswer = (answer: ForwardAnswer | undefined): void => {
+    const onAnswer = (answer: ForwardResponse | undefined): void => {
       const fits = answer?.kind === 'renewed' && answer.results.length === leaseIds.length;
       resolve(fits ? answer.results : unavailable(leaseIds));
     };

@@ -4,15 +4,15 @@ import { configTableName } from '../../state-machine/tables/config-table.ts';
 import { keySessionIn, keySessionsIn } from '../../state-machine/tables/key-sessions.ts';
 import {
   encodeLockCommand,
-  firstPlace,
+  initialLockCursor,
   leaseScope,
   leasesWithLocks,
-  type LockPlace,
+  type LockCursor,
   lockTableName,
 } from '../../state-machine/tables/lock-table.ts';
 import type { TableReader } from '../../state-machine/tables/table.ts';
 import type { ApplyOutcome } from '../../state-machine/types.ts';
-import type { Duty, DutyParts } from '../duty.ts';
+import type { LeaderTask, LeaderTaskContext } from '../leader-task.ts';
 
 /** Locks and waiters that a new leader checks in one tick: about 2 ms. */
 const lookedAtMax = 1_000;
@@ -56,24 +56,24 @@ export const heldKeys: LeaseHoldings = {
 };
 
 /** Releases what ended leases hold. */
-export class LockReleases implements Duty {
-  readonly #parts: DutyParts;
+export class LockReleases implements LeaderTask {
+  readonly #parts: LeaderTaskContext;
   readonly #held: LeaseHoldings;
   /** Undefined if this member does not lead. */
   #term: number | undefined;
   /** Where to continue the search for leases that ended before this member led; undefined once it is complete. */
-  #place: LockPlace | undefined;
+  #place: LockCursor | undefined;
   readonly #ended = new Set<number>();
   readonly #underWay = new Set<number>();
 
-  constructor(parts: DutyParts, held: LeaseHoldings) {
+  constructor(parts: LeaderTaskContext, held: LeaseHoldings) {
     this.#parts = parts;
     this.#held = held;
   }
 
   lead(term: number): void {
     this.#term = term;
-    this.#place = firstPlace;
+    this.#place = initialLockCursor;
     this.#ended.clear();
     this.#underWay.clear();
   }
@@ -94,7 +94,7 @@ export class LockReleases implements Duty {
     this.#release(this.#term);
   }
 
-  #look(place: LockPlace): void {
+  #look(place: LockCursor): void {
     const state = this.#parts.state();
     const { leaseIds, next } = this.#held.leasesIn(state.table(this.#held.table), place, lookedAtMax);
     this.#place = next;

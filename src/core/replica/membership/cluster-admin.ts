@@ -30,7 +30,7 @@ export interface RecordedMembership {
   readonly removedIds: readonly MemberId[];
 }
 
-export type MembershipOrder =
+export type MembershipOperation =
   /**
    * Adds the empty member that waits at this address (`serve --join`) as a learner. The leader asks it for its id and
    * directory. For an existing member, records the new address.
@@ -57,7 +57,7 @@ export interface ClusterAdmin {
    *
    * @param cause Recorded with the change, and logged by every member. Needs feature level 2.
    */
-  changeMembership(order: MembershipOrder, force: boolean, cause?: MembershipCause): Promise<RecordedMembership>;
+  changeMembership(order: MembershipOperation, force: boolean, cause?: MembershipCause): Promise<RecordedMembership>;
   /**
    * Transfers leadership to this voter, or with '' to the most up-to-date one. Resolves with the new leader. Rejects
    * with TRANSFER_FAILED if the voter does not take over within an election timeout; the old leader then continues.

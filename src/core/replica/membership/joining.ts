@@ -81,7 +81,7 @@ export function isIdUsed(error: unknown): boolean {
 }
 
 /** The member has joined, but was stopped before it heard of any other member. It now needs an address to ask. */
-export function knowsNobody({ memberId, clusterId }: Identity): StorageError {
+export function noKnownPeersError({ memberId, clusterId }: Identity): StorageError {
   const problem = `member ${memberId} has joined cluster ${clusterId} and has not heard of any of its members yet`;
   return new StorageError('refused', 'log', `${problem}. Start it with --join ADDRESS once more.`);
 }

@@ -4,7 +4,7 @@ import type { Identity, InitialMember } from '../../storage/directory/directory-
 import type { MemberReplicaOptions } from '../member-options.ts';
 
 /** Reads the identity of this member from its directory. An empty directory gets a new one. */
-export async function takeIdentity(options: MemberReplicaOptions): Promise<Identity> {
+export async function loadOrCreateIdentity(options: MemberReplicaOptions): Promise<Identity> {
   const { storage, memberId, random } = options;
   const initialMembers = inOrder(options.initialMembers);
   const found = storage.identity.current;

@@ -4,7 +4,7 @@ import { holds, type Membership, membersOf, type MemberRecord } from '../../raft
 import type { MembershipChange } from '../../raft/membership-plan.ts';
 import type { MemberId } from '../../raft/types.ts';
 import type { Identity } from '../../storage/directory/directory-identity.ts';
-import { membershipRefused } from './order-refusals.ts';
+import { membershipRefused } from './operation-errors.ts';
 
 /** Whether this member has rejoined after losing its directory. */
 export function hasRejoined(memberId: MemberId): boolean {
@@ -37,7 +37,7 @@ export function formerVoterOf({ learners, voters }: Membership, memberId: Member
  * member has caught up and replaces it, so one configured id never has two votes. Throws RollcallError if the member
  * may not return.
  */
-export function comebackOf(
+export function rejoinChangesOf(
   membership: Membership,
   member: MemberRecord,
   mayLive: (id: MemberId) => boolean,
@@ -55,7 +55,7 @@ export function comebackOf(
     const text = `${id} is at ${peerAddress}; ${elsewhere.id}, whose place it would take, at ${elsewhere.peerAddress}`;
     throw membershipRefused('address-differs', text);
   }
-  for (const one of former) if (mayLive(one.id)) throw formerLives(one.id, id);
+  for (const one of former) if (mayLive(one.id)) throw formerMemberAliveError(one.id, id);
   const learners = membership.learners.filter((one) => configuredIdOf(one.id) === configured);
   // The new learner becomes a voter automatically if a former learner would have.
   const autoPromote = learners.length === former.length && learners.some((one) => one.autoPromote);
@@ -66,7 +66,7 @@ export function comebackOf(
 }
 
 /** The former member still answers, so it has its directory. Another process uses its id by mistake. */
-export function formerLives(former: MemberId, by: MemberId): RollcallError {
+export function formerMemberAliveError(former: MemberId, by: MemberId): RollcallError {
   const text = `${former} is still responding: ${by} can replace it only once it is down`;
   return membershipRefused('former-answers', text);
 }

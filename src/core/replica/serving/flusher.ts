@@ -3,8 +3,8 @@ import type { Clock, Timer } from '../../../base/clock.ts';
 import { StorageError } from '../../../base/errors.ts';
 import type { LogBase } from '../../raft/types.ts';
 import type { FrozenChanges, Registry } from '../../state-machine/interfaces.ts';
-import { isWithoutRoom } from '../../storage/disk/disk-space.ts';
-import type { StateMark, StateStore } from '../../storage/state/state-store.ts';
+import { isDiskFullError } from '../../storage/disk/disk-space.ts';
+import type { StateCheckpoint, StateStore } from '../../storage/state/state-store.ts';
 import type { ConsensusPort } from '../consensus/consensus-port.ts';
 
 /** If compaction is blocked, the log may grow to this many times `logKeepBytes`. */
@@ -42,7 +42,7 @@ export class Flusher {
   #state: Registry;
   #store: StateStore;
   /** The changes being flushed. They are kept for a retry after ENOSPC. */
-  #unwritten: { readonly frozen: FrozenChanges; readonly mark: StateMark } | undefined;
+  #unwritten: { readonly frozen: FrozenChanges; readonly mark: StateCheckpoint } | undefined;
   #timer: Timer | undefined;
   #running: Promise<void> | undefined;
   #paused = false;
@@ -167,7 +167,7 @@ export class Flusher {
       if (this.#store.mark.index < mark.index) await this.#store.flush(frozen.changes(), mark);
     } catch (error) {
       // Another writer may have used up the space since it was measured.
-      if (isWithoutRoom(error)) return;
+      if (isDiskFullError(error)) return;
       throw error;
     } finally {
       hung.cancel();
@@ -178,7 +178,7 @@ export class Flusher {
     this.#options.onFlushed(mark.index, keys, this.#options.clock.monotonicMs() - startMs);
   }
 
-  #freeze(): { readonly frozen: FrozenChanges; readonly mark: StateMark } {
+  #freeze(): { readonly frozen: FrozenChanges; readonly mark: StateCheckpoint } {
     const frozen = this.#state.freeze();
     const { index, term, revision } = frozen.position;
     const applied = this.#options.applied();

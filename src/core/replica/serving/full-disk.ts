@@ -5,7 +5,7 @@ import type { RaftStatus } from '../../raft/status.ts';
 import type { MemberId } from '../../raft/types.ts';
 import type { SpaceReading } from '../../storage/disk/disk-space.ts';
 import type { ConsensusPort } from '../consensus/consensus-port.ts';
-import type { Duty } from '../duty.ts';
+import type { LeaderTask } from '../leader-task.ts';
 import type { ReplicaObserver } from '../events.ts';
 import type { ServingStorage } from '../storage.ts';
 
@@ -54,7 +54,7 @@ export interface FullDiskOptions {
  * member with space. If there is none, or no majority has space, the leader accepts only writes that need none, since
  * commits must fit on a majority of disks.
  */
-export class FullDisk implements Duty {
+export class FullDisk implements LeaderTask {
   readonly #options: FullDiskOptions;
   readonly #ticksBetween: number;
   readonly #reports = new Map<MemberId, { readonly freeBytes: number; readonly look: number }>();
@@ -159,7 +159,7 @@ export class FullDisk implements Duty {
     this.#last = reading;
     const { freeBytes, limitBytes, reservedBytes } = reading;
     // Count the reserve as free, so that releasing it does not change the result.
-    const isNearlyFull = freeBytes + reservedBytes < (this.#isNearlyFull ? enough(limitBytes) : limitBytes);
+    const isNearlyFull = freeBytes + reservedBytes < (this.#isNearlyFull ? recoveryThreshold(limitBytes) : limitBytes);
     if (isNearlyFull !== this.#isNearlyFull) {
       this.#isNearlyFull = isNearlyFull;
       observer.event({ kind: isNearlyFull ? 'disk-nearly-full' : 'disk-has-room', freeBytes });
@@ -213,6 +213,6 @@ export class FullDisk implements Duty {
 }
 
 /** The free space that ends a shortage. It is above the threshold that starts one, to avoid flapping. */
-export function enough(limitBytes: number): number {
+export function recoveryThreshold(limitBytes: number): number {
   return Math.ceil(limitBytes * 1.25);
 }

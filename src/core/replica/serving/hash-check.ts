@@ -1,5 +1,5 @@
 import type { MemberId } from '../../raft/types.ts';
-import type { Duty } from '../duty.ts';
+import type { LeaderTask } from '../leader-task.ts';
 import type { Forwarder } from '../forwarding/forwarder.ts';
 import { type StateHashes, judgeHashes } from './state-hashes.ts';
 
@@ -31,7 +31,7 @@ export interface HashCheckOptions {
  * Checks that members with the same applied index have the same state. The leader asks all members for their hash at
  * one index, and sends them the result. Each member, including the leader, draws its own conclusion.
  */
-export class HashCheck implements Duty {
+export class HashCheck implements LeaderTask {
   readonly #options: HashCheckOptions;
   #leads = false;
   #nextTick = 0;

@@ -4,9 +4,9 @@ import type { MemberId } from '../../raft/types.ts';
 import { decodeCommand } from '../../state-machine/codecs/command-codec.ts';
 import type { Command } from '../../state-machine/types.ts';
 import { forwardLimits } from '../forwarding/forward-limits.ts';
-import type { AdminOrders } from '../membership/admin-orders.ts';
-import type { Questions } from '../questions.ts';
-import type { ExecuteOutcome, ForwardAnswer, ForwardedCommand, ForwardRequest } from '../forwarding/forward-codec.ts';
+import type { AdminOperations } from '../membership/admin-operations.ts';
+import type { PeerQueries } from '../peer-queries.ts';
+import type { ExecuteOutcome, ForwardResponse, ForwardedCommand, ForwardRequest } from '../forwarding/forward-codec.ts';
 import type { HashCheck } from './hash-check.ts';
 import type { LeaseService } from '../leases/lease-service.ts';
 import { toExecuteOutcome, type WriteCalls } from './write-calls.ts';
@@ -15,8 +15,8 @@ export interface PeerRequestsOptions {
   readonly calls: WriteCalls;
   readonly leases: LeaseService;
   readonly hashes: HashCheck;
-  readonly orders: AdminOrders;
-  readonly questions: Questions;
+  readonly orders: AdminOperations;
+  readonly questions: PeerQueries;
   readonly sendState: (to: MemberId) => void;
   readonly nowMs: () => number;
   /** Returns the weight of the command. Throws RollcallError if this member must not propose it. */
@@ -39,7 +39,7 @@ export class PeerRequests {
     this.#options = options;
   }
 
-  handle(from: MemberId, request: ForwardRequest, answer: (answer: ForwardAnswer) => void): void {
+  handle(from: MemberId, request: ForwardRequest, answer: (answer: ForwardResponse) => void): void {
     switch (request.kind) {
       case 'execute':
         this.#execute(request.commands, answer);
@@ -74,7 +74,7 @@ export class PeerRequests {
   }
 
   /** Answers once all commands have an outcome. */
-  #execute(commands: readonly ForwardedCommand[], answer: (answer: ForwardAnswer) => void): void {
+  #execute(commands: readonly ForwardedCommand[], answer: (answer: ForwardResponse) => void): void {
     const outcomes: ExecuteOutcome[] = [];
     const nowMs = this.#options.nowMs();
     let open = commands.length;

@@ -3,7 +3,7 @@ import type { Registry } from '../../state-machine/interfaces.ts';
 import type { ApplyOutcome } from '../../state-machine/types.ts';
 import type { Forwarder } from '../forwarding/forwarder.ts';
 import { baseOf } from '../recovery.ts';
-import { unverifiedIndex } from '../flat-start.ts';
+import { unverifiedIndex } from '../cached-startup.ts';
 import { ApplyLoop } from './apply-loop.ts';
 import { Flusher } from './flusher.ts';
 import type { FullDisk } from './full-disk.ts';

@@ -4,11 +4,11 @@ import type { MemberId } from '../../raft/types.ts';
 import type { Registry } from '../../state-machine/interfaces.ts';
 import type { MembershipRecord } from '../../storage/log/entry-log.ts';
 import type { FormState } from '../../transport/types.ts';
-import type { MembershipNews } from '../consensus/consensus-turn.ts';
+import type { MembershipUpdate } from '../consensus/consensus-turn.ts';
 import type { ConsensusPort } from '../consensus/consensus-port.ts';
-import type { Duty, DutyParts } from '../duty.ts';
+import type { LeaderTask, LeaderTaskContext } from '../leader-task.ts';
 import type { ReplicaObserver } from '../events.ts';
-import type { Questions } from '../questions.ts';
+import type { PeerQueries } from '../peer-queries.ts';
 import type { Recovered } from '../recovery.ts';
 import type { ServingStorage } from '../storage.ts';
 import type { ReplicaTimes } from '../times.ts';
@@ -25,7 +25,7 @@ export interface ServingOptions {
   /** How this member describes itself to others. */
   readonly formState: () => FormState;
   /** The effective membership or the committed one has changed. */
-  readonly onMembership: (news: MembershipNews) => void;
+  readonly onMembership: (news: MembershipUpdate) => void;
   readonly clock: Clock;
   readonly random: Random;
   readonly consensus: ConsensusPort;
@@ -41,8 +41,8 @@ export interface ServingOptions {
   /** See MemberReplicaOptions. */
   readonly skipEntries?: readonly EntryName[];
   /** Additional leader tasks. Default: none. */
-  readonly duties?: (parts: DutyParts) => readonly Duty[];
-  readonly questions: Questions;
+  readonly duties?: (parts: LeaderTaskContext) => readonly LeaderTask[];
+  readonly questions: PeerQueries;
   readonly onApplied: (turn: AppliedTurn) => void;
   readonly onReplaced: (revision: number) => void;
 }

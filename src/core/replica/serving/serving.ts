@@ -6,16 +6,16 @@ import type { Command, CommandResult } from '../../state-machine/types.ts';
 import type { Forwarded } from '../../transport/types.ts';
 import type { ConsensusTurn } from '../consensus/consensus-turn.ts';
 import type { ConsensusPort, ConsensusStart } from '../consensus/consensus-port.ts';
-import { Duties, type DutyParts } from '../duty.ts';
+import { LeaderTasks, type LeaderTaskContext } from '../leader-task.ts';
 import { weightOf } from '../entry-weight.ts';
 import type { ReplicaEvent } from '../events.ts';
-import { checkFlat, leaveFlat, unverifiedIndex } from '../flat-start.ts';
+import { verifyStartupCache, saveStartupCache, unverifiedIndex } from '../cached-startup.ts';
 import { Forwarder } from '../forwarding/forwarder.ts';
 import { LeaseService, renewAt, unavailable } from '../leases/lease-service.ts';
 import { heldKeys, heldLocks, LockReleases } from '../leases/lock-releases.ts';
-import { AdminOrders } from '../membership/admin-orders.ts';
+import { AdminOperations } from '../membership/admin-operations.ts';
 import { closeRecovered } from '../recovery.ts';
-import { admit, fenced, refuseOnFullDisk, removed, restoring, split, stopping } from '../refusals.ts';
+import { admit, fenced, rejectOnFullDisk, removed, restoring, split, stopping } from '../rejections.ts';
 import type { RenewResult } from '../types.ts';
 import { Freshness } from './freshness.ts';
 import { FullDisk } from './full-disk.ts';
@@ -35,7 +35,7 @@ export class Serving {
   readonly state: ReplicatedState;
   readonly leases: LeaseService;
   readonly forwarder: Forwarder;
-  readonly orders: AdminOrders;
+  readonly orders: AdminOperations;
   readonly freshness: Freshness;
   readonly fullDisk: FullDisk;
   readonly backups: StateBackups;
@@ -44,7 +44,7 @@ export class Serving {
   readonly #calls: WriteCalls;
   readonly #barriers: ReadBarriers;
   readonly #hashes: HashCheck;
-  readonly #duties: Duties;
+  readonly #duties: LeaderTasks;
   readonly #requests: PeerRequests;
   #soft: SoftState = { role: 'follower', term: 0, leader: '', ownTermCommitted: false };
   #ticks = 0;
@@ -95,12 +95,12 @@ export class Serving {
     this.leases = this.#makeLeases();
     this.orders = this.#makeOrders();
     this.#hashes = this.#makeHashes();
-    const duty: DutyParts = {
+    const duty: LeaderTaskContext = {
       tickMs: times.tickMs,
       state: () => this.state.registry,
       propose: (body, reason) => this.execute({ actor: 'system', origin: memberId, reason, requestId: '', body }),
     };
-    this.#duties = new Duties([
+    this.#duties = new LeaderTasks([
       this.leases,
       new LockReleases(duty, heldLocks),
       new LockReleases(duty, heldKeys),
@@ -131,7 +131,9 @@ export class Serving {
     restore.start();
     const { clock, recovered } = this.#options;
     if (recovered.unchecked === undefined) return;
-    checkFlat(recovered.unchecked, clock, () => this.#stopped).catch((error: unknown) => this.#checkFailed(error));
+    verifyStartupCache(recovered.unchecked, clock, () => this.#stopped).catch((error: unknown) =>
+      this.#checkFailed(error),
+    );
   }
 
   async execute(command: Command, deadlineMs?: number): Promise<CommandResult> {
@@ -257,7 +259,7 @@ export class Serving {
       if (this.#fenced || this.state.restore.isOpen) return;
       if (unverifiedIndex(recovered.unchecked, recovered.directory.store) !== undefined) return;
       const isLate = (): boolean => clock.monotonicMs() >= flatEndMs;
-      await leaveFlat(this.state.registry, recovered.directory.store, storage.space, isLate);
+      await saveStartupCache(this.state.registry, recovered.directory.store, storage.space, isLate);
     } finally {
       await closeRecovered(this.#options.recovered, this.#consensus);
     }
@@ -308,7 +310,7 @@ export class Serving {
   /** Throws if a leader must not propose the command. Otherwise returns its weight. */
   #admit(command: Command): number {
     const { refusal } = this.fullDisk;
-    if (refusal !== undefined) refuseOnFullDisk(command, this.state.registry, refusal);
+    if (refusal !== undefined) rejectOnFullDisk(command, this.state.registry, refusal);
     return admit(command, this.state.registry, this.#options.stateBytesMax);
   }
 
@@ -401,9 +403,9 @@ export class Serving {
     });
   }
 
-  #makeOrders(): AdminOrders {
+  #makeOrders(): AdminOperations {
     const { times } = this.#options;
-    return new AdminOrders({
+    return new AdminOperations({
       ...this.#options,
       ...times,
       soft: () => this.#soft,

@@ -4,7 +4,7 @@ import type { Registry } from '../../state-machine/interfaces.ts';
 import type { MembershipRecord } from '../../storage/log/entry-log.ts';
 import type { StagedState } from '../../storage/state/state-store.ts';
 import { loadRegistry, type Recovered } from '../recovery.ts';
-import { stopping } from '../refusals.ts';
+import { stopping } from '../rejections.ts';
 import type { ApplyLoop } from './apply-loop.ts';
 import type { Flusher } from './flusher.ts';
 

@@ -2,8 +2,8 @@ import type { Clock } from '../../../base/clock.ts';
 import { RollcallError, StorageError } from '../../../base/errors.ts';
 import type { LogBase, MemberId } from '../../raft/types.ts';
 import type { Registry } from '../../state-machine/interfaces.ts';
-import { type BackupHead, encodeBackup } from '../../storage/snapshots/backup-file.ts';
-import { isWithoutRoom } from '../../storage/disk/disk-space.ts';
+import { type BackupHeader, encodeBackup } from '../../storage/snapshots/backup-file.ts';
+import { isDiskFullError } from '../../storage/disk/disk-space.ts';
 import { withChanges } from '../../storage/snapshots/snapshot-overlay.ts';
 import { encodeSnapshot } from '../../storage/snapshots/snapshot-stream.ts';
 import type { StateDirectory, StateSnapshot } from '../../storage/state/state-store.ts';
@@ -80,7 +80,7 @@ export class StateBackups {
     if (membership === undefined) throw unavailable(`the log no longer reaches back to index ${appliedIndex}`);
     const { featureLevel, storedBytes } = state();
     const timeMs = clock.wallMs();
-    const head: BackupHead = { clusterId, memberId, timeMs, version, featureLevel, appliedIndex, revision };
+    const head: BackupHeader = { clusterId, memberId, timeMs, version, featureLevel, appliedIndex, revision };
     let expectedBytes = storedBytes;
     let fromMs = clock.monotonicMs();
     let knownIndex = state().position.index;
@@ -119,7 +119,7 @@ export class StateBackups {
   #refusalOf(error: unknown): unknown {
     if (!(error instanceof StorageError)) return error;
     // LevelDB cannot be read between a failed write and its reopening, which needs free space.
-    if (isWithoutRoom(error)) {
+    if (isDiskFullError(error)) {
       const message = `the data disk of member ${this.#options.memberId} is full; free space there, or use another member`;
       return new RollcallError('NOT_SERVING', message, { retryAfterMs: 1_000 });
     }

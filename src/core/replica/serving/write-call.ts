@@ -7,7 +7,7 @@ import type { WriteOutcome } from '../types.ts';
  */
 export type CallSource = 'client' | 'peer' | 'own';
 
-export interface CallTerms {
+export interface WriteCallOptions {
   /** On the monotonic clock. Default: none. */
   readonly deadlineMs?: number | undefined;
   /** The command is idempotent, so it can be retried at the next leader if the response is lost. */

@@ -4,16 +4,16 @@ import { RollcallError } from '../../../base/errors.ts';
 import type { MemberId } from '../../raft/types.ts';
 import { encodeBatch, encodeCommand } from '../../state-machine/codecs/command-codec.ts';
 import { decodeResult, encodeResult } from '../../state-machine/codecs/result-codec.ts';
-import { type Command, type CommandResult, isRepeatable } from '../../state-machine/types.ts';
+import { type Command, type CommandResult, isIdempotentCommand } from '../../state-machine/types.ts';
 import type { ProposalOutcome } from '../consensus/consensus-turn.ts';
 import { entryWeightMax } from '../entry-weight.ts';
-import type { ExecuteOutcome, ForwardAnswer, ForwardRequest } from '../forwarding/forward-codec.ts';
+import type { ExecuteOutcome, ForwardResponse, ForwardRequest } from '../forwarding/forward-codec.ts';
 import { forwardLimits, resultBytesOf } from '../forwarding/forward-limits.ts';
 import { TickDeadlines } from '../tick-deadlines.ts';
 import type { WriteOutcome } from '../types.ts';
-import type { Call, CallSource, CallTerms } from './write-call.ts';
+import type { Call, CallSource, WriteCallOptions } from './write-call.ts';
 
-export const writeBounds = {
+export const writeLimits = {
   /** Limits on the commands and bytes of one entry. */
   batchCommandsMax: 1_000,
   batchBytesMax: 512 * 1024,
@@ -44,8 +44,8 @@ export interface WriteCallsOptions {
   readonly ask: (
     to: MemberId,
     request: ForwardRequest,
-    onAnswer: (answer: ForwardAnswer | undefined) => void,
-    isRepeatable: boolean,
+    onAnswer: (answer: ForwardResponse | undefined) => void,
+    isIdempotentCommand: boolean,
   ) => boolean;
 }
 
@@ -91,14 +91,14 @@ export class WriteCalls {
   }
 
   /** Accepts a command from a caller of this member. */
-  execute(command: Command, terms: Omit<CallTerms, 'isRepeatable'>): Promise<CommandResult> {
+  execute(command: Command, terms: Omit<WriteCallOptions, 'isRepeatable'>): Promise<CommandResult> {
     return new Promise((resolve, reject) => {
       const onOutcome = (outcome: WriteOutcome): void => {
         if (outcome.ok) resolve(outcome.result);
         else reject(outcome.error);
       };
       this.add(encodeCommand(command), 'client', onOutcome, {
-        isRepeatable: isRepeatable(command),
+        isRepeatable: isIdempotentCommand(command),
         resultBytes: resultBytesOf(command),
         ...terms,
       });
@@ -110,14 +110,19 @@ export class WriteCalls {
     command: Uint8Array,
     source: CallSource,
     onOutcome: (outcome: WriteOutcome) => void,
-    { deadlineMs = Number.POSITIVE_INFINITY, isRepeatable = false, weight = 0, resultBytes = 0 }: CallTerms = {},
+    {
+      deadlineMs = Number.POSITIVE_INFINITY,
+      isRepeatable: isIdempotentCommand = false,
+      weight = 0,
+      resultBytes = 0,
+    }: WriteCallOptions = {},
   ): void {
     const call: Call = {
       command,
       source,
       onOutcome,
       deadlineMs,
-      isRepeatable,
+      isRepeatable: isIdempotentCommand,
       weight,
       forwardBytes: command.length + resultBytes,
       isDeferred: false,
@@ -126,7 +131,7 @@ export class WriteCalls {
       settled: false,
     };
     if (source !== 'own') {
-      if (this.#open >= writeBounds.callsMax || this.#openBytes + command.length > writeBounds.callBytesMax) {
+      if (this.#open >= writeLimits.callsMax || this.#openBytes + command.length > writeLimits.callBytesMax) {
         onOutcome({
           ok: false,
           error: new RollcallError('OVERLOADED', 'too many pending writes', { retryAfterMs: 50 }),
@@ -268,8 +273,8 @@ export class WriteCalls {
       weight += call.weight;
       if (calls.length > 0 && weight > entryWeightMax) break;
       const size = this.#leader === this.#options.memberId ? call.command.length : call.forwardBytes;
-      if (calls.length > 0 && bytes + size > writeBounds.batchBytesMax) break;
-      if (calls.length >= writeBounds.batchCommandsMax) break;
+      if (calls.length > 0 && bytes + size > writeLimits.batchBytesMax) break;
+      if (calls.length >= writeLimits.batchCommandsMax) break;
       taken++;
       if (call.settled) continue;
       if (call.deadlineMs <= nowMs) {
@@ -287,7 +292,7 @@ export class WriteCalls {
   }
 
   #proposeWaiting(): void {
-    while (this.#waiting.length > 0 && this.#proposals.size + this.#byIndex.size < writeBounds.proposalsInFlightMax) {
+    while (this.#waiting.length > 0 && this.#proposals.size + this.#byIndex.size < writeLimits.proposalsInFlightMax) {
       const calls = this.#takeBatch();
       if (calls.length === 0) continue;
       for (const call of calls) call.proposed = true;
@@ -341,7 +346,7 @@ export class WriteCalls {
         commands: calls.map(({ command, deadlineMs }) => ({ command, remainingMs: deadlineMs - nowMs })),
       };
       const bytes = calls.reduce((sum, call) => sum + call.forwardBytes, 0);
-      const onAnswer = (answer: ForwardAnswer | undefined): void => {
+      const onAnswer = (answer: ForwardResponse | undefined): void => {
         this.#windowBytes -= bytes;
         this.#answered(calls, answer);
         if (answer !== undefined && this.#waiting[0]?.isDeferred === true) this.dispatch();
@@ -368,7 +373,7 @@ export class WriteCalls {
     return repeatable;
   }
 
-  #answered(calls: readonly Call[], answer: ForwardAnswer | undefined): void {
+  #answered(calls: readonly Call[], answer: ForwardResponse | undefined): void {
     if (answer?.kind !== 'executed' || answer.outcomes.length !== calls.length) {
       for (const call of calls) this.#lost(call);
       return;

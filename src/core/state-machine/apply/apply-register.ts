@@ -1,6 +1,14 @@
 import { unreachable } from '../../../base/assert.ts';
 import type { ApplyTurn } from './apply-turn.ts';
-import type { BatchItem, BatchOutcome, CommandBody, CommandResult, InstanceName, Lifetime, Refusal } from '../types.ts';
+import type {
+  BatchItem,
+  BatchOutcome,
+  CommandBody,
+  CommandResult,
+  InstanceName,
+  Lifetime,
+  CommandRejection,
+} from '../types.ts';
 import { type InstanceMeta, metaOf, specOf } from '../codecs/view-codec.ts';
 
 type Register = Extract<CommandBody, { kind: 'register' | 'register-chosen' }>;
@@ -22,7 +30,7 @@ export const registerCommands = {
 function applyRegister(turn: ApplyTurn, body: Register): CommandResult {
   const { name, lifetime } = body;
   const current = turn.metaOf(name);
-  const refusal = refusalOf(turn, body, current) ?? leaseRefusal(turn, lifetime);
+  const refusal = preconditionRejection(turn, body, current) ?? leaseRejection(turn, lifetime);
   if (refusal !== undefined) return refusal;
 
   const revision = turn.openRevision();
@@ -43,11 +51,11 @@ function applyBatchRegister(turn: ApplyTurn, { lifetime, items }: BatchRegister)
   for (const [i, item] of items.entries()) {
     const view = turn.catalog.view(item.name);
     const current = view === undefined ? undefined : metaOf(view);
-    const refusal = refusalOf(turn, item, current, `items[${i}].`, i);
+    const refusal = preconditionRejection(turn, item, current, `items[${i}].`, i);
     if (refusal !== undefined) return refusal;
     if (view !== undefined && current !== undefined && isKept(item, lifetime, view, current)) kept.add(item);
   }
-  const refusal = leaseRefusal(turn, lifetime);
+  const refusal = leaseRejection(turn, lifetime);
   if (refusal !== undefined) return refusal;
 
   if (kept.size < items.length) turn.openRevision();
@@ -96,13 +104,13 @@ function isKept(item: BatchItem, lifetime: Lifetime, view: Uint8Array, current: 
 }
 
 /** @param path The item's field path in the request, with a trailing dot. */
-function refusalOf(
+function preconditionRejection(
   turn: ApplyTurn,
   { ifAbsent, ifIncarnation }: Conditions,
   current: InstanceMeta | undefined,
   path = '',
   item = 0,
-): Refusal | undefined {
+): CommandRejection | undefined {
   if (current === undefined) {
     if (ifIncarnation === 0) return undefined;
     return turn.refuse('UNKNOWN_INSTANCE', `${path}if_incarnation`, 'instance-absent', 0, item);
@@ -114,7 +122,7 @@ function refusalOf(
 }
 
 /** A session's lease accepts registrations only through that session. */
-function leaseRefusal(turn: ApplyTurn, lifetime: Lifetime): Refusal | undefined {
+function leaseRejection(turn: ApplyTurn, lifetime: Lifetime): CommandRejection | undefined {
   if (lifetime.kind !== 'lease') return undefined;
   const { leaseId } = lifetime;
   if (turn.sessions.has(leaseId)) return turn.refuse('UNKNOWN_LEASE', 'lease_id', 'lease-of-session');

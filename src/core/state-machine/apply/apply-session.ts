@@ -4,7 +4,14 @@ import { startInstance } from './apply-register.ts';
 import type { ApplyTurn } from './apply-turn.ts';
 import { decodeResult } from '../codecs/result-codec.ts';
 import type { SessionRecord } from '../leases/session-table.ts';
-import type { CommandBody, CommandResult, Refusal, RefusalReason, SessionOperation, SessionOutcome } from '../types.ts';
+import type {
+  CommandBody,
+  CommandResult,
+  CommandRejection,
+  RejectionReason,
+  SessionOperation,
+  SessionOutcome,
+} from '../types.ts';
 import { type InstanceMeta, metaOf, specOf } from '../codecs/view-codec.ts';
 
 type Write = Extract<CommandBody, { kind: 'write-session' }>;
@@ -173,14 +180,14 @@ function unchanged({ incarnation }: InstanceMeta): SessionOutcome {
   return { status: 'unchanged', incarnation, reason: '' };
 }
 
-function refused(reason: RefusalReason, current: InstanceMeta | undefined): SessionOutcome {
+function refused(reason: RejectionReason, current: InstanceMeta | undefined): SessionOutcome {
   return { status: 'refused', incarnation: current?.incarnation ?? 0, reason };
 }
 
-function unknownSession(turn: ApplyTurn): Refusal {
+function unknownSession(turn: ApplyTurn): CommandRejection {
   return turn.refuse('UNKNOWN_SESSION', sessionField, 'session-absent');
 }
 
-function taken(turn: ApplyTurn, { attachment }: SessionRecord): Refusal {
+function taken(turn: ApplyTurn, { attachment }: SessionRecord): CommandRejection {
   return turn.refuse('SESSION_TAKEN', sessionField, 'session-taken', attachment);
 }

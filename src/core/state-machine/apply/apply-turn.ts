@@ -8,7 +8,7 @@ import { routeMarkFor } from '../tables/policy-table.ts';
 import type { History } from '../history.ts';
 import type { Restored } from '../interfaces.ts';
 import type { LeaseTable } from '../leases/lease-table.ts';
-import { refusalTextV1 } from './refusal-texts-v1.ts';
+import { rejectionTextV1 } from './rejection-texts-v1.ts';
 import type { ServiceArena } from '../collections/service-arena.ts';
 import type { SessionTable } from '../leases/session-table.ts';
 import type { TableReader } from '../tables/table.ts';
@@ -20,12 +20,12 @@ import type {
   CommandResult,
   InstanceName,
   LeaseChange,
-  Refusal,
-  RefusalProblem,
-  RefusalReason,
+  CommandRejection,
+  RejectionProblem,
+  RejectionReason,
   RemovalCause,
   SessionChange,
-  StateMachineBounds,
+  StateMachineLimits,
 } from '../types.ts';
 import { type InstanceMeta, metaOf, storedConditionOf, writeView } from '../codecs/view-codec.ts';
 
@@ -40,7 +40,7 @@ export interface Counters {
 
 /** The parts of the state that commands work on. */
 export interface StateParts {
-  readonly bounds: StateMachineBounds;
+  readonly bounds: StateMachineLimits;
   readonly counters: Counters;
   readonly catalog: Catalog;
   readonly leases: LeaseTable;
@@ -56,7 +56,7 @@ const writer = new WireWriter();
 
 /** Context for applying one entry: its timestamps, the state that it changes, and its outputs. */
 export class ApplyTurn {
-  readonly bounds: StateMachineBounds;
+  readonly bounds: StateMachineLimits;
   readonly catalog: Catalog;
   readonly leases: LeaseTable;
   readonly sessions: SessionTable;
@@ -252,13 +252,13 @@ export class ApplyTurn {
     });
   }
 
-  /** Builds a rejection. See RefusalFacts for `found` and `item`. */
-  refuse(reason: RefusalReason, field: string, problem: RefusalProblem, found = 0, item = 0): Refusal {
+  /** Builds a rejection. See RejectionFacts for `found` and `item`. */
+  refuse(reason: RejectionReason, field: string, problem: RejectionProblem, found = 0, item = 0): CommandRejection {
     assert(this.#eventsOpen < 0, 'refused after a change');
     const head = { kind: 'refused', revision: this.revision, reason, field } as const;
     const facts = { problem, found, item };
     if (this.allows('refusal-facts')) return { ...head, ...facts };
-    return { ...head, message: refusalTextV1(must(this.#command, 'refused command').body, facts) };
+    return { ...head, message: rejectionTextV1(must(this.#command, 'refused command').body, facts) };
   }
 
   /** Leases of anonymous callers have no owner. */

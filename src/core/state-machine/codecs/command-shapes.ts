@@ -13,21 +13,21 @@ import {
 } from '../../../base/encoding/record-shape.ts';
 import { instanceKey } from '../keys.ts';
 import { isInstanceName } from '../names.ts';
-import { type CommandBody, type CommandKind, stateMachineBounds } from '../types.ts';
+import { type CommandBody, type CommandKind, stateMachineLimits } from '../types.ts';
 import type { BatchItem, InstanceChange, InstanceName, Lifetime, SessionOperation } from '../types.ts';
 
 /**
  * Limits on commands. The API rejects requests that exceed them. A member halts on a command beyond them, so changing
- * one needs a feature level, as for `stateMachineBounds`.
+ * one needs a feature level, as for `stateMachineLimits`.
  */
-export const commandBounds = {
+export const commandLimits = {
   actorBytesMax: 256,
   originBytesMax: 256,
   reasonBytesMax: 256,
   specBytesMax: 1024 * 1024,
   ttlMsMax: 86_400_000,
   /** Items per batch, or operations per session write. Each may produce an event in the same revision. */
-  itemsMax: stateMachineBounds.eventsPerRevisionMax,
+  itemsMax: stateMachineLimits.eventsPerRevisionMax,
 } as const;
 
 type Fields<Kind extends CommandKind> = Omit<Extract<CommandBody, { readonly kind: Kind }>, 'kind'>;
@@ -49,10 +49,10 @@ const name = checked(fields<InstanceName>({ namespace: text, service: text, id: 
   assert(isInstanceName(value), 'command: malformed instance name'),
 );
 const spec = checked(bytes, ({ length }) => {
-  assert(length <= commandBounds.specBytesMax, () => `command: spec of ${length} bytes`);
+  assert(length <= commandLimits.specBytesMax, () => `command: spec of ${length} bytes`);
 });
 const ttlMs = checked(varint, (value) => {
-  assert(value >= 1 && value <= commandBounds.ttlMsMax, () => `command: TTL of ${value} ms`);
+  assert(value >= 1 && value <= commandLimits.ttlMsMax, () => `command: TTL of ${value} ms`);
 });
 const leaseId = above0('lease id');
 const lifetime = variant<Lifetime>('lifetime', {
@@ -68,7 +68,7 @@ const conditions = { ifAbsent: flag, ifIncarnation: varint };
 
 /** One revision may hold each instance once. */
 function distinct<T extends { readonly name: InstanceName }>(item: Shape<T>): Shape<readonly T[]> {
-  return checked(listOf(item, commandBounds.itemsMax), (items) => {
+  return checked(listOf(item, commandLimits.itemsMax), (items) => {
     assert(items.length >= 1, 'command: no items');
     if (items.length === 1) return;
     const keys = new Set<string>();
@@ -80,7 +80,7 @@ function distinct<T extends { readonly name: InstanceName }>(item: Shape<T>): Sh
 const operation = variant<SessionOperation>('operation', {
   register: fields({ name, spec, restore: flag, ownIncarnation: varint }),
   update: fields({ name, spec, incarnation: varint }),
-  deregister: fields({ name, incarnation: varint, reason: shortText(commandBounds.reasonBytesMax, 'reason') }),
+  deregister: fields({ name, incarnation: varint, reason: shortText(commandLimits.reasonBytesMax, 'reason') }),
 });
 
 const expected = { name, ifRevision: varint };

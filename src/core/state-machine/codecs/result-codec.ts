@@ -20,8 +20,15 @@ import { assert, unreachable } from '../../../base/assert.ts';
 import type { WireReader } from '../../../base/encoding/wire-reader.ts';
 import { WireWriter } from '../../../base/encoding/wire-writer.ts';
 import { decodeStrictly, expectFormat, readChoice, readFlag } from '../../../base/encoding/strict-decode.ts';
-import { stateMachineBounds } from '../types.ts';
-import type { BatchOutcome, CommandResult, Refusal, RefusalProblem, RefusalReason, SessionOutcome } from '../types.ts';
+import { stateMachineLimits } from '../types.ts';
+import type {
+  BatchOutcome,
+  CommandResult,
+  CommandRejection,
+  RejectionProblem,
+  RejectionReason,
+  SessionOutcome,
+} from '../types.ts';
 
 const resultFormat = 1;
 /** List indexes are stored on disk: append only. */
@@ -54,7 +61,7 @@ const reasons = [
   'INVALID_FIELD',
   'CHANGED_MEANWHILE',
   'RIGHTS_CHANGED',
-] as const satisfies readonly RefusalReason[];
+] as const satisfies readonly RejectionReason[];
 const problems = [
   'instance-absent',
   'instance-there',
@@ -74,7 +81,7 @@ const problems = [
   'instance-changed',
   'right-withdrawn',
   'change-too-large',
-] as const satisfies readonly RefusalProblem[];
+] as const satisfies readonly RejectionProblem[];
 const batchStatuses = ['registered', 'replaced', 'kept'] as const satisfies readonly BatchOutcome['status'][];
 const sessionStatuses = [
   'registered',
@@ -210,7 +217,7 @@ function readFields(reader: WireReader, kind: (typeof kinds)[number], revision: 
       };
     case 'refused':
     case 'refused-by-facts':
-      return readRefusal(reader, kind, revision);
+      return readRejection(reader, kind, revision);
     case 'batch-registered':
       return {
         kind,
@@ -252,7 +259,7 @@ function readRegistered(reader: WireReader) {
   };
 }
 
-function readRefusal(reader: WireReader, form: 'refused' | 'refused-by-facts', revision: number): Refusal {
+function readRejection(reader: WireReader, form: 'refused' | 'refused-by-facts', revision: number): CommandRejection {
   const head = { kind: 'refused', revision, reason: readChoice(reader, reasons, 'refusal') } as const;
   if (form === 'refused') return { ...head, message: reader.sizedString(), field: reader.sizedString() };
   return {
@@ -266,7 +273,7 @@ function readRefusal(reader: WireReader, form: 'refused' | 'refused-by-facts', r
 
 function readList<T>(reader: WireReader, read: () => T): T[] {
   const count = reader.varint();
-  assert(count <= stateMachineBounds.eventsPerRevisionMax, () => `result: ${count} items`);
+  assert(count <= stateMachineLimits.eventsPerRevisionMax, () => `result: ${count} items`);
   const items: T[] = [];
   for (let i = 0; i < count; i += 1) items.push(read());
   return items;

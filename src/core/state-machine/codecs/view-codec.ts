@@ -91,7 +91,7 @@ export function statusOf(spec: Uint8Array): number {
 }
 
 /** Version and zone of an instance, as drains name them. */
-export function placeOf(spec: Uint8Array): { readonly version: string; readonly zone: string } {
+export function versionAndZoneOf(spec: Uint8Array): { readonly version: string; readonly zone: string } {
   const reader = new WireReader(spec);
   let [version, zone] = ['', ''];
   while (reader.next()) {

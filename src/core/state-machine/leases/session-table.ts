@@ -20,7 +20,7 @@ const lostFormat = 1;
 const writer = new WireWriter();
 const noResult = new Uint8Array(0);
 
-export interface SessionBounds {
+export interface SessionTableLimits {
   readonly lostPerSessionMax: number;
 }
 
@@ -42,7 +42,7 @@ export type SessionWritten = Extract<CommandResult, { kind: 'session-written' }>
  * arena by lease slot; only sessions that have lost an instance need an object.
  */
 export class SessionTable {
-  readonly #bounds: SessionBounds;
+  readonly #bounds: SessionTableLimits;
   readonly #records: PersistedRecords;
   readonly #leases: LeaseTable;
   readonly #sessions = new SlotArena();
@@ -50,7 +50,7 @@ export class SessionTable {
   /** By session: names of lost instances (as in keys) with the incarnation that took over, 0 for deregistered. */
   readonly #lost = new Map<number, Map<string, number>>();
 
-  constructor(bounds: SessionBounds, records: PersistedRecords, leases: LeaseTable) {
+  constructor(bounds: SessionTableLimits, records: PersistedRecords, leases: LeaseTable) {
     this.#bounds = bounds;
     this.#records = records;
     this.#leases = leases;

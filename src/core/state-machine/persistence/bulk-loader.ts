@@ -1,8 +1,8 @@
 import { assert, must } from '../../../base/assert.ts';
 import { tablesLevel } from '../../../base/feature-levels.ts';
 import type { StateParts } from '../apply/apply-turn.ts';
-import { historyPlaceAt, instanceKey, instancePrefix } from '../keys.ts';
-import { isInstanceIdAt, standsAt } from './loaded-names.ts';
+import { parseHistoryKeyAt, instanceKey, instancePrefix } from '../keys.ts';
+import { isInstanceIdAt, matchesAt } from './loaded-names.ts';
 import { LoadedView } from './loaded-view.ts';
 import { RunReader } from './record-run.ts';
 import type { ServiceArena } from '../collections/service-arena.ts';
@@ -54,14 +54,14 @@ export class BulkLoader {
     const end = keyLengthBytes + blockEnd - blockKeyAt;
     const bytes = new Uint8Array(buffer, offset, end);
     if (group === 'history') {
-      const place = historyPlaceAt(bytes, keyLengthBytes, valueAt);
+      const place = parseHistoryKeyAt(bytes, keyLengthBytes, valueAt);
       if (place === undefined) return (this.#group = undefined);
       this.history(place.revision, place.index, new Uint8Array(buffer, offset + valueAt, end - valueAt));
       return bytes;
     }
     this.#prefix ??= new Uint8Array(Buffer.from(instanceKey(group.namespace, group.service, ''), 'latin1'));
     const idAt = keyLengthBytes + this.#prefix.length;
-    const isOfGroup = isInstanceIdAt(bytes, idAt, valueAt) && standsAt(this.#prefix, bytes, keyLengthBytes);
+    const isOfGroup = isInstanceIdAt(bytes, idAt, valueAt) && matchesAt(this.#prefix, bytes, keyLengthBytes);
     if (!isOfGroup) return (this.#group = undefined);
     this.#checkView(bytes, valueAt, end);
     group.appendJoined(new Uint8Array(buffer, offset + idAt, end - idAt), valueAt - idAt);

@@ -21,7 +21,7 @@ export class LoadedNames {
     let hash = 0;
     for (let at = start; at < end; at += 1) hash = ((hash << 5) - hash + (record[at] as number)) & 0x3fffffff;
     const known = this.#known.get(hash);
-    if (known?.bytes.length === end - start && standsAt(known.bytes, record, start)) return known.name;
+    if (known?.bytes.length === end - start && matchesAt(known.bytes, record, start)) return known.name;
     const again = new WireReader(record, start);
     const name = { namespace: again.sizedString(), service: again.sizedString() };
     assert(isNamespace(name.namespace) && isServiceName(name.service), 'malformed name of a service');
@@ -50,7 +50,7 @@ export function isInstanceIdAt(bytes: Uint8Array, start: number, end: number): b
   return end > start && end - start <= idBytesMax;
 }
 
-export function standsAt(bytes: Uint8Array, record: Uint8Array, start: number): boolean {
+export function matchesAt(bytes: Uint8Array, record: Uint8Array, start: number): boolean {
   for (let i = 0; i < bytes.length; i += 1) if (bytes[i] !== record[start + i]) return false;
   return true;
 }

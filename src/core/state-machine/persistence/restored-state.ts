@@ -1,6 +1,6 @@
 import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
 import { encoded } from '../../../base/encoding/record-shape.ts';
-import { accessTableName, isOfTokens } from '../tables/access-table.ts';
+import { accessTableName, isTokenScope } from '../tables/access-table.ts';
 import type { Registry } from '../interfaces.ts';
 import { instanceKey, leaseKey, metaKey, parseKey, tableRecordKey } from '../keys.ts';
 import { withTtlMin } from '../leases/lease-table.ts';
@@ -21,7 +21,7 @@ const restorers: Readonly<Record<string, typeof restoredLock>> = {
 };
 
 /** Options for restoring a state into a new cluster. */
-export interface RestoreOrder {
+export interface RestoredStateOptions {
   /** The new cluster's first revision. Must exceed every revision that the old cluster issued. */
   readonly revision: number;
   readonly featureLevel: number;
@@ -45,11 +45,11 @@ export interface StateRecord {
  */
 export class RestoredState {
   readonly #from: Pick<Registry, 'lease' | 'nextLeaseId' | 'position'>;
-  readonly #order: RestoreOrder;
+  readonly #order: RestoredStateOptions;
   readonly #leaseShift: number;
 
   /** @param from The state that the records come from. */
-  constructor(from: Registry, order: RestoreOrder) {
+  constructor(from: Registry, order: RestoredStateOptions) {
     this.#from = from;
     this.#order = order;
     const firstFormerId = from.liveLeases(0, 1)[0]?.leaseId ?? from.nextLeaseId;
@@ -109,7 +109,7 @@ export class RestoredState {
     stored: Uint8Array,
   ): StateRecord | undefined {
     const key = tableRecordKey(table, scope, id);
-    if (table === accessTableName && this.#order.revokesTokens && isOfTokens(scope)) return undefined;
+    if (table === accessTableName && this.#order.revokesTokens && isTokenScope(scope)) return undefined;
     const restore = restorers[table];
     if (restore === undefined) return { key, value: stored };
     const record = decodeStrictly('record of a table', stored, (reader) => recordShape.read(reader));

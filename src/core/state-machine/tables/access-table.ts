@@ -65,13 +65,13 @@ export type AccessCommand =
 export interface AccessResult {
   /**
    * Absent: there is nothing of that name. Taken: there is a token of that name. Full: the name has
-   * `accessBounds.tokensOfNameMax` tokens.
+   * `accessTableLimits.tokensOfNameMax` tokens.
    */
   readonly outcome: 'changed' | 'unchanged' | 'absent' | 'taken' | 'full';
 }
 
 /** Part of the format: a member halts on a role beyond these limits, and rejects excess tokens. */
-export const accessBounds = { rulesMax: 100, identitiesMax: 1_000, tokensOfNameMax: 10 } as const;
+export const accessTableLimits = { rulesMax: 100, identitiesMax: 1_000, tokensOfNameMax: 10 } as const;
 /** Hexadecimal digits of a token's id: unique among as many tokens as a cluster can have. */
 export const tokenIdDigits = 12;
 const hashDigits = 64;
@@ -80,9 +80,9 @@ export const accessTableName = 'access';
 const roleShape = fields<Role>({
   rules: listOf(
     fields<Rule>({ verbs: listOf(word(verbs, 'verb'), verbs.length), kind: word(recordKinds, 'kind'), name: text }),
-    accessBounds.rulesMax,
+    accessTableLimits.rulesMax,
   ),
-  identities: listOf(text, accessBounds.identitiesMax),
+  identities: listOf(text, accessTableLimits.identitiesMax),
 });
 const token = { name: text, expiresMs: varint, createdMs: varint, createdBy: text };
 const tokenShape = fields<Token>(token);
@@ -143,7 +143,7 @@ export const accessTable: Table<AccessCommand, AccessResult> = {
 };
 
 /** Whether a scope holds only token records. */
-export function isOfTokens(scope: string): boolean {
+export function isTokenScope(scope: string): boolean {
   return scope === 'token' || scope === 'name';
 }
 
@@ -267,7 +267,7 @@ function renew(turn: TableTurn, command: Extract<AccessCommand, { kind: 'renew-t
     return expiresMs !== 0 && expiresMs <= createdMs;
   };
   const kept = hashes.filter((each) => !isExpired(each));
-  if (kept.length >= accessBounds.tokensOfNameMax) return 'full';
+  if (kept.length >= accessTableLimits.tokensOfNameMax) return 'full';
   for (const each of hashes) if (!kept.includes(each)) turn.remove('token', each, '');
   return addToken(turn, command, kept);
 }

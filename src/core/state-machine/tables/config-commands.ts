@@ -22,7 +22,7 @@ import {
   openSessionShape,
 } from './key-sessions.ts';
 import {
-  makeSteps,
+  applySteps,
   onlyDeletes,
   stepBytes,
   type StepsCommand,
@@ -94,7 +94,7 @@ export const configTable: Table<ConfigCommand | KeyCommand, ConfigResult | Steps
   },
   apply: (turn, command) => {
     if (!('kind' in command)) return changeKeys(turn, command);
-    if (command.kind === 'steps') return makeSteps(turn, command);
+    if (command.kind === 'steps') return applySteps(turn, command);
     if (command.kind === 'end-session') endSession(turn, command);
     else if (!openSession(turn, command)) return { failures: [{ step: 0, problem: 'no-session', found: 0 }], rows: [] };
     return { failures: [], rows: [] };

@@ -19,7 +19,7 @@ import { numberedId, numberIn } from './numbered-ids.ts';
 import { recordsWith, type TableReader, type TableRecord, type TableTurn } from './table.ts';
 
 /** Part of the format: a member halts at a command beyond these limits. */
-export const configBounds = {
+export const configTableLimits = {
   keyBytesMax: 512,
   /** Comparisons and operations of one change. */
   operationsMax: 128,
@@ -104,7 +104,7 @@ export interface ConfigResult {
 }
 
 export const configTableName = 'config';
-const { keyBytesMax, operationsMax } = configBounds;
+const { keyBytesMax, operationsMax } = configTableLimits;
 export const heldScopeStart = 'held:';
 const deletedScope = 'deleted';
 const totalScope = 'total';

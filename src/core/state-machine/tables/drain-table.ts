@@ -14,7 +14,7 @@ import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
 import { decodeDrain, type Drain, type DrainSelector, encodeDrain, selectorKinds } from '../codecs/condition-codec.ts';
 import { recordsWith, type Table, type TableReader, type TableRecord, type TableTurn } from './table.ts';
 import type { InstanceName } from '../types.ts';
-import { placeOf } from '../codecs/view-codec.ts';
+import { versionAndZoneOf } from '../codecs/view-codec.ts';
 
 export type ServiceName = Pick<InstanceName, 'namespace' | 'service'>;
 
@@ -101,7 +101,7 @@ export function drainFor(table: TableReader, name: InstanceName, spec: Uint8Arra
   const [first] = table.records(scope, prefix);
   // Fast path: this runs for every registration, and most services have no drains.
   if (first?.id.startsWith(prefix) !== true) return undefined;
-  const place = placeOf(spec);
+  const place = versionAndZoneOf(spec);
   const values = { all: '', id: name.id, version: place.version, zone: place.zone };
   for (const kind of ['all', 'id', 'version', 'zone'] as const) {
     const record = table.get(scope, `${prefix}${idOf({ kind, value: values[kind] })}`);

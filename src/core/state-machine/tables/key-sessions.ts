@@ -1,6 +1,6 @@
 import { encoded, fields, flag, text, varint } from '../../../base/encoding/record-shape.ts';
 import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
-import { commandBounds } from '../codecs/command-shapes.ts';
+import { commandLimits } from '../codecs/command-shapes.ts';
 import {
   configKeyIn,
   deletedKey,
@@ -122,7 +122,7 @@ export function restoredKeyRecord(
 /** How long the lease of a session lives without a renewal. */
 export function leaseMsOf({ ttlMs }: Pick<KeySession, 'ttlMs'>): number {
   if (ttlMs === 0) return endlessLeaseMs;
-  const { ttlMsMax } = commandBounds;
+  const { ttlMsMax } = commandLimits;
   return 2 * ttlMs < ttlMsMax ? 2 * ttlMs : ttlMsMax;
 }
 

@@ -1,7 +1,7 @@
 import { bytes, fields, listOf, type Shape, text, variant, varint, word } from '../../../base/encoding/record-shape.ts';
 import type { Uint64 } from '../../../base/encoding/wire-writer.ts';
 import {
-  configBounds,
+  configTableLimits,
   type ConfigKey,
   configKeyIn,
   configScope,
@@ -19,8 +19,8 @@ import { isDelayed, keySessionIn } from './key-sessions.ts';
 import { recordsWith, type TableReader, type TableTurn } from './table.ts';
 
 /** Part of the format. */
-export const stepBounds = {
-  stepsMax: configBounds.operationsMax,
+export const stepLimits = {
+  stepsMax: configTableLimits.operationsMax,
   /** Limits on the keys that a transaction reads or deletes by prefix, and on the bytes that it reads. */
   rowsMax: 1_000,
   readBytesMax: 1024 * 1024,
@@ -29,7 +29,7 @@ export const stepBounds = {
 } as const;
 
 /** With more changed keys, no later step can make a transaction fit into one revision. */
-const changedMax = stepBounds.rowsMax + stepBounds.stepsMax;
+const changedMax = stepLimits.rowsMax + stepLimits.stepsMax;
 /** Processing a key takes about as long as moving this many bytes. */
 const bytesPerKey = 3_000;
 
@@ -131,10 +131,10 @@ export const stepsShape: Shape<Omit<StepsCommand, 'kind'>> = fields({
   namespace: namespaceShape,
   locksFromMs: varint,
   revisionMin: varint,
-  steps: listOf(stepShape, stepBounds.stepsMax),
+  steps: listOf(stepShape, stepLimits.stepsMax),
 });
 export const stepsResultShape = fields<StepsResult>({
-  failures: listOf(fields({ step: varint, problem: word(problems, 'problem'), found: varint }), stepBounds.stepsMax),
+  failures: listOf(fields({ step: varint, problem: word(problems, 'problem'), found: varint }), stepLimits.stepsMax),
   rows: listOf(
     fields<StepRow>({
       ...written,
@@ -144,12 +144,12 @@ export const stepsResultShape = fields<StepsResult>({
       createRevision: varint,
       modifyRevision: varint,
     }),
-    stepBounds.rowsMax + stepBounds.stepsMax,
+    stepLimits.rowsMax + stepLimits.stepsMax,
   ),
 });
 
 /** Applies all steps, or none if any fails. */
-export function makeSteps(turn: TableTurn, command: StepsCommand): StepsResult {
+export function applySteps(turn: TableTurn, command: StepsCommand): StepsResult {
   const { locksFromMs, namespace } = command;
   const isGiven = (name: string): boolean => turn.replicatedMs >= locksFromMs && !isDelayed(turn, namespace, name);
   const isLive = (leaseId: number): boolean => turn.isLeaseLive(leaseId) && keySessionIn(turn, leaseId) !== undefined;
@@ -186,12 +186,12 @@ export function stepBytes(table: TableReader, { namespace, steps }: StepsCommand
     const names = 'key' in step ? [step.key] : keysWith(table, namespace, step.prefix);
     for (const name of names) {
       // Beyond these limits, `apply` rejects the transaction before it moves anything.
-      if (++keys > stepBounds.scannedMax + stepBounds.stepsMax || changed.size > changedMax) return keys * bytesPerKey;
+      if (++keys > stepLimits.scannedMax + stepLimits.stepsMax || changed.size > changedMax) return keys * bytesPerKey;
       if ('prefix' in step && ownKeys.test(name)) continue;
       if (!isReadStep(step)) {
         changed.add(name);
         moved += movedBytes(table, namespace, { key: name, kind });
-      } else if (read < stepBounds.readBytesMax && step.kind.startsWith('get')) {
+      } else if (read < stepLimits.readBytesMax && step.kind.startsWith('get')) {
         read += table.get(configScope(namespace), name)?.value.length ?? 0;
       }
     }
@@ -303,7 +303,7 @@ class KeysDraft {
   }
 
   #makeAll(step: Extract<KeyStep, { readonly prefix: string }>): void {
-    const { rowsMax } = stepBounds;
+    const { rowsMax } = stepLimits;
     const names = this.#namesWith(step.prefix);
     if (names.length <= rowsMax) {
       if (step.kind === 'delete-all') for (const name of names) this.changed.set(name, undefined);
@@ -313,7 +313,7 @@ class KeysDraft {
   }
 
   #exceedsWorkLimit(): boolean {
-    return this.#conditions.stopsAtLimit && (this.#scanned > stepBounds.scannedMax || this.changed.size > changedMax);
+    return this.#conditions.stopsAtLimit && (this.#scanned > stepLimits.scannedMax || this.changed.size > changedMax);
   }
 
   #failAtLimit(): void {
@@ -329,7 +329,7 @@ class KeysDraft {
     const names = new Set(added.map(([name]) => name));
     for (const name of keysWith(this.#table, this.#command.namespace, start)) {
       this.#scanned += 1;
-      if (names.size > stepBounds.rowsMax || this.#exceedsWorkLimit()) break;
+      if (names.size > stepLimits.rowsMax || this.#exceedsWorkLimit()) break;
       const isDeleted = this.changed.has(name) && this.changed.get(name) === undefined;
       if (!isDeleted && !ownKeys.test(name)) names.add(name);
     }
@@ -342,7 +342,7 @@ class KeysDraft {
     const shown = withValue ? value : nothing;
     this.#readBytes += shown.length;
     const { leaseId, lockIndex } = hold ?? noHold;
-    if (this.#readBytes > stepBounds.readBytesMax || this.#rows.length > stepBounds.rowsMax) {
+    if (this.#readBytes > stepLimits.readBytesMax || this.#rows.length > stepLimits.rowsMax) {
       this.#failAtLimit();
       return;
     }

@@ -5,7 +5,7 @@ import { numberedId } from './numbered-ids.ts';
 import { recordsWith, type Table, type TableReader, type TableRecord, type TableTurn } from './table.ts';
 
 /** Part of the format: a member halts at a command beyond these limits. */
-export const lockBounds = { nameBytesMax: 512 } as const;
+export const lockTableLimits = { nameBytesMax: 512 } as const;
 
 export interface LockName {
   readonly namespace: string;
@@ -43,7 +43,7 @@ export type LockCommand =
   | { readonly kind: 'release'; readonly leaseId: number; readonly term: number };
 
 /** A lease's claim on a lock. */
-export interface LockShare {
+export interface LockClaim {
   /** The latest call that requested the lock. */
   readonly call: number;
   /** False while waiting. */
@@ -63,7 +63,7 @@ const leaseScopeStart = 'lease:';
 
 const owner = { leaseId: varint, identity: text, origin: text, reason: text };
 const name = checked(text, (value) => {
-  assert(/^[!-~]+$/.test(value) && value.length <= lockBounds.nameBytesMax, 'invalid lock name');
+  assert(/^[!-~]+$/.test(value) && value.length <= lockTableLimits.nameBytesMax, 'invalid lock name');
 });
 const lock = { namespace: text, name };
 const commandShape = variant<LockCommand>('change of a lock', {
@@ -74,7 +74,7 @@ const commandShape = variant<LockCommand>('change of a lock', {
 const outcomes = ['held', 'waiting', 'taken', 'released', 'absent', 'lease-absent'] as const;
 const resultShape = fields<LockResult>({ outcome: word(outcomes, 'outcome'), fence: varint });
 const ownerShape = fields<LockOwner>({ ...owner, timeMs: varint });
-const shareShape = fields<LockShare>({ call: varint, isHeld: flag });
+const shareShape = fields<LockClaim>({ call: varint, isHeld: flag });
 
 /**
  * Locks, and who waits for them. Records, by scope:
@@ -93,7 +93,7 @@ export const lockTable: Table<LockCommand, LockResult> = {
   apply: (turn, command) => {
     if (command.kind === 'lock') return take(turn, command);
     if (command.kind === 'release') return release(turn, command);
-    const share = shareIn(turn, command.leaseId, command);
+    const share = claimIn(turn, command.leaseId, command);
     if (share === undefined || (command.call !== 0 && command.call !== share.call))
       return { outcome: 'absent', fence: 0 };
     giveUp(turn, command.leaseId, idOf(command));
@@ -134,7 +134,7 @@ export function restoredLock(
 }
 
 /** Undefined: the lease neither holds the lock nor waits for it. */
-export function shareIn(table: TableReader, leaseId: number, of: LockName): LockShare | undefined {
+export function claimIn(table: TableReader, leaseId: number, of: LockName): LockClaim | undefined {
   const record = table.get(leaseScope(leaseId), idOf(of));
   return record && shareOf(record.value);
 }
@@ -176,20 +176,20 @@ export function countLocks(table: { count(scope: string): number }): {
 }
 
 /** A cursor over all holders and waiters. */
-export interface LockPlace {
+export interface LockCursor {
   readonly scope: string;
   readonly id: string;
 }
 
 /** The initial cursor. */
-export const firstPlace: LockPlace = { scope: heldScope, id: '' };
+export const initialLockCursor: LockCursor = { scope: heldScope, id: '' };
 
 /** Returns a page of the lease ids of holders and waiters, and the next cursor (undefined at the end). */
 export function leasesWithLocks(
   table: TableReader,
-  { id: afterId, scope }: LockPlace,
+  { id: afterId, scope }: LockCursor,
   countMax: number,
-): { readonly leaseIds: readonly number[]; readonly next: LockPlace | undefined } {
+): { readonly leaseIds: readonly number[]; readonly next: LockCursor | undefined } {
   const leaseIds: number[] = [];
   for (const { id, value } of table.records(scope, afterId)) {
     leaseIds.push(ownerOf(value).leaseId);
@@ -205,7 +205,7 @@ function take(turn: TableTurn, command: Extract<LockCommand, { kind: 'lock' }>):
   const former = lockIn(turn, command);
   if (former !== undefined && !turn.isLeaseLive(former.holder.leaseId)) giveUp(turn, former.holder.leaseId, id);
   const isFree = lockIn(turn, command) === undefined;
-  const share = shareIn(turn, leaseId, command);
+  const share = claimIn(turn, leaseId, command);
   if (share?.isHeld !== true && !isFree && !waits) {
     if (share !== undefined) giveUp(turn, leaseId, id);
     return { outcome: 'taken', fence: 0 };
@@ -263,7 +263,7 @@ function idOf({ name: ofLock, namespace }: LockName): string {
   return `${namespace}/${ofLock}`;
 }
 
-function shareOf(value: Uint8Array): LockShare {
+function shareOf(value: Uint8Array): LockClaim {
   return decodeStrictly('lock of a lease', value, (reader) => shareShape.read(reader));
 }
 

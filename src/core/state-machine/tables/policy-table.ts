@@ -3,7 +3,7 @@ import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
 import { WireWriter } from '../../../base/encoding/wire-writer.ts';
 import type { ServiceName, TableHistory } from '../interfaces.ts';
 import type { Table, TableReader, TableTurn } from './table.ts';
-import { placeOf } from '../codecs/view-codec.ts';
+import { versionAndZoneOf } from '../codecs/view-codec.ts';
 
 export interface VersionShare {
   readonly version: string;
@@ -71,18 +71,18 @@ export interface PolicyResult {
 export const policyTableName = 'policies';
 /** The kinds that apply to services. */
 export const policyKinds = ['route', 'tls', 'fallback'] as const satisfies readonly Policy['kind'][];
-export const policyBounds = { sharesMax: 8, tlsNamesMax: 4, clustersMax: 4, serversMax: 9 } as const;
+export const policyTableLimits = { sharesMax: 8, tlsNamesMax: 4, clustersMax: 4, serversMax: 9 } as const;
 /** Wildcard service name: its fallback applies to every service in the namespace without its own. */
 export const allServices = '*';
 
 const policyShape = variant<Policy>('policy', {
   route: fields({
-    shares: listOf(fields<VersionShare>({ version: text, percent: varint }), policyBounds.sharesMax),
+    shares: listOf(fields<VersionShare>({ version: text, percent: varint }), policyTableLimits.sharesMax),
     reviewAfterMs: varint,
   }),
-  tls: fields({ trust: text, certificate: text, names: listOf(text, policyBounds.tlsNamesMax) }),
-  fallback: fields({ clusters: listOf(text, policyBounds.clustersMax), atLeast: varint }),
-  remote: fields({ servers: listOf(text, policyBounds.serversMax), ca: text, gateway: text }),
+  tls: fields({ trust: text, certificate: text, names: listOf(text, policyTableLimits.tlsNamesMax) }),
+  fallback: fields({ clusters: listOf(text, policyTableLimits.clustersMax), atLeast: varint }),
+  remote: fields({ servers: listOf(text, policyTableLimits.serversMax), ca: text, gateway: text }),
 });
 const commandShape = variant<PolicyCommand>('change of a policy', {
   set: fields({ namespace: text, service: text, policy: policyShape }),
@@ -159,7 +159,7 @@ export function routeMarkFor(table: TableReader, name: ServiceName, spec: Uint8A
   // Fast path: this runs for every registration.
   const shares = table.count('route') === 0 ? undefined : policyOf(table, 'route', name)?.policy.shares;
   if (shares === undefined) return undefined;
-  const { version } = placeOf(spec);
+  const { version } = versionAndZoneOf(spec);
   const own = shares.find((share) => share.version === version);
   const rest = shares.reduce((left, { percent }) => (percent < left ? left - percent : 0), 100);
   return writer

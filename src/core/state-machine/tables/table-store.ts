@@ -9,7 +9,7 @@ import type { PersistedRecords } from '../persistence/persisted-records.ts';
 import { RecordQueue } from '../collections/record-queue.ts';
 import { SortedStrings } from '../collections/sorted-strings.ts';
 import type { Table, TableChange, TableReader, TableRecord, TableTurn } from './table.ts';
-import type { StateMachineBounds } from '../types.ts';
+import type { StateMachineLimits } from '../types.ts';
 
 /** Maximum number of old changes trimmed per new change. */
 const forgottenMax = 2;
@@ -70,7 +70,7 @@ interface Draft {
 export class TableStore {
   readonly #tables: ReadonlyMap<string, StoredTable>;
 
-  constructor(tables: readonly Table<unknown, unknown>[], bounds: StateMachineBounds, records: PersistedRecords) {
+  constructor(tables: readonly Table<unknown, unknown>[], bounds: StateMachineLimits, records: PersistedRecords) {
     this.#tables = new Map(tables.map((table) => [table.name, new StoredTable(table, bounds, records)]));
     assert(this.#tables.size === tables.length, 'two tables of one name');
   }
@@ -98,7 +98,7 @@ export class TableStore {
 /** One table with its records in memory. */
 class StoredTable implements TableReader {
   readonly #table: Table<unknown, unknown>;
-  readonly #bounds: StateMachineBounds;
+  readonly #bounds: StateMachineLimits;
   readonly #records: PersistedRecords;
   /** By scope: the records by their sort key. */
   readonly #scopes = new Map<string, { readonly sortKeys: SortedStrings; readonly stored: Map<string, Uint8Array> }>();
@@ -110,7 +110,7 @@ class StoredTable implements TableReader {
   #followed = 0;
   #bytes = 0;
 
-  constructor(table: Table<unknown, unknown>, bounds: StateMachineBounds, records: PersistedRecords) {
+  constructor(table: Table<unknown, unknown>, bounds: StateMachineLimits, records: PersistedRecords) {
     this.#table = table;
     this.#bounds = bounds;
     this.#records = records;

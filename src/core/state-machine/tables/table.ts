@@ -1,6 +1,6 @@
 import type { Feature } from '../../../base/feature-levels.ts';
 import type { Shape } from '../../../base/encoding/record-shape.ts';
-import type { Command, StateMachineBounds } from '../types.ts';
+import type { Command, StateMachineLimits } from '../types.ts';
 
 /**
  * Defines a kind of replicated record other than instances, and its commands. A table needs no code elsewhere:
@@ -64,7 +64,7 @@ export function* recordsWith(
 
 /** The application of one command to a table. */
 export interface TableTurn extends TableReader {
-  readonly bounds: StateMachineBounds;
+  readonly bounds: StateMachineLimits;
   /** Unix ms on the leader's clock, for display only. */
   readonly wallMs: number;
   readonly term: number;

@@ -1,4 +1,4 @@
-import { markCopyPath } from '../log/compaction-mark.ts';
+import { logCheckpointCopyPath } from '../log/log-checkpoint.ts';
 import type { Disk } from '../disk/disk.ts';
 import { replaceFile } from '../disk/replace-file.ts';
 
@@ -13,7 +13,7 @@ export const memberParts = [
   'identity.json',
   'hard-state',
   'log',
-  markCopyPath,
+  logCheckpointCopyPath,
   'state',
   'fenced',
   'log-damaged',
@@ -31,7 +31,7 @@ export async function finishNewDirectory(disk: Disk, formerFolder: string): Prom
  * Activates completely staged parts and moves the current ones to a separate folder. Requires the directory lock.
  * Ignores incomplete staging. After a crash at any point, another call finishes the job.
  */
-export async function takeNewDirectory(disk: Disk): Promise<void> {
+export async function activateNewDirectory(disk: Disk): Promise<void> {
   const text = (await disk.read(wholePath))?.toString();
   if (text === undefined) return;
   const [former = '', ...next] = text.split('\n');

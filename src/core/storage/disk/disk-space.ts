@@ -16,7 +16,7 @@ const restsMax = 60;
 const levelText = 'No space left on device';
 
 /** Whether something could not be written because the disk is full. */
-export function isWithoutRoom(error: unknown): boolean {
+export function isDiskFullError(error: unknown): boolean {
   if (!(error instanceof StorageError)) return false;
   const { cause, message } = error;
   // LevelDB reports a full disk only in its message.

@@ -47,7 +47,7 @@ export const frameBytesMax = 4 * 1_024 * 1_024;
 export const framePagesMax = frameBytesMax / pageBytes;
 
 /** Bytes of payload that a frame of `pages` pages holds. */
-export function payloadRoom(pages: number): number {
+export function payloadCapacity(pages: number): number {
   return pages * pageBodyBytes - frameHeadBytes;
 }
 
@@ -57,7 +57,7 @@ export function pagesFor(payloadBytes: number): number {
 }
 
 /** The most data that one entry may carry: it must fit into one frame. */
-export const entryDataBytesMax = payloadRoom(framePagesMax) - entryHeadBytes;
+export const entryDataBytesMax = payloadCapacity(framePagesMax) - entryHeadBytes;
 
 export function entryBytes(entry: Entry): number {
   return entryHeadBytes + entry.data.byteLength;
@@ -66,7 +66,7 @@ export function entryBytes(entry: Entry): number {
 const zeroPage = Buffer.alloc(pageBytes);
 
 /** A frame's location and metadata. */
-export interface FrameHead {
+export interface FrameHeader {
   readonly sequence: number;
   readonly segment: number;
   /** Pages of the segment file. */
@@ -79,7 +79,7 @@ export interface FrameHead {
 }
 
 /** An intact frame. */
-export interface Frame extends FrameHead {
+export interface Frame extends FrameHeader {
   readonly pages: number;
   readonly entryCount: number;
   readonly payloadBytes: number;
@@ -95,7 +95,7 @@ export class FrameEncoder {
    * @param entries Contiguous from head.firstIndex; possibly none.
    * @returns Whole pages, valid until the next call.
    */
-  encode(head: FrameHead, entries: readonly Entry[]): Buffer {
+  encode(head: FrameHeader, entries: readonly Entry[]): Buffer {
     let payloadBytes = 0;
     for (const entry of entries) payloadBytes += entryBytes(entry);
     const pages = pagesFor(payloadBytes);
@@ -159,7 +159,7 @@ export class FrameEncoder {
   }
 }
 
-function sealPage(bytes: Buffer, page: number, pages: number, head: FrameHead): void {
+function sealPage(bytes: Buffer, page: number, pages: number, head: FrameHeader): void {
   const at = page * pageBytes;
   bytes.writeUInt16BE(page, at + 4);
   bytes.writeUInt16BE(pages, at + 6);

@@ -1,7 +1,14 @@
 import { assert, must } from '../../../base/assert.ts';
 import { StorageError } from '../../../base/errors.ts';
-import type { CompactionMark, FoundMark } from './compaction-mark.ts';
-import { confirmMark, findMark, markCopyPath, markPath, readMark, writeMark } from './compaction-mark.ts';
+import type { LogCheckpoint, FoundCheckpoint } from './log-checkpoint.ts';
+import {
+  repairLogCheckpoint,
+  findLogCheckpoint,
+  logCheckpointCopyPath,
+  logCheckpointPath,
+  readCheckpoint,
+  writeLogCheckpoint,
+} from './log-checkpoint.ts';
 import type { Disk, DiskFile } from '../disk/disk.ts';
 import type { MembershipRecord } from './entry-log.ts';
 import type { KnownProgress, LastFrame, ScannedLog, TornFrame } from './log-scan.ts';
@@ -16,7 +23,7 @@ const wipeSliceBytes = 1_024 * 1_024;
 
 /** A log that is ready for writing. All of its content is durable. */
 export interface RecoveredSegments {
-  readonly mark: CompactionMark;
+  readonly mark: LogCheckpoint;
   readonly scanned: ScannedLog;
   /** The active segment's file. */
   readonly file: DiskFile;
@@ -26,7 +33,7 @@ export interface RecoveredSegments {
 
 /** The segments of a log as they were found. Valid until something is written to the log. */
 export interface ReadLog {
-  readonly found: FoundMark;
+  readonly found: FoundCheckpoint;
   readonly numbers: readonly number[];
   readonly scan: LogScan;
 }
@@ -37,12 +44,16 @@ export interface ReadLog {
  * @throws StorageError 'damaged' if the checkpoint is corrupt, or missing although frames exist.
  */
 export async function isLogInitialised(disk: Disk): Promise<boolean> {
-  if ((await readMark(disk)) !== undefined) return true;
+  if ((await readCheckpoint(disk)) !== undefined) return true;
   for (const number of await segmentNumbers(disk)) {
     const bytes = await readSegment(disk, number);
     const at = bytes.findIndex((byte) => byte !== 0);
     if (at === -1) continue;
-    throw new StorageError('damaged', markPath, `is missing, but ${segmentPath(number)} is written from byte ${at} on`);
+    throw new StorageError(
+      'damaged',
+      logCheckpointPath,
+      `is missing, but ${segmentPath(number)} is written from byte ${at} on`,
+    );
   }
   return false;
 }
@@ -65,7 +76,13 @@ export async function initialiseLog(
   for (const number of await segmentNumbers(disk)) await disk.remove(segmentPath(number));
   const first = await createSegment(disk, 1, segmentBytes);
   // The checkpoint commits the creation, so it is written last.
-  await writeMark(disk, { base, membership, firstSegment: first.number, firstSequence: 1, durableSequence: 1 });
+  await writeLogCheckpoint(disk, {
+    base,
+    membership,
+    firstSegment: first.number,
+    firstSequence: 1,
+    durableSequence: 1,
+  });
 }
 
 /**
@@ -91,8 +108,8 @@ export async function recoverLog(
     return number > active.number || (number < mark.firstSegment && !keepsEarlier);
   });
   for (const number of leftOver) await disk.remove(segmentPath(number));
-  await confirmMark(disk, found);
-  for (const path of [markPath, markCopyPath]) await removeTemporary(disk, path);
+  await repairLogCheckpoint(disk, found);
+  for (const path of [logCheckpointPath, logCheckpointCopyPath]) await removeTemporary(disk, path);
   await disk.syncDirectory(logDirectory);
   const file = await disk.open(active.path);
   if (scanned.torn?.segment === active.number) await wipe(file, scanned.torn);
@@ -101,10 +118,14 @@ export async function recoverLog(
 }
 
 /** @throws StorageError 'damaged' if there is no readable checkpoint. */
-export async function knownMark(disk: Disk): Promise<FoundMark> {
-  const found = await findMark(disk);
+export async function requireLogCheckpoint(disk: Disk): Promise<FoundCheckpoint> {
+  const found = await findLogCheckpoint(disk);
   if (found !== undefined) return found;
-  throw new StorageError('damaged', markPath, 'is missing: this directory held a log, which was emptied or moved');
+  throw new StorageError(
+    'damaged',
+    logCheckpointPath,
+    'is missing: this directory held a log, which was emptied or moved',
+  );
 }
 
 /**
@@ -113,7 +134,7 @@ export async function knownMark(disk: Disk): Promise<FoundMark> {
  * @throws StorageError 'damaged' with file and offset.
  */
 export async function readLog(disk: Disk): Promise<ReadLog> {
-  const found = await knownMark(disk);
+  const found = await requireLogCheckpoint(disk);
   const { mark } = found;
   const numbers = await segmentNumbers(disk);
   const kept = numbers.filter((number) => number >= mark.firstSegment);

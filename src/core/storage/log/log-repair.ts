@@ -1,9 +1,9 @@
 import { StorageError } from '../../../base/errors.ts';
 import { decodeMembership, isMembershipData } from '../../raft/system-entries.ts';
-import { type CompactionMark, writeMark } from './compaction-mark.ts';
+import { type LogCheckpoint, writeLogCheckpoint } from './log-checkpoint.ts';
 import type { Disk } from '../disk/disk.ts';
 import type { MembershipRecord } from './entry-log.ts';
-import { knownMark, readSegment, release, segmentNumbers } from './log-recovery.ts';
+import { requireLogCheckpoint, readSegment, release, segmentNumbers } from './log-recovery.ts';
 import { LogScan } from './log-scan.ts';
 import type { Entry } from './log-types.ts';
 import { logDirectory, segmentPath } from './segment.ts';
@@ -21,8 +21,8 @@ export interface AppliedPrefix {
  *
  * @throws StorageError 'damaged' if the start of the log is unknown.
  */
-export async function restartOfDamagedLog(disk: Disk, applied: AppliedPrefix): Promise<CompactionMark> {
-  const { mark } = await knownMark(disk);
+export async function findLogRestartPoint(disk: Disk, applied: AppliedPrefix): Promise<LogCheckpoint> {
+  const { mark } = await requireLogCheckpoint(disk);
   const numbers = await segmentNumbers(disk);
   const entries = await intactEntries(disk, mark, numbers);
   const next = { firstSegment: Math.max(0, ...numbers) + 1, firstSequence: 1, durableSequence: 1 };
@@ -40,9 +40,9 @@ export function membershipAfter(before: MembershipRecord, entries: readonly Entr
 }
 
 /** Starts the log at this checkpoint in a new segment. Earlier segments are left untouched. */
-export async function beginLogAt(disk: Disk, mark: CompactionMark, segmentBytes: number): Promise<void> {
+export async function beginLogAt(disk: Disk, mark: LogCheckpoint, segmentBytes: number): Promise<void> {
   await createSegment(disk, mark.firstSegment, segmentBytes);
-  await writeMark(disk, mark);
+  await writeLogCheckpoint(disk, mark);
 }
 
 /** Removes the remains of a corrupt log. `first` is the first segment of its replacement. */
@@ -52,7 +52,7 @@ export async function removeSegmentsBefore(disk: Disk, first: number): Promise<v
 }
 
 /** The entries between the checkpoint and the first corruption. */
-async function intactEntries(disk: Disk, mark: CompactionMark, numbers: readonly number[]): Promise<readonly Entry[]> {
+async function intactEntries(disk: Disk, mark: LogCheckpoint, numbers: readonly number[]): Promise<readonly Entry[]> {
   const scan = new LogScan(mark);
   try {
     for (let number = mark.firstSegment; numbers.includes(number); number++) {

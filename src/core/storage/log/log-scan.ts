@@ -1,7 +1,7 @@
 import { assert, must } from '../../../base/assert.ts';
 import { StorageError } from '../../../base/errors.ts';
-import type { CompactionMark } from './compaction-mark.ts';
-import { markPath } from './compaction-mark.ts';
+import type { LogCheckpoint } from './log-checkpoint.ts';
+import { logCheckpointPath } from './log-checkpoint.ts';
 import type { Frame, FrameReading } from './frame.ts';
 import { isZeroPage, pageBytes, readEntries, readFrame, readPage } from './frame.ts';
 import type { Entry } from './log-types.ts';
@@ -60,7 +60,7 @@ interface Place {
  * checkpoint nor the flushed state shows that the frame was durable. Anything else is CORRUPT and throws.
  */
 export class LogScan {
-  readonly #mark: CompactionMark;
+  readonly #mark: LogCheckpoint;
   readonly #segments: Segment[] = [];
   #nextSequence: number;
   /** The highest commit index in any frame. */
@@ -71,7 +71,7 @@ export class LogScan {
   /** Contiguous; the first may lie before the checkpoint's base. Undefined until the first frame. */
   #list: { start: number; hashBefore: string; entries: Entry[] } | undefined;
 
-  constructor(mark: CompactionMark) {
+  constructor(mark: LogCheckpoint) {
     this.#mark = mark;
     this.#nextSequence = mark.firstSequence;
   }
@@ -203,7 +203,7 @@ export class LogScan {
     const list = this.#list;
     if (list === undefined) return;
     const names = `the mark names term ${base.term} and prefix hash ${base.hash}`;
-    const place = this.#end ?? { path: markPath, at: 0 };
+    const place = this.#end ?? { path: logCheckpointPath, at: 0 };
     if (list.start === base.index + 1) {
       if (list.hashBefore === base.hash) return;
       throw damaged(place, `entry ${list.start} follows prefix hash ${list.hashBefore}, ${names}`);

@@ -1,6 +1,6 @@
 import { assert, must } from '../../../base/assert.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { isWithoutRoom } from '../disk/disk-space.ts';
+import { isDiskFullError } from '../disk/disk-space.ts';
 import type { Disk, DiskFile } from '../disk/disk.ts';
 import { pageBytes } from './frame.ts';
 import type { Segment } from './segment.ts';
@@ -139,7 +139,7 @@ export class SegmentChain {
       try {
         return await this.#disk.createZeroFilled(path, this.#segmentBytes);
       } catch (error) {
-        if (this.#isClosed || !isWithoutRoom(error)) throw error;
+        if (this.#isClosed || !isDiskFullError(error)) throw error;
       }
       // The partial file would occupy the space that we are waiting for.
       if (await this.#disk.exists(path)) await this.#disk.remove(path);

@@ -3,8 +3,8 @@ import type { Clock, Timer } from '../../../base/clock.ts';
 import { StorageError } from '../../../base/errors.ts';
 import type { Batch, Waiter } from './append-queue.ts';
 import { AppendQueue } from './append-queue.ts';
-import type { CompactionMark } from './compaction-mark.ts';
-import { writeMark } from './compaction-mark.ts';
+import type { LogCheckpoint } from './log-checkpoint.ts';
+import { writeLogCheckpoint } from './log-checkpoint.ts';
 import type { Disk } from '../disk/disk.ts';
 import type { EntryLog, MembershipRecord, RecoveredLog } from './entry-log.ts';
 import {
@@ -14,7 +14,7 @@ import {
   framePagesMax,
   pageBytes,
   pagesFor,
-  payloadRoom,
+  payloadCapacity,
 } from './frame.ts';
 import type { RecoveredSegments } from './log-recovery.ts';
 import { initialiseLog, isLogInitialised, type ReadLog, readLog, recoverLog } from './log-recovery.ts';
@@ -70,7 +70,7 @@ export class SegmentedLog implements EntryLog {
   readonly #queue = new AppendQueue();
   /** Describes the log including pending appends. */
   readonly #index: PrefixIndex;
-  #mark: CompactionMark;
+  #mark: LogCheckpoint;
   /** Highest reported commit index. Invariant: no entry at or below it is superseded any more. */
   #commit: number;
   /** Last index in the frames that are durable. */
@@ -188,7 +188,7 @@ export class SegmentedLog implements EntryLog {
       assert(firstSequence !== undefined, () => `segment ${needed.number} holds no frame, but one is needed`);
       const durableSequence = this.#nextSequence;
       const mark = { base, membership, firstSegment: needed.number, firstSequence, durableSequence };
-      await writeMark(this.#disk, mark);
+      await writeLogCheckpoint(this.#disk, mark);
       this.#mark = mark;
       await this.#chain.removeBefore(needed.number);
     });
@@ -286,7 +286,7 @@ export class SegmentedLog implements EntryLog {
 
   async #writeFrame(): Promise<void> {
     const nothing: Batch = { entries: [], commit: this.#commit, waiters: [] };
-    const batch = this.#queue.take(payloadRoom(this.#framePages)) ?? nothing;
+    const batch = this.#queue.take(payloadCapacity(this.#framePages)) ?? nothing;
     const { entries, waiters } = batch;
     const firstIndex = entries[0]?.index ?? this.#writtenIndex + 1;
     const lastIndex = firstIndex + entries.length - 1;
@@ -330,7 +330,7 @@ export class SegmentedLog implements EntryLog {
         firstSequence: sequence,
         durableSequence: sequence,
       };
-      await writeMark(this.#disk, mark);
+      await writeLogCheckpoint(this.#disk, mark);
       this.#mark = mark;
       await this.#chain.restart(next);
     });

@@ -2,14 +2,14 @@ import { StorageError } from '../../../base/errors.ts';
 import { StateHash } from '../../state-machine/persistence/state-hash.ts';
 import { checkedJsonBytesMax, decodeCheckedJson, encodeCheckedJson } from '../checked-json.ts';
 import { SnapshotDecoder, SnapshotStreamError } from './snapshot-decoder.ts';
-import type { SnapshotHead } from './snapshot-format.ts';
+import type { SnapshotHeader } from './snapshot-format.ts';
 import { chunkBytesMax } from './snapshot-format.ts';
 import type { StateChange } from '../state/state-store.ts';
 import { isCount } from '../strict-json.ts';
 
 /**
  * A backup, numbers big endian:
- *   head:     'RCBK', format (u16), length (u32) of the checked JSON that follows, a BackupHead
+ *   head:     'RCBK', format (u16), length (u32) of the checked JSON that follows, a BackupHeader
  *   snapshot: exactly as `encodeSnapshot` makes it; it ends with a SHA-256
  * It holds the whole state, the records of request ids too, because the state hash of the cluster covers them and so
  * proves the whole content. A restore leaves these records out: their clients belong to the old cluster.
@@ -20,7 +20,7 @@ const backupFormat = 1;
 const fixedBytes = 10;
 
 /** Where a backup comes from. */
-export interface BackupHead {
+export interface BackupHeader {
   readonly clusterId: string;
   readonly memberId: string;
   /** Wall clock of the member when it began the backup. */
@@ -54,10 +54,10 @@ const otherBackup = 'Copy the file once more, or use another backup';
 
 /** @param snapshotChunks The output of `encodeSnapshot` for the state that `head` describes. */
 export async function* encodeBackup(
-  head: BackupHead,
+  head: BackupHeader,
   snapshotChunks: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  yield encodeBackupHead(head);
+  yield encodeBackupHeader(head);
   yield* snapshotChunks;
 }
 
@@ -70,13 +70,13 @@ export async function* encodeBackup(
  */
 export async function* readBackup(
   chunks: AsyncIterable<Uint8Array>,
-  onHead: (head: BackupHead, snapshot: SnapshotHead) => void = () => undefined,
+  onHead: (head: BackupHeader, snapshot: SnapshotHeader) => void = () => undefined,
 ): AsyncGenerator<readonly StateChange[], void, undefined> {
   const hash = new StateHash();
   const decoder = new SnapshotDecoder();
   let start: Buffer = Buffer.alloc(0);
   let found: FoundHead | undefined;
-  let snapshot: SnapshotHead | undefined;
+  let snapshot: SnapshotHeader | undefined;
   for await (const chunk of chunks) {
     let body = chunk;
     if (found === undefined) {
@@ -110,7 +110,7 @@ export async function* readBackup(
   );
 }
 
-export function encodeBackupHead(head: BackupHead): Buffer {
+export function encodeBackupHeader(head: BackupHeader): Buffer {
   const json = encodeCheckedJson(head);
   const fixed = Buffer.alloc(fixedBytes);
   magic.copy(fixed);
@@ -120,7 +120,7 @@ export function encodeBackupHead(head: BackupHead): Buffer {
 }
 
 interface FoundHead {
-  readonly head: BackupHead;
+  readonly head: BackupHeader;
   /** Its length in the file. */
   readonly bytes: number;
 }
@@ -151,7 +151,7 @@ function decodeBackupHead(start: Buffer): FoundHead | undefined {
   return { head, bytes };
 }
 
-function headOf(json: Buffer): BackupHead | undefined {
+function headOf(json: Buffer): BackupHeader | undefined {
   let value: unknown;
   try {
     value = decodeCheckedJson('backup', json, otherBackup);
@@ -161,7 +161,7 @@ function headOf(json: Buffer): BackupHead | undefined {
   }
   if (typeof value !== 'object' || value === null) return undefined;
   const { clusterId, memberId, timeMs, version, featureLevel, appliedIndex, revision } = value as Record<
-    keyof BackupHead,
+    keyof BackupHeader,
     unknown
   >;
   if (typeof clusterId !== 'string' || typeof memberId !== 'string' || typeof version !== 'string') return undefined;
@@ -169,7 +169,7 @@ function headOf(json: Buffer): BackupHead | undefined {
   return { clusterId, memberId, timeMs, version, featureLevel, appliedIndex, revision };
 }
 
-function checkHeads(head: BackupHead, { mark }: SnapshotHead): void {
+function checkHeads(head: BackupHeader, { mark }: SnapshotHeader): void {
   if (head.appliedIndex === mark.index && head.revision === mark.revision) return;
   throw new BackupFileError(
     fixedBytes,

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { assert } from '../../../base/assert.ts';
-import type { SnapshotHead } from './snapshot-format.ts';
+import type { SnapshotHeader } from './snapshot-format.ts';
 import {
   chunkBytesMax,
   decodeHeadJson,
@@ -44,7 +44,7 @@ type State = 'head' | 'records' | 'done' | 'broken';
 export class SnapshotDecoder {
   readonly #hash = createHash('sha256');
   #state: State = 'head';
-  #head: SnapshotHead | undefined;
+  #head: SnapshotHeader | undefined;
   /** Its first #pendingBytes were received and not yet decoded. */
   #pending: Buffer = Buffer.alloc(0);
   #pendingBytes = 0;
@@ -56,7 +56,7 @@ export class SnapshotDecoder {
   #lastKey: Buffer | undefined;
 
   /** Undefined until the header has arrived. */
-  get head(): SnapshotHead | undefined {
+  get head(): SnapshotHeader | undefined {
     return this.#head;
   }
 
@@ -99,7 +99,7 @@ export class SnapshotDecoder {
    *
    * @throws SnapshotStreamError unless the snapshot is complete and its trailer matches.
    */
-  finish(): { readonly head: SnapshotHead; readonly records: number } {
+  finish(): { readonly head: SnapshotHeader; readonly records: number } {
     if (this.#state !== 'done' || this.#head === undefined) {
       this.#fail(`ends after ${this.#records} records and ${this.#pendingBytes} bytes more, before its trailer`);
     }

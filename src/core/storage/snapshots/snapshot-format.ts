@@ -1,8 +1,8 @@
 import { assert } from '../../../base/assert.ts';
 import type { MembershipRecord } from '../log/entry-log.ts';
 import { membershipJson, membershipOf } from '../directory/membership-json.ts';
-import { assertStateMark, stateMarkOf } from '../state/state-mark.ts';
-import type { StateMark } from '../state/state-store.ts';
+import { assertStateCheckpoint, stateCheckpointOf } from '../state/state-checkpoint.ts';
+import type { StateCheckpoint } from '../state/state-store.ts';
 import { parsedJson, recordOf } from '../strict-json.ts';
 
 /**
@@ -29,14 +29,14 @@ export const trailerTag = 2;
 export const trailerFixedBytes = 9;
 export const trailerHashBytes = 32;
 
-export interface SnapshotHead {
-  readonly mark: StateMark;
+export interface SnapshotHeader {
+  readonly mark: StateCheckpoint;
   /** The membership at the checkpoint's index. */
   readonly membership: MembershipRecord;
 }
 
-export function encodeHead(head: SnapshotHead): Buffer {
-  assertStateMark(head.mark);
+export function encodeHead(head: SnapshotHeader): Buffer {
+  assertStateCheckpoint(head.mark);
   const { index, term, prefixHash, revision, stateHash } = head.mark;
   const json = Buffer.from(
     JSON.stringify({
@@ -53,9 +53,9 @@ export function encodeHead(head: SnapshotHead): Buffer {
 }
 
 /** undefined for anything that `encodeHead` does not write. */
-export function decodeHeadJson(json: Uint8Array): SnapshotHead | undefined {
+export function decodeHeadJson(json: Uint8Array): SnapshotHeader | undefined {
   const record = recordOf(parsedJson(json), ['mark', 'membership']);
-  const mark = stateMarkOf(record?.mark);
+  const mark = stateCheckpointOf(record?.mark);
   const membership = membershipOf(record?.membership);
   return mark === undefined || membership === undefined ? undefined : { mark, membership };
 }

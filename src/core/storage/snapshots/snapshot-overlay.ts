@@ -1,7 +1,11 @@
-import type { StateChange, StateMark, StateSnapshot } from '../state/state-store.ts';
+import type { StateChange, StateCheckpoint, StateSnapshot } from '../state/state-store.ts';
 
 /** The snapshot as it would be after a flush of `changes` and `mark`. Writes nothing. */
-export function withChanges(snapshot: StateSnapshot, changes: readonly StateChange[], mark: StateMark): StateSnapshot {
+export function withChanges(
+  snapshot: StateSnapshot,
+  changes: readonly StateChange[],
+  mark: StateCheckpoint,
+): StateSnapshot {
   const changed = new Set(changes.map(({ key }) => key));
   const written = changes.filter(({ value }) => value !== undefined).toSorted((a, b) => (a.key < b.key ? -1 : 1));
   return {

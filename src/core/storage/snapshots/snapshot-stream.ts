@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { assert } from '../../../base/assert.ts';
 import { SnapshotDecoder } from './snapshot-decoder.ts';
-import type { SnapshotHead } from './snapshot-format.ts';
+import type { SnapshotHeader } from './snapshot-format.ts';
 import {
   chunkBytesMax,
   encodeHead,
@@ -56,7 +56,7 @@ export async function* encodeSnapshot(
 }
 
 /** A whole snapshot, sealed and ready to be activated. */
-export interface ReceivedSnapshot extends SnapshotHead {
+export interface ReceivedSnapshot extends SnapshotHeader {
   readonly staged: StagedState;
   readonly records: number;
 }
@@ -71,7 +71,7 @@ export interface ReceivedSnapshot extends SnapshotHead {
 export async function receiveSnapshot(
   chunks: AsyncIterable<Uint8Array>,
   directory: StateDirectory,
-  accept: (head: SnapshotHead) => void = () => undefined,
+  accept: (head: SnapshotHeader) => void = () => undefined,
 ): Promise<ReceivedSnapshot> {
   const decoder = new SnapshotDecoder();
   let staged: StagedState | undefined;

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import type { Clock } from '../../../base/clock.ts';
 import type { Disk } from '../disk/disk.ts';
-import { findFlatCopy } from './flat-file.ts';
+import { findStartupCacheCopy } from './startup-cache.ts';
 import { LevelStagedState, LevelStateStore, type ThreadReader } from './level-state-store.ts';
 import type { StateEngine, UnsealedState } from './state-engine.ts';
-import type { FlatCopy, StateStore } from './state-store.ts';
+import type { StartupCacheCopy, StateStore } from './state-store.ts';
 
 export interface LevelStateEngineOptions {
   readonly disk: Disk;
@@ -32,8 +32,8 @@ export class LevelStateEngine implements StateEngine {
     return LevelStateStore.open(join(this.#root, path), this.#clock, this.#reader);
   }
 
-  findCopy(path: string): Promise<FlatCopy | undefined> {
-    return findFlatCopy(join(this.#root, path));
+  findCopy(path: string): Promise<StartupCacheCopy | undefined> {
+    return findStartupCacheCopy(join(this.#root, path));
   }
 
   create(path: string): Promise<UnsealedState> {

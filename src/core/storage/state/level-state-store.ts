@@ -4,15 +4,28 @@ import { StorageError } from '../../../base/errors.ts';
 import { awaitPool } from '../../../base/system-pool.ts';
 import type { HeldRange } from '../../state-machine/interfaces.ts';
 import { FailStop } from '../disk/fail-stop.ts';
-import { BlockPacker } from './flat-blocks.ts';
-import { findFlat, type FlatSource, removeFlat, writeFlat } from './flat-file.ts';
+import { BlockPacker } from './cache-blocks.ts';
+import { findStartupCache, type StartupCacheSource, removeStartupCache, writeStartupCache } from './startup-cache.ts';
 import type { LevelDatabase } from './level-files.ts';
 import { bytesOfFiles, closeLevel, levelError, openLevel, readBatchBytes } from './level-files.ts';
 import { syncFilesAndDirectory, syncPath } from './level-files.ts';
-import { firstStateKey, markKey, openValue, sealValue } from './state-envelope.ts';
-import { assertFollows, assertStateMark, decodeStateMark, encodeStateMark, sameMark } from './state-mark.ts';
+import { firstStateKey, checkpointKey, decodeEnvelope, encodeEnvelope } from './state-envelope.ts';
+import {
+  assertFollows,
+  assertStateCheckpoint,
+  decodeStateCheckpoint,
+  encodeStateCheckpoint,
+  sameCheckpoint,
+} from './state-checkpoint.ts';
 import { takeInSlices } from './state-slices.ts';
-import type { FlatState, StateChange, StateMark, StateSnapshot, StateStore, TakePacked } from './state-store.ts';
+import type {
+  StartupCache,
+  StateChange,
+  StateCheckpoint,
+  StateSnapshot,
+  StateStore,
+  PackedRecordSink,
+} from './state-store.ts';
 
 type LevelSnapshot = ReturnType<LevelDatabase['snapshot']>;
 type LevelBatch = ReturnType<LevelDatabase['batch']>;
@@ -25,20 +38,20 @@ const flatBatchMax = 1_000;
 export const threadBytesMin: number = 2 * 1_024 * 1_024;
 
 /** Opens and reads a closed state in another thread. Settles only when that thread has ended. */
-export type ThreadReader = (path: string, add: TakePacked) => Promise<void>;
+export type ThreadReader = (path: string, add: PackedRecordSink) => Promise<void>;
 
 /**
  * The state in one LevelDB directory. Flushes run one at a time; reads and snapshots may run concurrently. After the
  * first error every call is rejected, because LevelDB itself would keep accepting writes and lose them.
  */
 export class LevelStateStore implements StateStore {
-  readonly flat: FlatState | undefined;
+  readonly flat: StartupCache | undefined;
   readonly #path: string;
   #database: LevelDatabase;
   readonly #clock: Clock;
   readonly #reader: ThreadReader | undefined;
   readonly #stop: FailStop;
-  #mark: StateMark;
+  #mark: StateCheckpoint;
   #flushing: Promise<void> | undefined;
   #closed: Promise<void> | undefined;
 
@@ -46,8 +59,8 @@ export class LevelStateStore implements StateStore {
     path: string,
     database: LevelDatabase,
     clock: Clock,
-    mark: StateMark,
-    fast: { readonly flat: FlatState | undefined; readonly reader: ThreadReader | undefined },
+    mark: StateCheckpoint,
+    fast: { readonly flat: StartupCache | undefined; readonly reader: ThreadReader | undefined },
   ) {
     this.flat = fast.flat;
     this.#reader = fast.reader;
@@ -64,10 +77,10 @@ export class LevelStateStore implements StateStore {
    * @throws StorageError 'damaged' if its files or checkpoint are missing or corrupt; nothing is changed.
    */
   static async open(path: string, clock: Clock, reader?: ThreadReader): Promise<LevelStateStore> {
-    const flatOf = await findFlat(path);
+    const flatOf = await findStartupCache(path);
     const database = await openLevel(path, 'existing');
     try {
-      const mark = await readMark(database, path, undefined);
+      const mark = await readCheckpoint(database, path, undefined);
       return new LevelStateStore(path, database, clock, mark, { flat: flatOf(mark), reader });
     } catch (error) {
       await database.close();
@@ -75,7 +88,7 @@ export class LevelStateStore implements StateStore {
     }
   }
 
-  get mark(): StateMark {
+  get mark(): StateCheckpoint {
     return this.#mark;
   }
 
@@ -93,20 +106,20 @@ export class LevelStateStore implements StateStore {
     if (!packer.isEmpty) yield packer.takeRecords();
   }
 
-  readInThread(add: TakePacked): Promise<boolean> {
+  readInThread(add: PackedRecordSink): Promise<boolean> {
     return this.#stop.guard(async () => {
       if (this.#reader === undefined || (await bytesOfFiles(this.#path)) < threadBytesMin) return false;
       // One thread at a time has the directory open. The lock of the data directory keeps other processes away.
       await closeLevel(this.#database, this.#path);
       const [read] = await Promise.allSettled([this.#reader(this.#path, add)]);
       this.#database = await openLevel(this.#path, 'existing');
-      if (sameMark(await readMark(this.#database, this.#path, undefined), this.#mark))
+      if (sameCheckpoint(await readCheckpoint(this.#database, this.#path, undefined), this.#mark))
         return read.status === 'fulfilled';
       throw new StorageError('damaged', this.#path, 'its checkpoint changed while it was being read');
     });
   }
 
-  async flush(changes: Iterable<StateChange>, mark: StateMark): Promise<void> {
+  async flush(changes: Iterable<StateChange>, mark: StateCheckpoint): Promise<void> {
     this.#stop.check();
     assert(this.#flushing === undefined, 'flush of a state store while another is under way');
     this.#flushing = this.#stop.guard(async () => {
@@ -130,7 +143,7 @@ export class LevelStateStore implements StateStore {
       const snapshot = this.#database.snapshot();
       try {
         // A flush may end at any moment: the checkpoint is taken from the snapshot itself.
-        const mark = await readMark(this.#database, this.#path, snapshot);
+        const mark = await readCheckpoint(this.#database, this.#path, snapshot);
         return new LevelStateSnapshot(this.#database, this.#path, snapshot, mark, this.#stop);
       } catch (error) {
         await snapshot.close();
@@ -146,17 +159,17 @@ export class LevelStateStore implements StateStore {
   }
 
   removeFlat(): Promise<void> {
-    return removeFlat(this.#path);
+    return removeStartupCache(this.#path);
   }
 
   closeWithFlat(held: readonly HeldRange[], isLate: () => boolean): Promise<void> {
     assert(this.#flushing === undefined, 'flat file of a state store during a flush');
     const batches = this.#stop.guardEach(this.#readAround(held));
-    return writeFlat(this.#path, { mark: this.#mark, batches, close: () => this.close(), isLate });
+    return writeStartupCache(this.#path, { mark: this.#mark, batches, close: () => this.close(), isLate });
   }
 
   /** Yields all records: the `held` ranges from memory, the rest from LevelDB. */
-  async *#readAround(held: readonly HeldRange[]): FlatSource['batches'] {
+  async *#readAround(held: readonly HeldRange[]): StartupCacheSource['batches'] {
     let { gte } = allKeys;
     for (const range of held) {
       const { prefix } = range;
@@ -178,14 +191,14 @@ export class LevelStateStore implements StateStore {
 }
 
 class LevelStateSnapshot implements StateSnapshot {
-  readonly mark: StateMark;
+  readonly mark: StateCheckpoint;
   readonly #database: LevelDatabase;
   readonly #path: string;
   readonly #snapshot: LevelSnapshot;
   readonly #stop: FailStop;
   #closed = false;
 
-  constructor(database: LevelDatabase, path: string, snapshot: LevelSnapshot, mark: StateMark, stop: FailStop) {
+  constructor(database: LevelDatabase, path: string, snapshot: LevelSnapshot, mark: StateCheckpoint, stop: FailStop) {
     this.mark = mark;
     this.#database = database;
     this.#path = path;
@@ -233,9 +246,9 @@ export class LevelStagedState {
     return this.#stop.guard(() => writeBatch(this.#database, this.#path, this.#clock, changes, undefined));
   }
 
-  seal(mark: StateMark): Promise<void> {
+  seal(mark: StateCheckpoint): Promise<void> {
     return this.#stop.guard(async () => {
-      assertStateMark(mark);
+      assertStateCheckpoint(mark);
       await writeBatch(this.#database, this.#path, this.#clock, [], mark);
       await this.close();
       await syncFilesAndDirectory(this.#path);
@@ -257,7 +270,7 @@ async function writeBatch(
   path: string,
   clock: Clock,
   changes: Iterable<StateChange>,
-  mark: StateMark | undefined,
+  mark: StateCheckpoint | undefined,
 ): Promise<void> {
   const batch = database.batch();
   try {
@@ -265,7 +278,7 @@ async function writeBatch(
       if (sealed === undefined) batch.del(key);
       else batch.put(key, sealed);
     });
-    if (mark !== undefined) batch.put(markKey, sealValue(markKey, encodeStateMark(mark)));
+    if (mark !== undefined) batch.put(checkpointKey, encodeEnvelope(checkpointKey, encodeStateCheckpoint(mark)));
     await write(batch, path, mark !== undefined);
   } catch (error) {
     // Frees what the batch holds; does nothing once it was written.
@@ -282,21 +295,21 @@ async function write(batch: LevelBatch, path: string, sync: boolean): Promise<vo
   }
 }
 
-async function readMark(
+async function readCheckpoint(
   database: LevelDatabase,
   path: string,
   snapshot: LevelSnapshot | undefined,
-): Promise<StateMark> {
+): Promise<StateCheckpoint> {
   let sealed: Buffer | undefined;
   try {
-    sealed = await database.get(markKey, snapshot === undefined ? {} : { snapshot });
+    sealed = await database.get(checkpointKey, snapshot === undefined ? {} : { snapshot });
   } catch (error) {
     throw levelError(path, 'read the checkpoint', error);
   }
   // Every state has had a checkpoint since it was sealed: without one, records were lost.
   if (sealed === undefined)
     throw new StorageError('damaged', path, 'has lost its checkpoint, and possibly other records');
-  const mark = decodeStateMark(openValue(markKey, sealed, path));
+  const mark = decodeStateCheckpoint(decodeEnvelope(checkpointKey, sealed, path));
   if (mark === undefined) throw new StorageError('damaged', path, 'its checkpoint cannot be read by this version');
   return mark;
 }
@@ -309,7 +322,7 @@ async function* readPairs(
   keys: KeyRange = allKeys,
 ): AsyncGenerator<readonly StateChange[], void, undefined> {
   for await (const pairs of readSealed(database, path, batchMax, snapshot, keys)) {
-    yield pairs.map(([key, sealed]) => ({ key, value: openValue(key, sealed, path) }));
+    yield pairs.map(([key, sealed]) => ({ key, value: decodeEnvelope(key, sealed, path) }));
   }
 }
 

@@ -4,7 +4,7 @@ import type { Disk } from '../disk/disk.ts';
 import type { MembershipRecord } from '../log/entry-log.ts';
 import { FailStop } from '../disk/fail-stop.ts';
 import type { StateEngine, UnsealedState } from './state-engine.ts';
-import { emptyStateMark, sameMark } from './state-mark.ts';
+import { emptyStateCheckpoint, sameCheckpoint } from './state-checkpoint.ts';
 import type { InstalledBase, PointerStep, StatePointer } from './state-pointer.ts';
 import {
   pointerName,
@@ -14,7 +14,7 @@ import {
   stateNumber,
   writePointer,
 } from './state-pointer.ts';
-import type { StagedState, StateChange, StateDirectory, StateMark, StateStore } from './state-store.ts';
+import type { StagedState, StateChange, StateDirectory, StateCheckpoint, StateStore } from './state-store.ts';
 
 /** The durable steps of replacing the active state, in order. */
 export type StateStep = 'created' | 'sealed' | 'sealed-durable' | 'opened' | PointerStep | 'old-closed' | 'old-removed';
@@ -166,17 +166,21 @@ class PointedStateDirectory implements StateDirectory {
 
   async #makeEmpty(): Promise<StateStore> {
     const staged = await this.#stage();
-    await staged.sealAs(emptyStateMark);
-    return this.#switchTo(staged, emptyStateMark, this.#installed);
+    await staged.sealAs(emptyStateCheckpoint);
+    return this.#switchTo(staged, emptyStateCheckpoint, this.#installed);
   }
 
   /** The pointer is updated last. Its rename atomically activates the new state. */
-  async #switchTo(staged: StagedDirectory, mark: StateMark, installed: InstalledBase | undefined): Promise<StateStore> {
+  async #switchTo(
+    staged: StagedDirectory,
+    mark: StateCheckpoint,
+    installed: InstalledBase | undefined,
+  ): Promise<StateStore> {
     const { disk, engine } = this.#options;
     const { number } = staged;
     const store = await engine.open(this.#path(number));
     try {
-      if (!sameMark(store.mark, mark)) {
+      if (!sameCheckpoint(store.mark, mark)) {
         throw new StorageError(
           'damaged',
           this.#path(number),
@@ -232,7 +236,7 @@ interface StagedDirectoryOptions {
 
 class StagedDirectory implements StagedState {
   readonly #options: StagedDirectoryOptions;
-  #sealed: { readonly mark: StateMark; readonly membership: MembershipRecord } | undefined;
+  #sealed: { readonly mark: StateCheckpoint; readonly membership: MembershipRecord } | undefined;
   #discarded = false;
 
   constructor(options: StagedDirectoryOptions) {
@@ -243,7 +247,7 @@ class StagedDirectory implements StagedState {
     return this.#options.number;
   }
 
-  get sealed(): { readonly mark: StateMark; readonly membership: MembershipRecord } | undefined {
+  get sealed(): { readonly mark: StateCheckpoint; readonly membership: MembershipRecord } | undefined {
     return this.#sealed;
   }
 
@@ -254,7 +258,7 @@ class StagedDirectory implements StagedState {
     });
   }
 
-  seal(mark: StateMark, membership: MembershipRecord): Promise<void> {
+  seal(mark: StateCheckpoint, membership: MembershipRecord): Promise<void> {
     return this.#options.stop.guard(async () => {
       await this.sealAs(mark);
       this.#sealed = { mark, membership };
@@ -262,7 +266,7 @@ class StagedDirectory implements StagedState {
   }
 
   /** Like `seal`, for a state that does not come from a snapshot. */
-  async sealAs(mark: StateMark): Promise<void> {
+  async sealAs(mark: StateCheckpoint): Promise<void> {
     assert(this.#sealed === undefined && !this.#discarded, 'a staged state sealed that is done with');
     await this.#options.state.seal(mark);
     await this.#options.sealDirectory();

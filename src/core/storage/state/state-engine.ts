@@ -1,4 +1,4 @@
-import type { FlatCopy, StateChange, StateMark, StateStore } from './state-store.ts';
+import type { StartupCacheCopy, StateChange, StateCheckpoint, StateStore } from './state-store.ts';
 
 /** Creates, opens and removes the individual states of a state directory: LevelDB, or an in-memory fake. */
 export interface StateEngine {
@@ -10,7 +10,7 @@ export interface StateEngine {
    */
   open(path: string): Promise<StateStore>;
   /** The startup cache of a state, even if the state cannot be opened. */
-  findCopy?(path: string): Promise<FlatCopy | undefined>;
+  findCopy?(path: string): Promise<StartupCacheCopy | undefined>;
   /** Makes a new state; `path` must not exist. */
   create(path: string): Promise<UnsealedState>;
   /** Removes a closed state and everything in its directory. Does nothing if it does not exist. */
@@ -22,7 +22,7 @@ export interface UnsealedState {
   /** One at a time; need not be durable before `seal`. */
   add(changes: readonly StateChange[]): Promise<void>;
   /** When it resolves everything added is durable, also the names of the files, and the state is closed. */
-  seal(mark: StateMark): Promise<void>;
+  seal(mark: StateCheckpoint): Promise<void>;
   /** Closes the files without removing them. Does nothing after `seal`. */
   close(): Promise<void>;
 }

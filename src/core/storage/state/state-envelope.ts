@@ -21,7 +21,7 @@ export const stateValueBytesMax = recordBytesMax;
 const reservedPrefix = '\u0000';
 
 /** The key under which a store keeps its checkpoint; no caller's key can be equal to it. */
-export const markKey: Buffer = Buffer.from(`${reservedPrefix}mark`);
+export const checkpointKey: Buffer = Buffer.from(`${reservedPrefix}mark`);
 
 /** The lowest key that a caller can use. */
 export const firstStateKey: Buffer = Buffer.from([1]);
@@ -46,7 +46,7 @@ export function encodeStateKey(key: string): Buffer {
 }
 
 /** A new buffer with the payload in its envelope; the payload may be changed by the caller afterwards. */
-export function sealValue(key: Uint8Array, payload: Uint8Array): Buffer {
+export function encodeEnvelope(key: Uint8Array, payload: Uint8Array): Buffer {
   assert(
     payload.length <= stateValueBytesMax,
     () => `state value of ${payload.length} bytes, expected at most ${stateValueBytesMax}: ${shown(asText(key))}`,
@@ -65,7 +65,7 @@ export function sealValue(key: Uint8Array, payload: Uint8Array): Buffer {
  * @param file Path of the directory that it was read from, for the error.
  * @throws StorageError 'damaged' naming the key.
  */
-export function openValue(key: Uint8Array | string, sealed: Buffer, file: string): Buffer {
+export function decodeEnvelope(key: Uint8Array | string, sealed: Buffer, file: string): Buffer {
   if (sealed.length < envelopeHeadBytes) {
     throw damagedValue(key, file, `has ${sealed.length} bytes, its envelope alone takes ${envelopeHeadBytes}`);
   }
@@ -82,8 +82,8 @@ export function openValue(key: Uint8Array | string, sealed: Buffer, file: string
   return payload;
 }
 
-/** Whether `openValue` would open it. `joined` holds the key and then the payload, so one call of zlib is enough. */
-export function isSealOf(sealed: Buffer, joined: Uint8Array): boolean {
+/** Whether `decodeEnvelope` would open it. `joined` holds the key and then the payload, so one call of zlib is enough. */
+export function envelopeMatches(sealed: Buffer, joined: Uint8Array): boolean {
   return (
     sealed.length >= envelopeHeadBytes &&
     sealed[0] === envelopeFormat &&

@@ -1,13 +1,13 @@
 import { StorageError } from '../../../base/errors.ts';
-import { assertStateMark } from './state-mark.ts';
-import type { StateMark, StateStore } from './state-store.ts';
+import { assertStateCheckpoint } from './state-checkpoint.ts';
+import type { StateCheckpoint, StateStore } from './state-store.ts';
 
 /** Pairs handed to the sink between two reads: with the slowest sink some 5 ms of work. */
 const loadBatchMax = 500;
 
 /** The destination of a load. Calls come in the order begin, add (in byte order of keys), finish. */
 export interface StateSink {
-  begin(mark: StateMark): void;
+  begin(mark: StateCheckpoint): void;
   /** The sink may retain the key and value. */
   add(key: string, value: Uint8Array): void;
   /** The hash of all that was added, computed anew. */
@@ -27,7 +27,7 @@ export async function loadState(
   sink: StateSink,
 ): Promise<{ readonly keys: number }> {
   const { mark } = store;
-  assertStateMark(mark);
+  assertStateCheckpoint(mark);
   sink.begin(mark);
   let keys = 0;
   for await (const batch of store.readAll(loadBatchMax)) {

@@ -1,17 +1,17 @@
 import { RunSplitter } from '../../state-machine/run-splitter.ts';
 import { StateHash } from '../../state-machine/persistence/state-hash.ts';
-import { readMark } from '../log/compaction-mark.ts';
+import { readCheckpoint } from '../log/log-checkpoint.ts';
 import type { Disk } from '../disk/disk.ts';
 import type { StateEngine, UnsealedState } from './state-engine.ts';
 import { readPointer, stateName, stateNumber, writePointer } from './state-pointer.ts';
-import type { FlatCopy, StateChange, StateMark } from './state-store.ts';
+import type { StartupCacheCopy, StateChange, StateCheckpoint } from './state-store.ts';
 
 const folder = 'state';
 
 /** The condition of the store at startup. */
 export interface StoredState {
   /** Undefined if it is unreadable. */
-  readonly mark: StateMark | undefined;
+  readonly mark: StateCheckpoint | undefined;
   readonly isCorrupt: boolean;
 }
 
@@ -32,7 +32,7 @@ export async function rebuildState(disk: Disk, engine: StateEngine, stored: Stor
   const mark = copy.mark ?? stored.mark;
   if (mark === undefined) throw new Error('its log position is unknown');
   if (!stored.isCorrupt && mark.index <= (stored.mark?.index ?? 0)) return false;
-  const baseIndex = (await readMark(disk))?.base.index ?? 0;
+  const baseIndex = (await readCheckpoint(disk))?.base.index ?? 0;
   if (mark.index < baseIndex) throw new Error(`it ends at index ${mark.index}, but the log begins after ${baseIndex}`);
 
   const active = 1 + Math.max(...(await disk.list(folder)).map((name) => stateNumber(name) ?? 0));
@@ -54,7 +54,7 @@ export async function rebuildState(disk: Disk, engine: StateEngine, stored: Stor
 }
 
 /** Returns the state hash of the records. */
-async function copyRecords(copy: FlatCopy, state: UnsealedState): Promise<string> {
+async function copyRecords(copy: StartupCacheCopy, state: UnsealedState): Promise<string> {
   const hash = new StateHash();
   const splitter = new RunSplitter();
   const batch: StateChange[] = [];

@@ -1,5 +1,5 @@
 import { type Clock, nextTurn } from '../../../base/clock.ts';
-import { encodeStateKey, sealValue } from './state-envelope.ts';
+import { encodeStateKey, encodeEnvelope } from './state-envelope.ts';
 import type { StateChange } from './state-store.ts';
 
 /** One slice of work ends after this many changes or bytes of values, whichever comes first: some 2 ms. */
@@ -20,7 +20,7 @@ export async function takeInSlices(changes: Iterable<StateChange>, clock: Clock,
       sliceBytes = 0;
     }
     const key = encodeStateKey(change.key);
-    const sealed = change.value === undefined ? undefined : sealValue(key, change.value);
+    const sealed = change.value === undefined ? undefined : encodeEnvelope(key, change.value);
     take(key, sealed);
     sliceChanges += 1;
     sliceBytes += key.length + (sealed?.length ?? 0);

@@ -10,7 +10,7 @@ export interface StateChange {
 }
 
 /** Identifies a flushed state: exactly the state after applying this entry. */
-export interface StateMark {
+export interface StateCheckpoint {
   readonly index: number;
   readonly term: number;
   /** Prefix hash of the log at `index`. */
@@ -26,28 +26,28 @@ export interface StateMark {
  */
 export interface StateStore {
   /** Checkpoint of the last flush; index 0 in a new store. */
-  readonly mark: StateMark;
+  readonly mark: StateCheckpoint;
   /** All key/value pairs in byte order of keys, in batches of at most `batchMax`; checks each envelope. */
   readAll(batchMax: number): AsyncIterable<readonly StateChange[]>;
   /**
    * Writes the changes and the new checkpoint in one atomic, synced batch, built in slices so as not to block the event
    * loop. One at a time. After a failure the store rejects every call.
    */
-  flush(changes: Iterable<StateChange>, mark: StateMark): Promise<void>;
+  flush(changes: Iterable<StateChange>, mark: StateCheckpoint): Promise<void>;
   /** Makes the directory's own entries durable; needed before a log prefix is dropped. */
   syncDirectory(): Promise<void>;
   /** A consistent view of one checkpoint, unaffected by later flushes. Close it when done. */
   openSnapshot(): Promise<StateSnapshot>;
   close(): Promise<void>;
   /** The startup cache from the last shutdown, if it matches the state as opened. Only LevelDB has one. */
-  readonly flat?: FlatState | undefined;
+  readonly flat?: StartupCache | undefined;
   /** Removes the startup cache, valid or not. Call it only after the store has been verified. Never rejects. */
   removeFlat?(): Promise<void>;
   /**
    * Passes all records to `add` in byte order of keys, while another thread reads them. Nothing else may use the store
    * meanwhile. Returns false if a thread is not worthwhile, or it failed, or `add` threw.
    */
-  readInThread?(add: TakePacked): Promise<boolean>;
+  readInThread?(add: PackedRecordSink): Promise<boolean>;
   /**
    * Writes the startup cache and closes the store. No flush may be running. A failure leaves no file, and `close`
    * must still be called.
@@ -59,26 +59,26 @@ export interface StateStore {
 }
 
 /** Receives a record whose value directly follows its key. The bytes are valid only during the call. */
-export type TakePacked = (bytes: Buffer, keyAt: number, valueAt: number, end: number) => void;
+export type PackedRecordSink = (bytes: Buffer, keyAt: number, valueAt: number, end: number) => void;
 
-/** All records of a state in one file: see flat-file.ts. */
-export interface FlatState {
+/** All records of a state in one file: see startup-cache.ts. */
+export interface StartupCache {
   /** Checksum of all records, as `BlockPacker` computes it. */
   readonly checksum: number;
   /** In byte order of keys. Rejects if the file is corrupt. */
-  read(add: TakePacked): Promise<void>;
+  read(add: PackedRecordSink): Promise<void>;
 }
 
 /** A startup cache as the source of a repair. Its state hash must still be verified. */
-export interface FlatCopy {
+export interface StartupCacheCopy {
   /** Undefined if it is missing or corrupt. */
-  readonly mark: StateMark | undefined;
-  /** As `FlatState.read`, but the bytes of a block stay valid until `afterBlock` resolves. */
-  read(add: TakePacked, afterBlock: () => Promise<void>): Promise<void>;
+  readonly mark: StateCheckpoint | undefined;
+  /** As `StartupCache.read`, but the bytes of a block stay valid until `afterBlock` resolves. */
+  read(add: PackedRecordSink, afterBlock: () => Promise<void>): Promise<void>;
 }
 
 export interface StateSnapshot {
-  readonly mark: StateMark;
+  readonly mark: StateCheckpoint;
   /** As StateStore.readAll. */
   read(batchMax: number): AsyncIterable<readonly StateChange[]>;
   close(): Promise<void>;
@@ -88,7 +88,7 @@ export interface StateSnapshot {
 export interface StagedState {
   add(changes: readonly StateChange[]): Promise<void>;
   /** Writes the checkpoint, closes and syncs every file and the directory: ready to be made active. */
-  seal(mark: StateMark, membership: MembershipRecord): Promise<void>;
+  seal(mark: StateCheckpoint, membership: MembershipRecord): Promise<void>;
   discard(): Promise<void>;
 }
 

@@ -1,9 +1,9 @@
-import type { FollowedReplica } from '../../../registry/api/change-or-time.ts';
+import type { FollowedReplica } from '../../../registry/api/change-or-timeout.ts';
 import { checkKey, checkKeyPrefix } from '../../../registry/api/config/key-checks.ts';
 import type { KeyName } from '../../../registry/api/config/config-types.ts';
 import type { KeysApi } from '../../../registry/api/config/keys-api.ts';
 import { retried } from '../../../registry/api/retried-writes.ts';
-import { seenRecords } from '../../../registry/api/seen-records.ts';
+import { visibleRecords } from '../../../registry/api/visible-records.ts';
 import type { Access } from '../../../registry/auth/access.ts';
 import type { Clock } from '../../../base/clock.ts';
 import {
@@ -13,17 +13,24 @@ import {
   configVersionOf,
   movedBytes,
 } from '../../../core/state-machine/tables/config-table.ts';
-import { type KeyStep, ownKeys, stepBounds } from '../../../core/state-machine/tables/key-steps.ts';
+import { type KeyStep, ownKeys, stepLimits } from '../../../core/state-machine/tables/key-steps.ts';
 import { recordsWith, type TableReader, type TableRecord } from '../../../core/state-machine/tables/table.ts';
-import { type Answer, type Area, type Asked, Failed, isRead, unsupported } from '../asked.ts';
+import {
+  type ConsulResponse,
+  type PathHandler,
+  type ConsulRequest,
+  ServerError,
+  isRead,
+  unsupported,
+} from '../request.ts';
 import { bodyOf } from '../body.ts';
 import type { KeyChanges } from './key-changes.ts';
 import { snapshotOf, type SnapshotQuery } from './key-snapshot.ts';
-import { flagsOf, noHold, revisionAt, shownKey, unknownLease } from './key-texts.ts';
+import { flagsOf, noHold, revisionAt, renderKey, unknownLease } from './key-format.ts';
 import { LazyJson } from '../responses/lazy-json.ts';
 import { BadRequest } from '../parameters.ts';
 import { leaseOf } from './session-paths.ts';
-import type { Waiting } from '../waiting.ts';
+import type { BlockingQueries } from '../blocking-queries.ts';
 
 /** Consul's limit. */
 const valueBytesMax = 512 * 1024;
@@ -41,18 +48,18 @@ export interface KeysOptions {
 }
 
 /** Serves `kv/` from the settings. */
-export class KeyPaths implements Area {
+export class KeyPaths implements PathHandler {
   readonly #options: KeysOptions;
-  readonly #waiting: Waiting;
+  readonly #waiting: BlockingQueries;
   readonly #changes: KeyChanges;
 
-  constructor(options: KeysOptions, waiting: Waiting, changes: KeyChanges) {
+  constructor(options: KeysOptions, waiting: BlockingQueries, changes: KeyChanges) {
     this.#changes = changes;
     this.#options = options;
     this.#waiting = waiting;
   }
 
-  async answer(asked: Asked, key: string): Promise<Answer> {
+  async answer(asked: ConsulRequest, key: string): Promise<ConsulResponse> {
     const { namespace, parameters, request } = asked;
     const name = { namespace, key };
     const isPrefix = parameters.has('recurse') || parameters.has('keys');
@@ -64,7 +71,7 @@ export class KeyPaths implements Area {
     return isPrefix ? this.#list(key, asked) : this.#get(key, asked);
   }
 
-  async #get(key: string, asked: Asked): Promise<Answer> {
+  async #get(key: string, asked: ConsulRequest): Promise<ConsulResponse> {
     const { access, replica } = this.#options;
     const { caller, namespace, parameters, work } = asked;
     const scope = configScope(namespace);
@@ -80,7 +87,7 @@ export class KeyPaths implements Area {
     return this.#response([record], this.#waiting.at(record.modifyRevision));
   }
 
-  async #list(prefix: string, asked: Asked): Promise<Answer> {
+  async #list(prefix: string, asked: ConsulRequest): Promise<ConsulResponse> {
     const { access } = this.#options;
     const { caller, namespace, parameters, work } = asked;
     const scope = configScope(namespace);
@@ -90,7 +97,7 @@ export class KeyPaths implements Area {
       (access.enforcement !== 'on' || access.may(caller.actor, 'read', `${namespace}/${id}`, 'key'));
     const index = await this.#waiting.until(asked, { authorize, ...this.#changes.subject(scope, matches) });
     const read = (table: TableReader, afterId: string): Iterable<TableRecord> =>
-      seenRecords(access, caller, {
+      visibleRecords(access, caller, {
         namespace,
         prefix,
         kind: 'key',
@@ -112,20 +119,23 @@ export class KeyPaths implements Area {
     return parameters.has('raw') ? { index, body: configVersionOf(first.value).value } : this.#response(records, index);
   }
 
-  #snapshot<Row extends { readonly id: string }>(query: SnapshotQuery<Row>, { work }: Asked): Promise<Iterable<Row>> {
+  #snapshot<Row extends { readonly id: string }>(
+    query: SnapshotQuery<Row>,
+    { work }: ConsulRequest,
+  ): Promise<Iterable<Row>> {
     return snapshotOf(query, this.#options.replica, this.#changes, work);
   }
 
-  #response(records: Iterable<TableRecord>, index: number): Answer {
+  #response(records: Iterable<TableRecord>, index: number): ConsulResponse {
     const body = LazyJson.array(records, (record) => {
       const { hold = noHold, ...key } = configKeyOf(record);
-      return [shownKey({ ...hold, ...key }, this.#waiting)];
+      return [renderKey({ ...hold, ...key }, this.#waiting)];
     });
     return { index, isWide: true, body };
   }
 
   /** Returns false if a condition does not hold, or another session has the key. */
-  async #put({ key, namespace }: KeyName, { caller, parameters, request }: Asked): Promise<boolean> {
+  async #put({ key, namespace }: KeyName, { caller, parameters, request }: ConsulRequest): Promise<boolean> {
     const value = await bodyOf(request, valueBytesMax);
     const written = { key, value, flags: flagsOf(parameters.text('flags')) };
     const [condition, ...others] = ['cas', 'acquire', 'release'].filter((name) => parameters.has(name));
@@ -142,11 +152,11 @@ export class KeyPaths implements Area {
               leaseId: leaseOf(session) ?? unknownLease,
             };
     const { failures } = await this.#options.keys.make({ namespace, steps: [step] }, caller);
-    if (failures[0]?.problem === 'no-session') throw new Failed(`invalid session "${session}"`);
+    if (failures[0]?.problem === 'no-session') throw new ServerError(`invalid session "${session}"`);
     return failures.length === 0;
   }
 
-  async #delete({ key, namespace }: KeyName, asked: Asked): Promise<boolean> {
+  async #delete({ key, namespace }: KeyName, asked: ConsulRequest): Promise<boolean> {
     const { caller, parameters } = asked;
     const { keys } = this.#options;
     const isAny = !parameters.has('cas');
@@ -162,7 +172,7 @@ export class KeyPaths implements Area {
   }
 
   /** Deletes the keys that exist after a read barrier, in as many commands as they need. */
-  async #deleteTree(prefix: string, asked: Asked): Promise<void> {
+  async #deleteTree(prefix: string, asked: ConsulRequest): Promise<void> {
     const { access, clock, keys, replica } = this.#options;
     const { caller, namespace } = asked;
     await retried(() => replica.readBarrier(), clock);
@@ -179,7 +189,7 @@ export class KeyPaths implements Area {
     for (const { id: key } of await this.#snapshot(query, asked)) {
       steps.push({ kind: 'delete', key });
       bytes += movedBytes(replica.state.table(configTableName), namespace, { kind: 'delete', key });
-      if (steps.length < stepBounds.stepsMax && bytes < deletedBytesMax) continue;
+      if (steps.length < stepLimits.stepsMax && bytes < deletedBytesMax) continue;
       await keys.make({ namespace, steps: steps.splice(0) }, caller);
       bytes = 0;
     }

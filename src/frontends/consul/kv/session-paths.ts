@@ -1,5 +1,5 @@
 import { needFeature } from '../../../registry/api/caught-up.ts';
-import type { FollowedReplica } from '../../../registry/api/change-or-time.ts';
+import type { FollowedReplica } from '../../../registry/api/change-or-timeout.ts';
 import type { KeysApi } from '../../../registry/api/config/keys-api.ts';
 import { configTableName } from '../../../core/state-machine/tables/config-table.ts';
 import {
@@ -9,7 +9,7 @@ import {
   keySessionsScope,
   type OpenedKeySession,
 } from '../../../core/state-machine/tables/key-sessions.ts';
-import { type Answer, type Area, type Asked, Failed, need } from '../asked.ts';
+import { type ConsulResponse, type PathHandler, type ConsulRequest, ServerError, requireMethod } from '../request.ts';
 import { bodyOf, Fields } from '../body.ts';
 import { parseJson } from '../json-text.ts';
 import type { KeyChanges } from './key-changes.ts';
@@ -17,7 +17,7 @@ import { LazyJson } from '../responses/lazy-json.ts';
 import type { Members } from '../members.ts';
 import { BadRequest, durationMs } from '../parameters.ts';
 import type { RegistrationWriter } from '../registrations/registration-writer.ts';
-import type { Waiting } from '../waiting.ts';
+import type { BlockingQueries } from '../blocking-queries.ts';
 
 export interface SessionsOptions {
   readonly keys: KeysApi;
@@ -58,20 +58,20 @@ interface ShownSession {
 }
 
 /** Sessions that hold keys: `session/`. */
-export class SessionPaths implements Area {
+export class SessionPaths implements PathHandler {
   readonly #options: SessionsOptions;
-  readonly #waiting: Waiting;
+  readonly #waiting: BlockingQueries;
 
-  constructor(options: SessionsOptions, waiting: Waiting) {
+  constructor(options: SessionsOptions, waiting: BlockingQueries) {
     this.#options = options;
     this.#waiting = waiting;
   }
 
-  async answer(asked: Asked, path: string): Promise<Answer | undefined> {
+  async answer(asked: ConsulRequest, path: string): Promise<ConsulResponse | undefined> {
     const [, call = '', id = ''] = /^([^/]*)\/?(.*)$/s.exec(path) ?? [];
     if (call === 'info' || call === 'list' || call === 'node') return this.#read(asked, call, id);
     if (call !== 'create' && call !== 'renew' && call !== 'destroy') return undefined;
-    need('PUT', asked);
+    requireMethod('PUT', asked);
     if (call === 'create') return { body: { ID: await this.#open(asked) } };
     if (id === '') throw new BadRequest('Missing session');
     const { keys } = this.#options;
@@ -84,8 +84,8 @@ export class SessionPaths implements Area {
     return session === undefined ? { status: 404, body: '' } : { body: [this.#shown(session)] };
   }
 
-  async #read(asked: Asked, call: 'info' | 'list' | 'node', name: string): Promise<Answer> {
-    need('GET', asked);
+  async #read(asked: ConsulRequest, call: 'info' | 'list' | 'node', name: string): Promise<ConsulResponse> {
+    requireMethod('GET', asked);
     const { changes, keys, replica } = this.#options;
     const { caller, namespace } = asked;
     const authorize = (): void => keys.authorizeSessionList(caller);
@@ -109,7 +109,7 @@ export class SessionPaths implements Area {
     }
   }
 
-  async #open({ caller, namespace, request, signal }: Asked): Promise<string> {
+  async #open({ caller, namespace, request, signal }: ConsulRequest): Promise<string> {
     const { replica } = this.#options;
     await needFeature(replica, 'session', 'key-sessions');
     const body = await bodyOf(request, bounds.bodyBytesMax);
@@ -150,10 +150,10 @@ export class SessionPaths implements Area {
     if (isMember && named.length === 0) return;
     await writer.caughtUp(signal);
     if (!isMember && registered.onNode(namespace, node).length === 0) {
-      throw new Failed(`Missing node ${JSON.stringify(node)}: register it first`);
+      throw new ServerError(`Missing node ${JSON.stringify(node)}: register it first`);
     }
     const missing = named.find((id) => registered.withCheck(namespace, id).length === 0);
-    if (missing !== undefined) throw new Failed(`Missing check ${JSON.stringify(missing)}: register it first`);
+    if (missing !== undefined) throw new ServerError(`Missing check ${JSON.stringify(missing)}: register it first`);
   }
 
   #shown({ about, createRevision, deletesKeys, leaseId, lockDelayMs }: OpenedKeySession): ShownSession {

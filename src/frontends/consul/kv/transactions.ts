@@ -1,13 +1,13 @@
-import { type KeysApi, returnsValues, type StepsAnswer } from '../../../registry/api/config/keys-api.ts';
-import { type KeyStep, stepBounds, type StepFailure } from '../../../core/state-machine/tables/key-steps.ts';
-import { type Answer, type Area, type Asked, need, unsupported } from '../asked.ts';
+import { type KeysApi, returnsValues, type StepsResponse } from '../../../registry/api/config/keys-api.ts';
+import { type KeyStep, stepLimits, type StepFailure } from '../../../core/state-machine/tables/key-steps.ts';
+import { type ConsulResponse, type PathHandler, type ConsulRequest, requireMethod, unsupported } from '../request.ts';
 import { bodyOf, Fields, TooLarge } from '../body.ts';
 import { parseJson } from '../json-text.ts';
-import { flagsOf, revisionAt, shownKey, unknownLease } from './key-texts.ts';
+import { flagsOf, revisionAt, renderKey, unknownLease } from './key-format.ts';
 import { LazyJson } from '../responses/lazy-json.ts';
 import { BadRequest } from '../parameters.ts';
 import { leaseOf, sessionIdOf } from './session-paths.ts';
-import type { Waiting } from '../waiting.ts';
+import type { BlockingQueries } from '../blocking-queries.ts';
 
 /** Base64 adds a third to the size of the values. */
 const bodyBytesMax = 2 * 1024 * 1024;
@@ -38,29 +38,29 @@ const verbs: Readonly<Record<string, (fields: KeyFields) => KeyStep>> = {
 };
 
 /** Serves `txn`: several operations on keys, applied atomically. */
-export class Transactions implements Area {
+export class Transactions implements PathHandler {
   readonly #options: { readonly keys: KeysApi };
-  readonly #waiting: Waiting;
+  readonly #waiting: BlockingQueries;
 
-  constructor(options: { readonly keys: KeysApi }, waiting: Waiting) {
+  constructor(options: { readonly keys: KeysApi }, waiting: BlockingQueries) {
     this.#options = options;
     this.#waiting = waiting;
   }
 
-  async answer(asked: Asked, path: string): Promise<Answer | undefined> {
+  async answer(asked: ConsulRequest, path: string): Promise<ConsulResponse | undefined> {
     if (path !== '') return undefined;
-    need('PUT', asked);
+    requireMethod('PUT', asked);
     const { caller, namespace, request } = asked;
     const operations = parseJson(await bodyOf(request, bodyBytesMax));
     if (!Array.isArray(operations))
       throw new BadRequest('Request decode failed: the body must be a list of operations');
-    const { stepsMax } = stepBounds;
+    const { stepsMax } = stepLimits;
     if (operations.length > stepsMax) {
       throw new TooLarge(`The transaction has ${operations.length} operations, at most ${stepsMax} are allowed`);
     }
     const steps = operations.map(stepOf);
     // Afterwards it would be too late to reject a transaction that writes.
-    if (returnsValues(steps)) await asked.work.reserve(stepBounds.readBytesMax);
+    if (returnsValues(steps)) await asked.work.reserve(stepLimits.readBytesMax);
     const answer = await this.#options.keys.make({ namespace, steps }, caller);
     if (answer.failures.length === 0) {
       const body = LazyJson.object([{ Results: this.#results(steps, answer), Errors: null }], Object.entries);
@@ -72,13 +72,13 @@ export class Transactions implements Area {
     return { status: 409, body: { Results: null, Errors: errors } };
   }
 
-  #results(steps: readonly KeyStep[], { revision, rows }: StepsAnswer): LazyJson {
+  #results(steps: readonly KeyStep[], { revision, rows }: StepsResponse): LazyJson {
     return LazyJson.array(steps.entries(), ([i, step]) => {
       const found = rows.filter((row) => row.step === i);
       if (found.length === 0 && step.kind === 'get-if-there') return [{ KV: emptyKey(step.key) }];
       return found.map(({ createRevision, modifyRevision, ...row }) => {
         const revisions = { createRevision: createRevision || revision, modifyRevision: modifyRevision || revision };
-        return { KV: shownKey({ ...row, ...revisions }, this.#waiting) };
+        return { KV: renderKey({ ...row, ...revisions }, this.#waiting) };
       });
     });
   }

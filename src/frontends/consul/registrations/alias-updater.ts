@@ -1,9 +1,9 @@
 import { mayHaveAlias } from '../../../registry/api/alias-marker.ts';
-import { printedName } from '../../../registry/api/refusal.ts';
+import { printedName } from '../../../registry/api/rejection.ts';
 import { RollcallError } from '../../../base/errors.ts';
 import { levelAllows } from '../../../base/feature-levels.ts';
 import type { InstanceReader } from '../../../registry/health/state-follower.ts';
-import type { Duty } from '../../../core/replica/duty.ts';
+import type { LeaderTask } from '../../../core/replica/leader-task.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import { updateAliases } from './aliases.ts';
 import { TooLarge } from '../body.ts';
@@ -18,7 +18,7 @@ const { signal } = new AbortController();
  * Updates alias checks when their target changes without a request of their owner, such as by a failed probe. It
  * indexes nothing until the state contains an alias check.
  */
-export class AliasUpdater implements Duty, InstanceReader {
+export class AliasUpdater implements LeaderTask, InstanceReader {
   readonly #options: RegistrationWriterOptions;
   /** Instances whose alias checks may be out of date. */
   readonly #pending = new Map<string, InstanceName>();

@@ -5,7 +5,7 @@ import type { InstanceName } from '../../../core/state-machine/types.ts';
 import type { DefinedCheck } from './check-definition.ts';
 import type { RegistrationDraft } from './registration-draft.ts';
 import { entryOf, worstOf } from '../shapes.ts';
-import type { Status, WrittenCheck } from './written.ts';
+import type { Status, StoredCheck } from './consul-fields.ts';
 
 // An alias check has the status of another service on its node, the target. It gets nothing else from the target,
 // whose checks may contain credentials.
@@ -53,7 +53,7 @@ export function updateAliases(draft: RegistrationDraft, name: InstanceName): voi
   }));
 }
 
-function targetStatus(draft: RegistrationDraft, node: string, { alias = '', aliasOwner }: WrittenCheck): Status {
+function targetStatus(draft: RegistrationDraft, node: string, { alias = '', aliasOwner }: StoredCheck): Status {
   const { access } = draft.options;
   const owner = access.enforcement === 'on' ? aliasOwner : undefined;
   const readable = draft

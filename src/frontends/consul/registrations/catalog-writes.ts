@@ -1,7 +1,7 @@
 import { serviceTarget } from '../../../registry/api/allowed-commands.ts';
-import { printedName } from '../../../registry/api/refusal.ts';
+import { printedName } from '../../../registry/api/rejection.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
-import { type Answer, type Asked, checkDatacenter, need } from '../asked.ts';
+import { type ConsulResponse, type ConsulRequest, checkDatacenter, requireMethod } from '../request.ts';
 import { type Fields, fieldsOf } from '../body.ts';
 import type { Members } from '../members.ts';
 import { BadRequest } from '../parameters.ts';
@@ -9,7 +9,7 @@ import type { Registered } from './registered.ts';
 import type { RegistrationDraft } from './registration-draft.ts';
 import { putChecks, putNode, putService, removeCheck } from './registration-edits.ts';
 import type { RegistrationWriter } from './registration-writer.ts';
-import type { WrittenNode } from './written.ts';
+import type { StoredNode } from './consul-fields.ts';
 
 const bodyBytesMax = 512 * 1024;
 
@@ -23,7 +23,7 @@ export class CatalogWrites {
     this.#writer = writer;
   }
 
-  async register(asked: Asked): Promise<Answer> {
+  async register(asked: ConsulRequest): Promise<ConsulResponse> {
     const fields = await requestFields(asked);
     const { namespace } = asked;
     const checks = checksByService(fields);
@@ -45,7 +45,7 @@ export class CatalogWrites {
     return { body: true };
   }
 
-  async deregister(asked: Asked): Promise<Answer> {
+  async deregister(asked: ConsulRequest): Promise<ConsulResponse> {
     const fields = await requestFields(asked);
     const [node, serviceId, checkId] = [fields.text('Node'), fields.text('ServiceID'), fields.text('CheckID')];
     if (serviceId !== '') {
@@ -64,7 +64,7 @@ export class CatalogWrites {
   }
 
   /** A large node takes several commands. An instance that registers again meanwhile is not removed twice. */
-  async #deregisterNode(asked: Asked, node: string): Promise<void> {
+  async #deregisterNode(asked: ConsulRequest, node: string): Promise<void> {
     const removed = new Set<string>();
     for (let hasMore = true; hasMore; ) {
       let batch: readonly InstanceName[] = [];
@@ -81,7 +81,7 @@ export class CatalogWrites {
   }
 
   /** With `SkipNodeUpdate`, a request may name nothing but the node. */
-  #nodeIn(fields: Fields, namespace: string): WrittenNode {
+  #nodeIn(fields: Fields, namespace: string): StoredNode {
     const name = fields.text('Node');
     const address = fields.text('Address');
     if (fields.flag('SkipNodeUpdate')) {
@@ -101,8 +101,8 @@ export class CatalogWrites {
   }
 }
 
-async function requestFields(asked: Asked): Promise<Fields> {
-  need('PUT', asked);
+async function requestFields(asked: ConsulRequest): Promise<Fields> {
+  requireMethod('PUT', asked);
   const fields = await fieldsOf(asked.request, bodyBytesMax);
   checkDatacenter(fields.text('Datacenter'), asked.datacenter);
   if (fields.text('Node') === '') throw new BadRequest('Must provide node');

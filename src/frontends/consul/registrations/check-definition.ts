@@ -1,15 +1,15 @@
 import { isIPv6 } from 'node:net';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { rollcall } from '../../../gen/rollcall.js';
 import type { Fields } from '../body.ts';
 import { BadRequest } from '../parameters.ts';
-import type { Status, WrittenCheck } from './written.ts';
+import type { Status, StoredCheck } from './consul-fields.ts';
 
 export type NativeCheck = rollcall.v1.HealthCheck.$Properties;
 
 /** A client's check definition, with the native check that members run for it. */
 export interface DefinedCheck {
-  readonly written: WrittenCheck;
+  readonly written: StoredCheck;
   /** Undefined: only the owner changes its status. */
   readonly native: NativeCheck | undefined;
 }
@@ -65,7 +65,7 @@ export function definedCheck(fields: Fields, service: CheckedService, idByDefaul
   const isOther = native === undefined && type !== '' && type !== 'alias';
   const unrun = isOther && status === undefined ? `Rollcall runs no checks of the kind ${type}; ${instead}` : '';
   const output = fields.text('Output') || unrun;
-  const { checkRemoveAfterMsMax, checkRemoveAfterMsMin } = apiBounds;
+  const { checkRemoveAfterMsMax, checkRemoveAfterMsMin } = apiLimits;
   return {
     native: native && {
       ...native,
@@ -163,14 +163,14 @@ function times(fields: Fields): Pick<NativeCheck, 'intervalMs' | 'timeoutMs' | '
   const timeoutMs = fields.durationMs('Timeout') || timeoutMsDefault;
   return {
     intervalMs,
-    timeoutMs: within(apiBounds.checkTimeoutMsMin, timeoutMs, Math.min(apiBounds.checkTimeoutMsMax, intervalMs)),
-    rise: within(0, fields.whole('SuccessBeforePassing'), apiBounds.checkCountMax),
-    fall: within(0, fields.whole('FailuresBeforeCritical'), apiBounds.checkCountMax),
+    timeoutMs: within(apiLimits.checkTimeoutMsMin, timeoutMs, Math.min(apiLimits.checkTimeoutMsMax, intervalMs)),
+    rise: within(0, fields.whole('SuccessBeforePassing'), apiLimits.checkCountMax),
+    fall: within(0, fields.whole('FailuresBeforeCritical'), apiLimits.checkCountMax),
   };
 }
 
 function withinInterval(ms: number): number {
-  return within(apiBounds.checkIntervalMsMin, ms, apiBounds.checkIntervalMsMax);
+  return within(apiLimits.checkIntervalMsMin, ms, apiLimits.checkIntervalMsMax);
 }
 
 function within(min: number, value: number, max: number): number {

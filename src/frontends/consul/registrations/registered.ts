@@ -7,7 +7,7 @@ import type { Replica } from '../../../core/replica/types.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import { specOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import type { FormerRegistration } from './registration.ts';
-import { isWritten, type WrittenNode, writtenIn } from './written.ts';
+import { hasConsulFields, type StoredNode, consulFieldsOf } from './consul-fields.ts';
 
 /** The index entry of a registration. */
 export interface Registered {
@@ -22,7 +22,7 @@ export interface Registered {
   readonly aliases: readonly string[];
   readonly nodeMaintenance: string | undefined;
   /** Set if this registration is the record of its node. */
-  readonly record?: WrittenNode;
+  readonly record?: StoredNode;
 }
 
 export function registeredOf(name: InstanceName, { spec, written }: FormerRegistration): Registered {
@@ -63,7 +63,7 @@ export class RegisteredInstances implements InstanceReader {
   readonly #waiting = new Set<() => void>();
 
   constructor(replica: Pick<Replica, 'state' | 'onApplied' | 'onReplaced'>, clock: Clock) {
-    new StateFollower({ replica, clock, readers: [this], isOfInterest: isWritten }).read();
+    new StateFollower({ replica, clock, readers: [this], isOfInterest: hasConsulFields }).read();
   }
 
   /** Resolves once the index covers the whole applied state. */
@@ -109,7 +109,7 @@ export class RegisteredInstances implements InstanceReader {
     return [...(this.#byNode.get(keyOf(namespace, node)) ?? [])];
   }
 
-  recordOf(namespace: string, node: string): WrittenNode | undefined {
+  recordOf(namespace: string, node: string): StoredNode | undefined {
     return this.#records.get(keyOf(namespace, node))?.record;
   }
 
@@ -122,7 +122,7 @@ export class RegisteredInstances implements InstanceReader {
 
   put(name: InstanceName, view: Uint8Array): void {
     const spec = rollcall.v1.InstanceSpec.decode(specOf(view));
-    const written = writtenIn({ spec });
+    const written = consulFieldsOf({ spec });
     this.gone(name);
     if (written === undefined) return;
     const key = keyOf(name.namespace, `${name.service}/${name.id}`);

@@ -1,10 +1,10 @@
 import { serviceTarget } from '../../../registry/api/allowed-commands.ts';
 import { checkSpec } from '../../../registry/api/registry/parse-spec.ts';
-import { printedName } from '../../../registry/api/refusal.ts';
+import { printedName } from '../../../registry/api/rejection.ts';
 import type { Caller } from '../../../registry/api/types.ts';
 import type { Access } from '../../../registry/auth/access.ts';
 import { rollcall } from '../../../gen/rollcall.js';
-import { commandBounds } from '../../../core/state-machine/codecs/command-shapes.ts';
+import { commandLimits } from '../../../core/state-machine/codecs/command-shapes.ts';
 import type { Registry } from '../../../core/state-machine/interfaces.ts';
 import type { InstanceChange, InstanceName } from '../../../core/state-machine/types.ts';
 import { specOf } from '../../../core/state-machine/codecs/view-codec.ts';
@@ -12,7 +12,7 @@ import { TooLarge } from '../body.ts';
 import type { DefinedCheck } from './check-definition.ts';
 import { type Registered, type RegisteredInstances, registeredOf } from './registered.ts';
 import { checksIn, type FormerRegistration, type Registration, type Spec, withChecks } from './registration.ts';
-import { type Instance, writtenIn } from './written.ts';
+import { type Instance, consulFieldsOf } from './consul-fields.ts';
 
 export interface DraftOptions {
   readonly access: Access;
@@ -51,7 +51,7 @@ export class RegistrationDraft {
 
   /** Work on a whole node continues in another command once this is true. */
   get isFull(): boolean {
-    return this.#entries.size >= commandBounds.itemsMax / 4 || this.#bytes >= commandBounds.specBytesMax / 2;
+    return this.#entries.size >= commandLimits.itemsMax / 4 || this.#bytes >= commandLimits.specBytesMax / 2;
   }
 
   get(name: InstanceName): DraftInstance | undefined {
@@ -113,7 +113,7 @@ export class RegistrationDraft {
   items(): readonly InstanceChange[] {
     const items = [...this.#entries.values()].map(changeOf);
     const bytes = items.reduce((sum, item) => sum + (item.kind === 'put' ? item.spec.length : 0), 0);
-    if (bytes > commandBounds.specBytesMax) throw tooLarge();
+    if (bytes > commandLimits.specBytesMax) throw tooLarge();
     return items;
   }
 
@@ -131,7 +131,7 @@ export class RegistrationDraft {
   #entry(name: InstanceName): Entry {
     const known = this.#entries.get(printedName(name));
     if (known !== undefined) return known;
-    if (this.#entries.size === commandBounds.itemsMax) throw tooLarge();
+    if (this.#entries.size === commandLimits.itemsMax) throw tooLarge();
     const view = this.options.state.view(name.namespace, name.service, name.id);
     const stored = view && instanceOf(name, rollcall.v1.InstanceView.decode(view));
     const storedSpec = view && specOf(view);
@@ -147,7 +147,7 @@ export function mayChange(access: Access, { actor }: Caller, name: InstanceName)
 
 function instanceOf({ id }: InstanceName, instance: Instance): DraftInstance {
   const { condition = null, meta = null, spec } = instance;
-  const written = writtenIn(instance) ?? { id, node: { name: '', address: '' }, checks: [] };
+  const written = consulFieldsOf(instance) ?? { id, node: { name: '', address: '' }, checks: [] };
   return { spec: spec ?? {}, written, condition, meta };
 }
 
@@ -166,6 +166,6 @@ function isSame({ spec }: DraftInstance, bytes: Uint8Array): boolean {
 }
 
 function tooLarge(): TooLarge {
-  const { itemsMax, specBytesMax } = commandBounds;
+  const { itemsMax, specBytesMax } = commandLimits;
   return new TooLarge(`The request changes more than ${itemsMax} registrations or ${specBytesMax} bytes; split it`);
 }

@@ -5,7 +5,7 @@ import { Fields } from '../body.ts';
 import { type DefinedCheck, definedCheck } from './check-definition.ts';
 import type { RegistrationDraft } from './registration-draft.ts';
 import { type Definition, nodeRecordName, specOf } from './registration.ts';
-import type { WrittenNode } from './written.ts';
+import type { StoredNode } from './consul-fields.ts';
 
 // The edits that `agent/` and `catalog/` have in common.
 
@@ -28,7 +28,7 @@ export function putService(draft: RegistrationDraft, definition: Definition): In
 }
 
 /** Registers the record of the node itself. */
-export function putNode(draft: RegistrationDraft, node: WrittenNode): InstanceName {
+export function putNode(draft: RegistrationDraft, node: StoredNode): InstanceName {
   const fields = new Fields({ Name: nodeService, ID: node.name }, '');
   const { namespace } = draft.options;
   return putService(draft, { fields, namespace, node, isOfAgent: false, replacesChecks: false });

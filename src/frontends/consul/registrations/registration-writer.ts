@@ -1,6 +1,6 @@
 import { type CommandSubject, serviceTarget } from '../../../registry/api/allowed-commands.ts';
 import { needFeature } from '../../../registry/api/caught-up.ts';
-import { printedName } from '../../../registry/api/refusal.ts';
+import { printedName } from '../../../registry/api/rejection.ts';
 import { conflicts, retried, type RetriedWrites } from '../../../registry/api/retried-writes.ts';
 import type { Caller } from '../../../registry/api/types.ts';
 import type { Access } from '../../../registry/auth/access.ts';
@@ -14,7 +14,7 @@ import type { Registry } from '../../../core/state-machine/interfaces.ts';
 import type { CommandBody, InstanceChange } from '../../../core/state-machine/types.ts';
 import { metaOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import { updateAffectedAliases } from './aliases.ts';
-import { Unknown } from '../asked.ts';
+import { NotFound } from '../request.ts';
 import { type RegisteredInstances, registeredIn } from './registered.ts';
 import { RegistrationDraft } from './registration-draft.ts';
 
@@ -71,7 +71,7 @@ export class RegistrationWriter {
     };
     await retried(attempt, clock, conflicts).catch((error: unknown) => {
       // Below feature level 9, a second attempt misses the instance that the first one has removed.
-      if (!(error instanceof Unknown && committed.size > 0)) throw error;
+      if (!(error instanceof NotFound && committed.size > 0)) throw error;
     });
   }
 

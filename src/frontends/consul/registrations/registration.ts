@@ -1,4 +1,4 @@
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { placedId, nodeService } from '../../../base/instances/placed-id.ts';
 import { rollcall } from '../../../gen/rollcall.js';
 import { isInstanceName } from '../../../core/state-machine/names.ts';
@@ -6,7 +6,7 @@ import type { InstanceName } from '../../../core/state-machine/types.ts';
 import { Fields } from '../body.ts';
 import { type CheckedService, type DefinedCheck, definedCheck, removeAfterMsDefault } from './check-definition.ts';
 import { BadRequest } from '../parameters.ts';
-import { isShallow, nestingMax, type Written, type WrittenCheck, type WrittenNode } from './written.ts';
+import { isShallow, nestingMax, type ConsulFields, type StoredCheck, type StoredNode } from './consul-fields.ts';
 
 export type Spec = rollcall.v1.InstanceSpec.$Properties;
 
@@ -17,7 +17,7 @@ const weightOfOne = 100;
 export interface Definition {
   readonly fields: Fields;
   readonly namespace: string;
-  readonly node: WrittenNode;
+  readonly node: StoredNode;
   /** True for `agent/`; false for `catalog/`, where clients report the health themselves. */
   readonly isOfAgent: boolean;
   /** Remove existing checks that the definition does not name. */
@@ -28,7 +28,7 @@ export interface Definition {
 
 export interface FormerRegistration {
   readonly spec: Spec;
-  readonly written: Written;
+  readonly written: ConsulFields;
 }
 
 /**
@@ -54,7 +54,7 @@ export function specOf(
   const service: CheckedService = { id, name, address: given || node.address, port };
   const checks = isOfAgent ? checksOf(fields, service).map(authorize) : [];
   const tags = fields.texts('Tags');
-  const ownTags = [...new Set(tags)].filter((tag) => tag !== '' && Buffer.byteLength(tag) <= apiBounds.tagBytesMax);
+  const ownTags = [...new Set(tags)].filter((tag) => tag !== '' && Buffer.byteLength(tag) <= apiLimits.tagBytesMax);
   const weights = fields.part('Weights');
   const warningWeight = weights?.whole('Warning') ?? 1;
   const tagged = taggedOf(fields);
@@ -87,7 +87,7 @@ export function specOf(
     tags: ownTags,
     metadata: { ...fields.pairs('Meta') },
     ...(former?.spec.status === undefined ? {} : { status: former.spec.status }),
-    ...(weights === undefined ? {} : { weight: Math.min(weights.whole('Passing') * weightOfOne, apiBounds.weightMax) }),
+    ...(weights === undefined ? {} : { weight: Math.min(weights.whole('Passing') * weightOfOne, apiLimits.weightMax) }),
   };
   return withChecks({ spec, written }, continued(checks, former, replacesChecks));
 }
@@ -101,7 +101,7 @@ export function nodeRecordName(namespace: string, node: string): InstanceName | 
 /** An instance that a client of Consul has registered. */
 export interface Registration {
   readonly spec: Spec;
-  readonly written: Omit<Written, 'checks'>;
+  readonly written: Omit<ConsulFields, 'checks'>;
 }
 
 /** Returns the spec with these checks, and with the status that follows from them. */
@@ -122,7 +122,7 @@ export function withChecks({ spec, written }: Registration, checks: readonly Def
         : isAwaited
           ? InstanceStatus.INSTANCE_STATUS_STARTING
           : InstanceStatus.INSTANCE_STATUS_UP;
-  const whole: Written = { ...written, checks: checks.map((each) => each.written) };
+  const whole: ConsulFields = { ...written, checks: checks.map((each) => each.written) };
   return {
     ...others,
     status,
@@ -132,7 +132,7 @@ export function withChecks({ spec, written }: Registration, checks: readonly Def
 }
 
 /** Pairs each stored check with its native check. */
-export function checksIn(spec: Spec, { checks }: Written): readonly DefinedCheck[] {
+export function checksIn(spec: Spec, { checks }: ConsulFields): readonly DefinedCheck[] {
   const natives = [spec.check ?? [], spec.moreChecks ?? []].flat();
   return checks.map((written) => ({ written, native: isRun(written) ? natives.shift() : undefined }));
 }
@@ -150,7 +150,7 @@ function checksOf(fields: Fields, service: CheckedService): readonly DefinedChec
 }
 
 /** Whether the check has a native check. */
-function isRun({ status, type }: WrittenCheck): boolean {
+function isRun({ status, type }: StoredCheck): boolean {
   return status === undefined || type === 'ttl';
 }
 
@@ -183,7 +183,7 @@ function portsIn(fields: Fields): readonly { readonly name: string; readonly por
   });
 }
 
-function othersIn(fields: Fields): Pick<Written, 'others'> {
+function othersIn(fields: Fields): Pick<ConsulFields, 'others'> {
   const ports = fields.parts('Ports').map((each) => {
     return { Name: each.text('Name'), Port: each.whole('Port'), Default: each.flag('Default') };
   });
@@ -206,7 +206,7 @@ function protocolOf(fields: Fields, checks: readonly DefinedCheck[]): string {
   return checks.some(({ written }) => written.type === 'grpc') ? 'grpc' : 'tcp';
 }
 
-function taggedOf(service: Fields): Written['tagged'] {
+function taggedOf(service: Fields): ConsulFields['tagged'] {
   const entries = service.entries('TaggedAddresses');
   if (entries.length === 0) return undefined;
   return Object.fromEntries(

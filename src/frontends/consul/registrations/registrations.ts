@@ -3,14 +3,14 @@ import { retried } from '../../../registry/api/retried-writes.ts';
 import type { TrafficApi } from '../../../registry/api/traffic/traffic-types.ts';
 import { RollcallError } from '../../../base/errors.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
-import { Unknown } from '../asked.ts';
+import { NotFound } from '../request.ts';
 import type { Fields } from '../body.ts';
 import { BadRequest } from '../parameters.ts';
 import type { Registered, RegisteredInstances } from './registered.ts';
 import { mayChange, type RegistrationDraft } from './registration-draft.ts';
 import { maintenanceOfNode, putChecks, putNode, putService, removeCheck } from './registration-edits.ts';
 import type { RegistrationWriter, RegistrationWriterOptions, WriteContext } from './registration-writer.ts';
-import type { Status, WrittenNode } from './written.ts';
+import type { Status, StoredNode } from './consul-fields.ts';
 
 export interface RegistrationsOptions extends RegistrationWriterOptions {
   readonly traffic: Pick<TrafficApi, 'reportHealth'>;
@@ -18,7 +18,7 @@ export interface RegistrationsOptions extends RegistrationWriterOptions {
 
 /** A caller of `agent/`. */
 export interface AgentCaller extends WriteContext {
-  readonly node: WrittenNode;
+  readonly node: StoredNode;
   /** The address that it calls from. */
   readonly address: string;
 }
@@ -178,6 +178,6 @@ function meant(matches: readonly Registered[], kind: 'service' | 'check', id: st
   );
 }
 
-function unknown(kind: 'service' | 'check', id: string): Unknown {
-  return new Unknown(`Unknown ${kind} ID ${JSON.stringify(id)}: nothing is registered with it`);
+function unknown(kind: 'service' | 'check', id: string): NotFound {
+  return new NotFound(`Unknown ${kind} ID ${JSON.stringify(id)}: nothing is registered with it`);
 }

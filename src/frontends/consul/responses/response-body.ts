@@ -1,6 +1,6 @@
 import { RollcallError } from '../../../base/errors.ts';
 import { jsonType, type Page, textType } from '../../../daemon/http/routes.ts';
-import { type Answer, type Asked, PlainText } from '../asked.ts';
+import { type ConsulResponse, type ConsulRequest, PlainText } from '../request.ts';
 import { wideJson } from '../json-text.ts';
 import { chunkLength, LazyJson, plainJson } from './lazy-json.ts';
 
@@ -10,8 +10,8 @@ import { chunkLength, LazyJson, plainJson } from './lazy-json.ts';
  * @param authorize Called before each chunk: a client may read for a long time.
  */
 export async function encodedBody(
-  { body, isWide = false, status }: Answer,
-  asked: Asked,
+  { body, isWide = false, status }: ConsulResponse,
+  asked: ConsulRequest,
   authorize: () => void,
 ): Promise<Pick<Page, 'body' | 'contentType'>> {
   // Consul answers a missing key, and most changes, without a body.
@@ -33,7 +33,7 @@ export async function encodedBody(
 async function* streamed(
   first: string,
   rest: AsyncIterable<string>,
-  { request, work }: Asked,
+  { request, work }: ConsulRequest,
   authorize: () => void,
 ): AsyncGenerator<string> {
   // The status is sent, so only a closed connection tells the client that the response is incomplete.

@@ -2,7 +2,7 @@ import { RollcallError } from '../../../base/errors.ts';
 import type { Holding, SharedQuota } from '../../../base/limits/shared-quota.ts';
 import type { TimeSlices } from '../../../base/time-slices.ts';
 
-export const responseBounds = {
+export const consulResponseLimits = {
   /** The memory that all responses of a member hold until their clients have read them. */
   retainedBytesMax: 512 * 1024 * 1024,
   /** A smaller response needs no part of that, so it is never rejected. */
@@ -66,7 +66,7 @@ export class ResponseWork {
   /** Counts memory that the response holds until it ends. Throws OVERLOADED if the caller gets no more. */
   retain(bytes: number): void {
     this.#bytes += bytes;
-    if (this.#bytes <= responseBounds.freeBytes) return;
+    if (this.#bytes <= consulResponseLimits.freeBytes) return;
     this.signal.throwIfAborted();
     this.#holding ??= this.#resources.memory.acquire(this.#user, () => this.end(outOfMemory()), 0);
     if (this.#holding?.grow(bytes) === true) return;
@@ -76,7 +76,7 @@ export class ResponseWork {
 
   /** Gets time and memory for a single step that processes this many bytes. */
   async reserve(bytes: number): Promise<void> {
-    if (bytes > responseBounds.freeBytes && this.#resources.slices.isUsedUp) await this.pause();
+    if (bytes > consulResponseLimits.freeBytes && this.#resources.slices.isUsedUp) await this.pause();
     this.retain(bytes);
   }
 

@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { type Metadata, type ServiceDefinition, status } from '@grpc/grpc-js';
 import type { GrpcLimits } from '../limits.ts';
-import type { AnswerHeaders, WireStatus } from './answer-headers.ts';
+import type { ResponseHeaders, WireStatus } from './response-headers.ts';
 import { errorCodes } from './frames.ts';
 import type { RequestHead } from './request-head.ts';
 import type { Stream, StreamListener } from './stream.ts';
@@ -18,7 +18,7 @@ export interface WireMethod {
 /** State shared by all calls on a connection. */
 export interface CallOrigin {
   readonly limits: GrpcLimits;
-  readonly answers: AnswerHeaders;
+  readonly answers: ResponseHeaders;
   /** address:port */
   readonly peer: string;
   /** The result of `connectionIdOf`. */

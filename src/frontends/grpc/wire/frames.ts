@@ -40,7 +40,7 @@ export const frameHeadBytes = 9;
 /** The default maximum frame size, which every peer accepts and this server never raises. */
 export const payloadBytesMax = 16_384;
 /** Initial size of each flow control window. */
-export const windowBytesFirst = 65_535;
+export const initialWindowBytes = 65_535;
 export const windowBytesMax = 2 ** 31 - 1;
 
 /** The client violated the protocol or a limit. The connection is closed, with the message in GOAWAY. */

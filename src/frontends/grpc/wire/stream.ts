@@ -1,4 +1,4 @@
-import { errorCodes, frameFlags, frameTypes, payloadBytesMax, windowBytesFirst } from './frames.ts';
+import { errorCodes, frameFlags, frameTypes, payloadBytesMax, initialWindowBytes } from './frames.ts';
 import type { FrameWriter } from './frame-writer.ts';
 
 /** The call that a stream carries. */
@@ -54,7 +54,7 @@ export class Stream {
   isClosed = false;
   /** Bytes of the Content-Length still to come; undefined without that header. */
   bytesOwed: number | undefined;
-  #receiveWindow = windowBytesFirst;
+  #receiveWindow = initialWindowBytes;
   /** Unread bytes are those from `#start` to `#end`. Bytes before them are never written again. */
   #input = empty;
   #start = 0;
@@ -233,10 +233,10 @@ export class Stream {
   /** Opens the receive window for a message of this size, and at least to its initial size. */
   #invite(size: number): void {
     if (this.hasEnded || this.isClosed) return;
-    if (size > windowBytesFirst && this.#reserved === 0 && this.#host.reserve(this, size)) this.#reserved = size;
+    if (size > initialWindowBytes && this.#reserved === 0 && this.#host.reserve(this, size)) this.#reserved = size;
     const allowed = this.#end - this.#start + this.#receiveWindow;
-    const credit = Math.max(windowBytesFirst, this.#reserved) - allowed;
-    if (credit <= 0 || (credit < windowBytesFirst / 2 && allowed >= size)) return;
+    const credit = Math.max(initialWindowBytes, this.#reserved) - allowed;
+    if (credit <= 0 || (credit < initialWindowBytes / 2 && allowed >= size)) return;
     this.#receiveWindow += credit;
     this.#host.output.word(frameTypes.windowUpdate, this.id, credit);
   }

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '../../../base/clock.ts';
 import { timerMsMax } from '../../../base/clock.ts';
 import type { GrpcLimits } from '../limits.ts';
-import { ConnectionError, errorCodes, windowBytesFirst, windowBytesMax } from './frames.ts';
+import { ConnectionError, errorCodes, initialWindowBytes, windowBytesMax } from './frames.ts';
 import type { FrameWriter } from './frame-writer.ts';
 import { Stream, type StreamHost } from './stream.ts';
 
@@ -19,7 +19,7 @@ export class Streams implements StreamHost {
   readonly output: FrameWriter;
   readonly answered: () => void;
   readonly blocked = new Set<Stream>();
-  sendWindow = windowBytesFirst;
+  sendWindow = initialWindowBytes;
   unsentBytes = 0;
   readonly #options: StreamsOptions;
   readonly #open = new Map<number, Stream>();
@@ -30,7 +30,7 @@ export class Streams implements StreamHost {
   #reservedBytes = 0;
   #readable: Stream[] = [];
   /** The client's SETTINGS_INITIAL_WINDOW_SIZE. */
-  #firstWindow = windowBytesFirst;
+  #firstWindow = initialWindowBytes;
   /** One timer for all: most calls end long before their deadlines. */
   #expiry: { readonly atMs: number; readonly timer: Timer } | undefined;
 

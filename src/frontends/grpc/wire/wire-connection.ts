@@ -10,12 +10,12 @@ import {
   payloadBytesMax,
   settingIds,
   unpadded,
-  windowBytesFirst,
+  initialWindowBytes,
   windowBytesMax,
 } from './frames.ts';
 import { HeaderDecoder } from './hpack.ts';
 import { FrameWriter, type WireSocket } from './frame-writer.ts';
-import { PingAnswers } from './ping-answers.ts';
+import { PingAcks } from './ping-acks.ts';
 import { RequestHead } from './request-head.ts';
 import type { Stream } from './stream.ts';
 import { Streams } from './streams.ts';
@@ -53,7 +53,7 @@ export class WireConnection {
   readonly #output: FrameWriter;
   readonly #streams: Streams;
   readonly #guard: FloodGuard;
-  readonly #pings: PingAnswers;
+  readonly #pings: PingAcks;
   readonly #reader = new FrameReader((type, flags, id, payload) => this.#frame(type, flags, id, payload));
   readonly #decoder = new HeaderDecoder();
   #prefaceLeft = prefaceBytes;
@@ -79,7 +79,7 @@ export class WireConnection {
     this.#busy = { atMs: clock.monotonicMs(), streamId: 0 };
     const output = new FrameWriter({ socket, turn, bytesMax: limits.socketBytesMax, onRoom: () => this.#goOn() });
     this.#output = output;
-    this.#pings = new PingAnswers(output, clock, limits);
+    this.#pings = new PingAcks(output, clock, limits);
     const onEmpty = (): void => void (this.#servesTo === undefined || this.#end());
     this.#streams = new Streams({ output, clock, limits, onAnswered: () => this.#guard.earn(), onEmpty });
     const settings = Buffer.alloc(2 * settingBytes);
@@ -88,7 +88,7 @@ export class WireConnection {
     settings.writeUInt16BE(settingIds.maxHeaderListSize, 6);
     settings.writeUInt32BE(limits.headerListBytesMax, 8);
     output.frame(frameTypes.settings, 0, 0, settings);
-    output.word(frameTypes.windowUpdate, 0, receiveWindowBytes - windowBytesFirst);
+    output.word(frameTypes.windowUpdate, 0, receiveWindowBytes - initialWindowBytes);
     socket.on('data', (chunk) => this.#read(chunk));
     socket.on('end', () => {
       // A client may send a request and exit at once.
@@ -150,7 +150,7 @@ export class WireConnection {
       case frameTypes.settings:
         return this.#settings(flags, ofConnection(id, payload));
       case frameTypes.priority:
-        if (id === 0 || dependsOn(sized(payload, priorityBytes), id)) throw breach('invalid stream in PRIORITY');
+        if (id === 0 || dependsOn(sized(payload, priorityBytes), id)) throw protocolError('invalid stream in PRIORITY');
         return;
       case frameTypes.goAway:
         // The client closes the connection when its calls have ended.
@@ -158,7 +158,7 @@ export class WireConnection {
           throw new ConnectionError(errorCodes.frameSize, 'GOAWAY is too short');
         return;
       case frameTypes.pushPromise:
-        throw breach('clients cannot push');
+        throw protocolError('clients cannot push');
       default:
       // Unknown frame types are extensions and are ignored.
     }
@@ -167,7 +167,7 @@ export class WireConnection {
   /** Returns undefined if the stream is closed. */
   #named(id: number): Stream | undefined {
     if (id % 2 === 0 || id > this.#lastStreamId)
-      throw breach(`received a frame for stream ${id}, which was never opened`);
+      throw protocolError(`received a frame for stream ${id}, which was never opened`);
     return this.#streams.get(id);
   }
 
@@ -217,7 +217,7 @@ export class WireConnection {
   }
 
   #headers(flags: number, streamId: number, payload: Buffer): void {
-    if (streamId % 2 === 0) throw breach(`a client cannot open the stream ${streamId}`);
+    if (streamId % 2 === 0) throw protocolError(`a client cannot open the stream ${streamId}`);
     let block = unpadded(flags, payload);
     let isMalformed = false;
     if ((flags & frameFlags.priority) !== 0) {
@@ -230,7 +230,8 @@ export class WireConnection {
 
   #continuation(type: number, flags: number, id: number, payload: Buffer): void {
     const block = this.#block;
-    if (type !== frameTypes.continuation || block?.streamId !== id) throw breach('a header block is interrupted');
+    if (type !== frameTypes.continuation || block?.streamId !== id)
+      throw protocolError('a header block is interrupted');
     if (block.parts.push(Buffer.from(payload)) > this.#options.limits.headerFramesMax) {
       throw new ConnectionError(errorCodes.enhanceYourCalm, 'a header block has too many frames');
     }
@@ -265,7 +266,7 @@ export class WireConnection {
     if (this.#servesTo !== undefined) return errorCodes.refusedStream;
     if (this.#streams.unsentBytes >= sessionMemoryMb * 1e6) return errorCodes.enhanceYourCalm;
     if (this.#streams.size < streamsPerConnectionMax) return undefined;
-    if (this.#knowsSettings) throw breach(`a connection may have ${streamsPerConnectionMax} streams`);
+    if (this.#knowsSettings) throw protocolError(`a connection may have ${streamsPerConnectionMax} streams`);
     return errorCodes.refusedStream;
   }
 
@@ -304,7 +305,7 @@ export class WireConnection {
       const [id, value] = [payload.readUInt16BE(at), payload.readUInt32BE(at + 2)];
       const isFrameSize = value >= payloadBytesMax && value < 2 ** 24;
       if ((id === settingIds.enablePush && value > 1) || (id === settingIds.maxFrameSize && !isFrameSize)) {
-        throw breach(`the setting ${id} cannot be ${value}`);
+        throw protocolError(`the setting ${id} cannot be ${value}`);
       }
       if (id === settingIds.headerTableSize) this.#output.owesTableSize = true;
       if (id === settingIds.initialWindowSize) this.#streams.setFirstWindow(value);
@@ -376,7 +377,7 @@ export class WireConnection {
   }
 }
 
-function breach(message: string): ConnectionError {
+function protocolError(message: string): ConnectionError {
   return new ConnectionError(errorCodes.protocol, message);
 }
 
@@ -386,7 +387,7 @@ function sized(payload: Buffer, bytes: number): Buffer {
 }
 
 function ofConnection(streamId: number, payload: Buffer): Buffer {
-  if (streamId !== 0) throw breach('a connection-level frame has a stream id');
+  if (streamId !== 0) throw protocolError('a connection-level frame has a stream id');
   return payload;
 }
 

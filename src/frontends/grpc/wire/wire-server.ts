@@ -2,11 +2,11 @@ import { type ServiceDefinition, status, type UntypedServiceImplementation } fro
 import { connectionIdOf } from '../../../registry/auth/connections.ts';
 import { assert, must } from '../../../base/assert.ts';
 import type { Clock } from '../../../base/clock.ts';
-import type { StreamRefusal } from '../../../core/transport/stream-guard.ts';
+import type { StreamRejection } from '../../../core/transport/stream-guard.ts';
 import type { Wire, WireOptions } from '../client-wire.ts';
 import type { GrpcLimits } from '../limits.ts';
 import { otherProtocolText } from '../preface.ts';
-import { AnswerHeaders } from './answer-headers.ts';
+import { ResponseHeaders } from './response-headers.ts';
 import { type CallOrigin, WireCall, type WireMethod } from './call.ts';
 import { WireConnection } from './wire-connection.ts';
 import { encodeHeaders } from './hpack.ts';
@@ -33,7 +33,7 @@ export class WireServer implements Wire {
   readonly #limits: GrpcLimits;
   readonly #refusal: WireOptions['refusal'];
   readonly #turn: Turn;
-  readonly #answers: AnswerHeaders;
+  readonly #answers: ResponseHeaders;
   /** By path. */
   readonly #methods = new Map<string, WireMethod>();
   readonly #connections = new Set<WireConnection>();
@@ -44,7 +44,7 @@ export class WireServer implements Wire {
     this.#limits = limits;
     this.#refusal = refusal;
     this.#turn = new Turn(clock);
-    this.#answers = new AnswerHeaders(clock);
+    this.#answers = new ResponseHeaders(clock);
   }
 
   addService(service: ServiceDefinition, implementation: UntypedServiceImplementation): void {
@@ -111,7 +111,7 @@ export class WireServer implements Wire {
     stream.listener = new WireCall(stream, head, method, origin, deadlineMs);
   }
 
-  #refuse(stream: Stream, { code, message }: StreamRefusal): void {
+  #refuse(stream: Stream, { code, message }: StreamRejection): void {
     stream.finish(Buffer.concat([this.#answers.trailers({ code, details: message }, true), acceptedEncoding]));
   }
 }

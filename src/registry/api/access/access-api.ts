@@ -4,7 +4,7 @@ import { InvariantError, unreachable } from '../../../base/assert.ts';
 import { invalidField, RollcallError } from '../../../base/errors.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import {
-  accessBounds,
+  accessTableLimits,
   type AccessCommand,
   type AccessResult,
   accessTableName,
@@ -18,7 +18,7 @@ import {
   tokensIn,
 } from '../../../core/state-machine/tables/access-table.ts';
 import { checkCaughtUp, needFeature } from '../caught-up.ts';
-import { refusal } from '../refusal.ts';
+import { rejectionError } from '../rejection.ts';
 import { tableChange } from '../table-change.ts';
 import type {
   AccessApi,
@@ -26,7 +26,7 @@ import type {
   CreateTokenRequest,
   NamedRole,
   RevokeTokenRequest,
-  WhoAmIAnswer,
+  WhoAmIResponse,
   WhoAmIRequest,
 } from '../types.ts';
 
@@ -55,7 +55,7 @@ export class ReplicatedAccessApi implements AccessApi {
     this.#wallMs = wallMs;
   }
 
-  async whoAmI({ right }: WhoAmIRequest, { actor, expiresMs = 0, problem }: Caller): Promise<WhoAmIAnswer> {
+  async whoAmI({ right }: WhoAmIRequest, { actor, expiresMs = 0, problem }: Caller): Promise<WhoAmIResponse> {
     await this.#replica.readBarrier();
     const allowed = right !== undefined && this.#access.may(actor, right.verb, right.name, right.kind);
     const { clusterId } = this.#replica;
@@ -110,7 +110,7 @@ export class ReplicatedAccessApi implements AccessApi {
       case 'absent':
         throw invalidField('name', `is ${name}, which has no token to renew; create the first one`);
       case 'full': {
-        const { tokensOfNameMax } = accessBounds;
+        const { tokensOfNameMax } = accessTableLimits;
         throw invalidField(
           'name',
           `is ${name}, which has ${tokensOfNameMax} valid tokens, the limit; revoke one first`,
@@ -162,7 +162,7 @@ export class ReplicatedAccessApi implements AccessApi {
       { actor, origin, reason: '', requestId: '', ...guard, body },
       deadlineMs,
     );
-    if (result.kind === 'refused') throw refusal(body, result);
+    if (result.kind === 'refused') throw rejectionError(body, result);
     if (result.kind !== 'table-changed') throw new InvariantError(`${method} answered with ${result.kind}`);
     const { outcome } = decodeAccessResult(result.result);
     const { revision } = result;

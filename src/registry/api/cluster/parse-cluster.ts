@@ -1,5 +1,5 @@
 import { invalidField } from '../../../base/errors.ts';
-import type { MembershipOrder } from '../../../core/replica/membership/cluster-admin.ts';
+import type { MembershipOperation } from '../../../core/replica/membership/cluster-admin.ts';
 import { checkHostPort, checkMemberId, checkReason } from '../../../base/limits/field-checks.ts';
 import { tables } from '../decoding/request-tables.ts';
 import { decodeRequest } from '../decoding/strict-decoder.ts';
@@ -51,7 +51,7 @@ export function parseTransferLeadership(bytes: Uint8Array): string {
 }
 
 function ordered(
-  order: MembershipOrder,
+  order: MembershipOperation,
   { force, reason }: Pick<ChangeMembershipRequest, 'force' | 'reason'>,
 ): ChangeMembershipRequest {
   checkReason('reason', reason);

@@ -17,27 +17,27 @@ import {
 } from '../../../core/state-machine/tables/config-table.ts';
 import type { Admission } from '../admission.ts';
 import { writeAllowed } from '../allowed-commands.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
-import { checkKeyRoom } from './key-checks.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { checkKeyLimit } from './key-checks.ts';
 import type {
   ConfigApi,
   ConfigBatch,
   ConfigHistoryRequest,
   DeleteConfigRequest,
   GetConfigRequest,
-  KeysAnswer,
+  KeysResponse,
   ListConfigRequest,
-  PutConfigAnswer,
+  PutConfigResponse,
   PutConfigRequest,
   RollbackConfigRequest,
-  TxnConfigAnswer,
+  TxnConfigResponse,
   TxnConfigRequest,
   WatchConfigRequest,
 } from './config-types.ts';
 import { entryBytes, watchedKeys } from './config-watch.ts';
 import { needFeature } from '../caught-up.ts';
 import { type Freshness, readHeader, untilFresh, writeHeader } from '../fresh-state.ts';
-import { seenRecords } from '../seen-records.ts';
+import { visibleRecords } from '../visible-records.ts';
 import { tableChange } from '../table-change.ts';
 import { TableWatchHub, type TableWatchParts } from './table-watch-hub.ts';
 import type { Caller, Header } from '../types.ts';
@@ -69,7 +69,7 @@ export class ReplicatedConfigApi implements ConfigApi {
     this.#watches = new TableWatchHub(options);
   }
 
-  get(request: GetConfigRequest, caller: Caller): Promise<KeysAnswer> {
+  get(request: GetConfigRequest, caller: Caller): Promise<KeysResponse> {
     const { key, namespace } = request;
     return this.#read('ConfigGet', request, caller, `${namespace}/${key}`, () => {
       const found = configKeyIn(this.#table, namespace, key);
@@ -77,12 +77,12 @@ export class ReplicatedConfigApi implements ConfigApi {
     });
   }
 
-  list(request: ListConfigRequest, caller: Caller): Promise<KeysAnswer> {
+  list(request: ListConfigRequest, caller: Caller): Promise<KeysResponse> {
     const { afterKey, keysOnly, namespace, pageSize, prefix } = request;
     return this.#read('ConfigList', request, caller, `${namespace}/${prefix}*`, () => {
       const keys: ConfigKey[] = [];
       let bytes = 0;
-      const seen = seenRecords(this.#options.access, caller, {
+      const seen = visibleRecords(this.#options.access, caller, {
         namespace,
         prefix,
         kind: 'key',
@@ -92,14 +92,14 @@ export class ReplicatedConfigApi implements ConfigApi {
       for (const found of seen) {
         const shown = keysOnly ? { ...found, value: noValue } : found;
         bytes += entryBytes(shown);
-        if (keys.length === pageSize || bytes > apiBounds.pageBytesMax) return { keys, more: true };
+        if (keys.length === pageSize || bytes > apiLimits.pageBytesMax) return { keys, more: true };
         keys.push(shown);
       }
       return { keys, more: false };
     });
   }
 
-  history(request: ConfigHistoryRequest, caller: Caller): Promise<KeysAnswer> {
+  history(request: ConfigHistoryRequest, caller: Caller): Promise<KeysResponse> {
     const { beforeVersion, key, namespace } = request;
     return this.#read('ConfigHistory', request, caller, `${namespace}/${key}`, () => {
       const keys: ConfigKey[] = [];
@@ -107,27 +107,27 @@ export class ReplicatedConfigApi implements ConfigApi {
       for (const version of configVersionsIn(this.#table, namespace, key).toReversed()) {
         if (beforeVersion > 0 && version.version >= beforeVersion) continue;
         bytes += entryBytes(version);
-        if (bytes > apiBounds.pageBytesMax) return { keys, more: true };
+        if (bytes > apiLimits.pageBytesMax) return { keys, more: true };
         keys.push(version);
       }
       return { keys, more: false };
     });
   }
 
-  put(request: PutConfigRequest, caller: Caller): Promise<PutConfigAnswer> {
+  put(request: PutConfigRequest, caller: Caller): Promise<PutConfigResponse> {
     return this.#changeOne('ConfigPut', request, caller);
   }
 
-  delete({ key, ...request }: DeleteConfigRequest, caller: Caller): Promise<PutConfigAnswer> {
+  delete({ key, ...request }: DeleteConfigRequest, caller: Caller): Promise<PutConfigResponse> {
     return this.#changeOne('ConfigDelete', { ...request, operation: { kind: 'delete', key } }, caller);
   }
 
-  async txn(request: TxnConfigRequest, caller: Caller): Promise<TxnConfigAnswer> {
+  async txn(request: TxnConfigRequest, caller: Caller): Promise<TxnConfigResponse> {
     const { header, result } = await this.#change('ConfigTxn', request, caller);
     return { header, succeeded: result.succeeded, versions: result.outcomes.map(({ version }) => version) };
   }
 
-  async rollback(request: RollbackConfigRequest, caller: Caller): Promise<PutConfigAnswer> {
+  async rollback(request: RollbackConfigRequest, caller: Caller): Promise<PutConfigResponse> {
     const { ifVersion, toVersion, ...change } = request;
     const { key, namespace } = change;
     const restore = { kind: 'restore', key, version: toVersion } as const;
@@ -152,7 +152,7 @@ export class ReplicatedConfigApi implements ConfigApi {
     method: GuardedMethod,
     { ifVersion, operation, ...change }: OneChange,
     caller: Caller,
-  ): Promise<PutConfigAnswer> {
+  ): Promise<PutConfigResponse> {
     const { key } = operation;
     const compare = ifVersion === undefined ? [] : [{ key, version: ifVersion }];
     const whole = { ...change, compare, then: [operation], otherwise: [] };
@@ -177,8 +177,8 @@ export class ReplicatedConfigApi implements ConfigApi {
     freshness: Freshness,
     caller: Caller,
     target: string,
-    read: () => Omit<KeysAnswer, 'header'>,
-  ): Promise<KeysAnswer> {
+    read: () => Omit<KeysResponse, 'header'>,
+  ): Promise<KeysResponse> {
     const { access, admission, replica } = this.#options;
     return admission.run('read', caller, async () => {
       await untilFresh(replica, freshness);
@@ -200,7 +200,7 @@ export class ReplicatedConfigApi implements ConfigApi {
         await needFeature(replica, 'exact_flags', 'exact-flags');
       }
       const added = [...then, ...otherwise].flatMap(({ key, kind }) => (kind === 'delete' ? [] : key));
-      await checkKeyRoom(replica, namespace, added);
+      await checkKeyLimit(replica, namespace, added);
       const keys = [...new Set([...compare, ...then, ...otherwise].map(({ key }) => key))];
       const targets = keys.map((key) => `${namespace}/${key}`);
       const [first = '', ...others] = targets;

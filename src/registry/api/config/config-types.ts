@@ -59,7 +59,7 @@ export interface WatchConfigRequest extends ResumedWatch {
   readonly prefix: string;
 }
 
-export interface KeysAnswer {
+export interface KeysResponse {
   readonly header: Header;
   readonly keys: readonly ConfigKey[];
   readonly more: boolean;
@@ -67,13 +67,13 @@ export interface KeysAnswer {
 
 export type ConfigBatch = TableBatch<ConfigKey>;
 
-export interface PutConfigAnswer {
+export interface PutConfigResponse {
   readonly header: Header;
   readonly version: number;
   readonly changed: boolean;
 }
 
-export interface TxnConfigAnswer {
+export interface TxnConfigResponse {
   readonly header: Header;
   readonly succeeded: boolean;
   readonly versions: readonly number[];
@@ -81,14 +81,14 @@ export interface TxnConfigAnswer {
 
 /** Settings of services. */
 export interface ConfigApi {
-  get(request: GetConfigRequest, caller: Caller): Promise<KeysAnswer>;
-  list(request: ListConfigRequest, caller: Caller): Promise<KeysAnswer>;
-  put(request: PutConfigRequest, caller: Caller): Promise<PutConfigAnswer>;
+  get(request: GetConfigRequest, caller: Caller): Promise<KeysResponse>;
+  list(request: ListConfigRequest, caller: Caller): Promise<KeysResponse>;
+  put(request: PutConfigRequest, caller: Caller): Promise<PutConfigResponse>;
   /** Resolves with whether the key existed. */
-  delete(request: DeleteConfigRequest, caller: Caller): Promise<PutConfigAnswer>;
-  txn(request: TxnConfigRequest, caller: Caller): Promise<TxnConfigAnswer>;
-  history(request: ConfigHistoryRequest, caller: Caller): Promise<KeysAnswer>;
-  rollback(request: RollbackConfigRequest, caller: Caller): Promise<PutConfigAnswer>;
+  delete(request: DeleteConfigRequest, caller: Caller): Promise<PutConfigResponse>;
+  txn(request: TxnConfigRequest, caller: Caller): Promise<TxnConfigResponse>;
+  history(request: ConfigHistoryRequest, caller: Caller): Promise<KeysResponse>;
+  rollback(request: RollbackConfigRequest, caller: Caller): Promise<PutConfigResponse>;
   /** Runs until the signal is aborted; rejects if the watch cannot continue. */
   watch(request: WatchConfigRequest, caller: Caller, signal: AbortSignal): AsyncIterable<ConfigBatch>;
 }

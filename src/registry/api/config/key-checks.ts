@@ -1,8 +1,8 @@
 import { invalidField, RollcallError } from '../../../base/errors.ts';
 import type { Replica } from '../../../core/replica/types.ts';
-import { configBounds, configKeyIn, configTableName } from '../../../core/state-machine/tables/config-table.ts';
+import { configTableLimits, configKeyIn, configTableName } from '../../../core/state-machine/tables/config-table.ts';
 import { sizeOfKeys } from '../../../core/state-machine/tables/key-sessions.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { checkCaughtUp } from '../caught-up.ts';
 import { checkPresent, checkVisible } from '../../../base/limits/field-checks.ts';
 
@@ -10,15 +10,15 @@ import { checkPresent, checkVisible } from '../../../base/limits/field-checks.ts
 
 export function checkKey(field: string, key: string): void {
   checkPresent(field, key);
-  checkVisible(field, key, configBounds.keyBytesMax);
+  checkVisible(field, key, configTableLimits.keyBytesMax);
 }
 
 export function checkKeyPrefix(field: string, prefix: string): void {
-  checkVisible(field, prefix, configBounds.keyBytesMax);
+  checkVisible(field, prefix, configTableLimits.keyBytesMax);
 }
 
 export function checkKeyValue(field: string, value: Uint8Array): void {
-  const { configValueBytesMax } = apiBounds;
+  const { configValueBytesMax } = apiLimits;
   if (value.length <= configValueBytesMax) return;
   throw invalidField(field, `has ${value.length} bytes, at most ${configValueBytesMax} are allowed`);
 }
@@ -28,9 +28,9 @@ export function checkKeyValue(field: string, value: Uint8Array): void {
  *
  * @param written Keys that exist after the write.
  */
-export function checkKeyRoom(replica: Replica, namespace: string, written: readonly string[]): Promise<void> {
+export function checkKeyLimit(replica: Replica, namespace: string, written: readonly string[]): Promise<void> {
   return checkCaughtUp(replica, () => {
-    const max = apiBounds.configKeysMax;
+    const max = apiLimits.configKeysMax;
     const table = replica.state.table(configTableName);
     if (sizeOfKeys(table).followed < max) return;
     if (written.every((key) => configKeyIn(table, namespace, key) !== undefined)) return;

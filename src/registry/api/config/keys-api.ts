@@ -23,7 +23,7 @@ import {
   isReadStep,
   type KeyStep,
   readSteps,
-  stepBounds,
+  stepLimits,
   type StepsCommand,
   type StepsResult,
 } from '../../../core/state-machine/tables/key-steps.ts';
@@ -31,14 +31,14 @@ import type { TableHistory } from '../../../core/state-machine/interfaces.ts';
 import { recordsWith } from '../../../core/state-machine/tables/table.ts';
 import type { Admission } from '../admission.ts';
 import { checkOwner, type CommandSubject } from '../allowed-commands.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { needFeature } from '../caught-up.ts';
-import { changeOrTime, type FollowedReplica } from '../change-or-time.ts';
-import { checkKey, checkKeyPrefix, checkKeyRoom, checkKeyValue } from './key-checks.ts';
+import { changeOrTimeout, type FollowedReplica } from '../change-or-timeout.ts';
+import { checkKey, checkKeyPrefix, checkKeyLimit, checkKeyValue } from './key-checks.ts';
 import { untilFresh } from '../fresh-state.ts';
 import { restoredPauseMs } from '../locks/locks-api.ts';
 import { retried, type RetriedWrites } from '../retried-writes.ts';
-import { seenRecords } from '../seen-records.ts';
+import { visibleRecords } from '../visible-records.ts';
 import { tableChange } from '../table-change.ts';
 import type { Caller, RegistryApi } from '../types.ts';
 
@@ -56,14 +56,14 @@ export interface StepsRequest {
   readonly steps: readonly KeyStep[];
 }
 
-export interface StepsAnswer extends StepsResult {
+export interface StepsResponse extends StepsResult {
   /** The revision of the write or read. */
   readonly revision: number;
 }
 
 /** Consul-style key operations, and the sessions that lock keys. */
 export interface KeysApi {
-  make(request: StepsRequest, caller: Caller): Promise<StepsAnswer>;
+  make(request: StepsRequest, caller: Caller): Promise<StepsResponse>;
   /** Resolves with its lease. */
   openSession(session: Omit<KeySession, 'leaseId'>, caller: Caller): Promise<number>;
   /** Undefined: there is no such session. */
@@ -93,7 +93,7 @@ export class ReplicatedKeysApi implements KeysApi {
     options.access.permit(sessionPermissions);
   }
 
-  async make({ namespace, steps }: StepsRequest, caller: Caller): Promise<StepsAnswer> {
+  async make({ namespace, steps }: StepsRequest, caller: Caller): Promise<StepsResponse> {
     checkSteps(steps);
     const { access, admission, replica } = this.#options;
     const { restored } = replica.state;
@@ -141,7 +141,7 @@ export class ReplicatedKeysApi implements KeysApi {
     command: StepsCommand,
     caller: Caller,
     { method, services }: CommandSubject,
-  ): Promise<StepsAnswer | undefined> {
+  ): Promise<StepsResponse | undefined> {
     const { access, replica } = this.#options;
     if (levelAllows(replica.state.featureLevel, 'atomic-consul-writes')) return undefined;
     if (!command.steps.some((step) => 'prefix' in step)) return undefined;
@@ -162,7 +162,7 @@ export class ReplicatedKeysApi implements KeysApi {
     const { failures } = await this.#write({ kind: 'open-session', ...session, leaseId }, caller, subject);
     if (failures.length === 0) return leaseId;
     throw new RollcallError('NOT_PROPOSED', 'the session ended while it was being created; open another one', {
-      retryAfterMs: apiBounds.overloadedRetryAfterMs,
+      retryAfterMs: apiLimits.overloadedRetryAfterMs,
     });
   }
 
@@ -189,10 +189,10 @@ export class ReplicatedKeysApi implements KeysApi {
     for (let ms = freedMsMax; keySessionIn(this.#table, leaseId) !== undefined; ) {
       if (ms <= 0) {
         const message = 'the session has ended, but its keys are not released yet; retry to wait for them';
-        throw new RollcallError('OUTCOME_UNKNOWN', message, { retryAfterMs: apiBounds.overloadedRetryAfterMs });
+        throw new RollcallError('OUTCOME_UNKNOWN', message, { retryAfterMs: apiLimits.overloadedRetryAfterMs });
       }
       const { revision } = replica.state.position;
-      await changeOrTime(replica, clock, { table: configTableName, scope: keySessionsScope, revision, ms, signal });
+      await changeOrTimeout(replica, clock, { table: configTableName, scope: keySessionsScope, revision, ms, signal });
       ms = endMs - clock.monotonicMs();
     }
   }
@@ -206,7 +206,7 @@ export class ReplicatedKeysApi implements KeysApi {
     if (replica.state.lease(leaseId)?.ended !== false) return false;
     if (access.enforcement !== 'on' || access.may(caller.actor, 'read', `${namespace}/*`, 'key')) return true;
     if ((replica.state.leaseOwner(leaseId) || anonymous) === caller.actor) return true;
-    const [readable] = seenRecords(access, caller, {
+    const [readable] = visibleRecords(access, caller, {
       namespace,
       prefix: '',
       kind: 'key',
@@ -227,10 +227,10 @@ export class ReplicatedKeysApi implements KeysApi {
     return keySessionIn(this.#table, leaseId);
   }
 
-  async #write(command: KeyCommand, caller: Caller, subject: CommandSubject): Promise<StepsAnswer> {
+  async #write(command: KeyCommand, caller: Caller, subject: CommandSubject): Promise<StepsResponse> {
     const { replica, writes } = this.#options;
     await needFeature(replica, 'key', 'key-sessions');
-    if (command.kind === 'steps') await checkKeyRoom(replica, command.namespace, writtenKeys(command.steps));
+    if (command.kind === 'steps') await checkKeyLimit(replica, command.namespace, writtenKeys(command.steps));
     const body = tableChange(configTableName, encodeKeyCommand(command), 'operations');
     const hasLargeResult = command.kind === 'steps' && returnsValues(command.steps);
     const written = await writes.execute({ body, caller, subject, hasLargeResult });
@@ -244,7 +244,7 @@ export function returnsValues(steps: readonly KeyStep[]): boolean {
 }
 
 function checkSteps(steps: readonly KeyStep[]): void {
-  const { stepsMax } = stepBounds;
+  const { stepsMax } = stepLimits;
   if (steps.length > stepsMax) throw invalidField('operations', `are ${steps.length}, at most ${stepsMax} are allowed`);
   for (const step of steps) {
     if ('prefix' in step) checkKeyPrefix('key', step.prefix);

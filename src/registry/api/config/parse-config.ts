@@ -1,6 +1,6 @@
 import { invalidField } from '../../../base/errors.ts';
-import { configBounds, type ConfigOperation } from '../../../core/state-machine/tables/config-table.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { configTableLimits, type ConfigOperation } from '../../../core/state-machine/tables/config-table.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { checkKey, checkKeyPrefix, checkKeyValue } from './key-checks.ts';
 import type {
   ConfigHistoryRequest,
@@ -38,14 +38,14 @@ export function parseListConfig(bytes: Uint8Array): ListConfigRequest {
   const { after_key: afterKey, namespace, page_size: pageSize, prefix } = values;
   checkKeyPrefix('prefix', prefix);
   checkKeyPrefix('after_key', afterKey);
-  checkRange('page_size', pageSize, 0, apiBounds.listPageSizeMax);
+  checkRange('page_size', pageSize, 0, apiLimits.listPageSizeMax);
   return {
     namespace: checkedNamespace('namespace', namespace),
     prefix,
     keysOnly: values.keys_only,
     consistency: consistencyOf(values.consistency),
     minRevision: values.min_revision,
-    pageSize: pageSize || apiBounds.listPageSizeMax,
+    pageSize: pageSize || apiLimits.listPageSizeMax,
     afterKey,
   };
 }
@@ -73,7 +73,7 @@ export function parseTxnConfig(bytes: Uint8Array): TxnConfigRequest {
   const values = decodeRequest(tables.TxnConfigRequest, bytes).values;
   const { compare, namespace, otherwise, then } = values;
   const count = compare.length + Math.max(then.length, otherwise.length);
-  const { operationsMax } = configBounds;
+  const { operationsMax } = configTableLimits;
   if (count > operationsMax) throw invalidField('then', `makes ${count} steps, at most ${operationsMax} are allowed`);
   return {
     namespace: checkedNamespace('namespace', namespace),

@@ -9,9 +9,9 @@ import {
   type TableReader,
   type TableRecord,
 } from '../../../core/state-machine/tables/table.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
-import { changeOrTime, type FollowedReplica } from '../change-or-time.ts';
-import { isOfAnother } from '../clusters.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { changeOrTimeout, type FollowedReplica } from '../change-or-timeout.ts';
+import { isForeignCluster } from '../clusters.ts';
 import { readHeader, untilFresh } from '../fresh-state.ts';
 import type { Caller, Header } from '../types.ts';
 
@@ -59,7 +59,7 @@ export interface TableBatch<Entry> {
 
 /** The interval of progress notifications on an idle watch. */
 const progressMs = 5_000;
-const { configWatchAgeMsMax, configWatchesMax, configWatchPartBytesMax } = apiBounds;
+const { configWatchAgeMsMax, configWatchesMax, configWatchPartBytesMax } = apiLimits;
 
 /** The watches of one table on this member. */
 export class TableWatchHub {
@@ -95,7 +95,7 @@ export class TableWatchHub {
       access?.check(method, caller, () => [target]);
       const isKnown =
         resumeRevision > 0 &&
-        !isOfAnother(replica, clusterId) &&
+        !isForeignCluster(replica, clusterId) &&
         resumeRevision <= replica.state.position.revision &&
         // The caller may not have seen everything before.
         resumeRevision >= (access?.withdrawnAt ?? 0);
@@ -190,7 +190,7 @@ class WatchedRecords<Entry> {
   async changeOrTime(signal: AbortSignal): Promise<boolean> {
     this.#waiting = new AbortController();
     const { scope, table } = this.#watched;
-    const unchangedTo = await changeOrTime(this.#parts.replica, this.#parts.clock, {
+    const unchangedTo = await changeOrTimeout(this.#parts.replica, this.#parts.clock, {
       table,
       scope,
       revision: this.revision,

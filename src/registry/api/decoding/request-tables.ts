@@ -1,11 +1,11 @@
 import { requestTables, Verb } from '../../../gen/request-tables.ts';
-import { accessBounds } from '../../../core/state-machine/tables/access-table.ts';
-import { configBounds } from '../../../core/state-machine/tables/config-table.ts';
-import { policyBounds } from '../../../core/state-machine/tables/policy-table.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { accessTableLimits } from '../../../core/state-machine/tables/access-table.ts';
+import { configTableLimits } from '../../../core/state-machine/tables/config-table.ts';
+import { policyTableLimits } from '../../../core/state-machine/tables/policy-table.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 
-const { filterEndpointsMax } = apiBounds;
-const { operationsMax } = configBounds;
+const { filterEndpointsMax } = apiLimits;
+const { operationsMax } = configTableLimits;
 
 /**
  * The wire format of all requests, with the maximum count of each repeated field and map. The limits stop a request
@@ -13,35 +13,35 @@ const { operationsMax } = configBounds;
  * messages; a missing limit fails to compile.
  */
 export const tables = requestTables({
-  BatchRegisterRequest: { items: apiBounds.batchItemsMax },
+  BatchRegisterRequest: { items: apiLimits.batchItemsMax },
   InstanceFilter: {
-    tags: apiBounds.filterTagsMax,
-    metadata: apiBounds.filterMetadataMax,
-    zones: apiBounds.filterZonesMax,
-    regions: apiBounds.filterRegionsMax,
-    statuses: apiBounds.filterStatusesMax,
-    ids: apiBounds.filterIdsMax,
+    tags: apiLimits.filterTagsMax,
+    metadata: apiLimits.filterMetadataMax,
+    zones: apiLimits.filterZonesMax,
+    regions: apiLimits.filterRegionsMax,
+    statuses: apiLimits.filterStatusesMax,
+    ids: apiLimits.filterIdsMax,
     addresses: filterEndpointsMax,
     ports: filterEndpointsMax,
     protocols: filterEndpointsMax,
-    except: apiBounds.filterExceptionsMax,
+    except: apiLimits.filterExceptionsMax,
   },
-  Fallback: { clusters: policyBounds.clustersMax },
-  HealthCheck: { headers: apiBounds.checkHeadersMax },
+  Fallback: { clusters: policyTableLimits.clustersMax },
+  HealthCheck: { headers: apiLimits.checkHeadersMax },
   InstanceSpec: {
-    endpoints: apiBounds.endpointsMax,
-    more_checks: apiBounds.moreChecksMax,
-    tags: apiBounds.tagsMax,
-    metadata: apiBounds.metadataPairsMax,
+    endpoints: apiLimits.endpointsMax,
+    more_checks: apiLimits.moreChecksMax,
+    tags: apiLimits.tagsMax,
+    metadata: apiLimits.metadataPairsMax,
   },
-  KeepAliveRequest: { lease_ids: apiBounds.leaseIdsMax },
-  MetadataCondition: { values: apiBounds.filterValuesMax },
-  ReportCallsRequest: { digests: apiBounds.mapDigestsPerReportMax },
-  Role: { rules: accessBounds.rulesMax, identities: accessBounds.identitiesMax },
-  Route: { shares: policyBounds.sharesMax },
+  KeepAliveRequest: { lease_ids: apiLimits.leaseIdsMax },
+  MetadataCondition: { values: apiLimits.filterValuesMax },
+  ReportCallsRequest: { digests: apiLimits.mapDigestsPerReportMax },
+  Role: { rules: accessTableLimits.rulesMax, identities: accessTableLimits.identitiesMax },
+  Route: { shares: policyTableLimits.sharesMax },
   Rule: { verbs: Verb.length },
-  ServiceTls: { names: policyBounds.tlsNamesMax },
-  SetRemoteRequest: { servers: policyBounds.serversMax },
-  SessionWrite: { operations: apiBounds.sessionOperationsMax },
+  ServiceTls: { names: policyTableLimits.tlsNamesMax },
+  SetRemoteRequest: { servers: policyTableLimits.serversMax },
+  SessionWrite: { operations: apiLimits.sessionOperationsMax },
   TxnConfigRequest: { compare: operationsMax, then: operationsMax, otherwise: operationsMax },
 });

@@ -3,7 +3,7 @@ import { assert, unreachable } from '../../../base/assert.ts';
 import { invalidField, RollcallError } from '../../../base/errors.ts';
 import { WireError, WireReader } from '../../../base/encoding/wire-reader.ts';
 import type { Uint64, WireType } from '../../../base/encoding/wire-writer.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import type { Decoded, FieldShape, MessageTable } from './message-table.ts';
 
 const wireNames: Readonly<Record<WireType, string>> = {
@@ -65,7 +65,7 @@ export function decodeStrictly<T extends MessageTable>(table: T, bytes: Uint8Arr
 
 /** Like `decodeStrictly`, but first checks the size of the request. */
 export function decodeRequest<T extends MessageTable>(table: T, bytes: Uint8Array): Decoded<T> {
-  const { requestBytesMax } = apiBounds;
+  const { requestBytesMax } = apiLimits;
   if (bytes.length <= requestBytesMax) return decodeStrictly(table, bytes);
   throw invalidField('request', `has ${bytes.length} bytes, at most ${requestBytesMax} are allowed`);
 }

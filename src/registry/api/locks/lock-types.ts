@@ -20,12 +20,12 @@ export interface ListLocksRequest extends Freshness {
   readonly afterName: string;
 }
 
-export interface LockAnswer {
+export interface LockResponse {
   readonly header: Header;
   readonly fence: number;
 }
 
-export interface UnlockAnswer {
+export interface UnlockResponse {
   readonly header: Header;
   readonly held: boolean;
 }
@@ -36,7 +36,7 @@ export interface ListedLock extends HeldLock {
   readonly waiting: number;
 }
 
-export interface LocksAnswer {
+export interface LocksResponse {
   readonly header: Header;
   readonly locks: readonly ListedLock[];
   readonly more: boolean;
@@ -48,7 +48,7 @@ export interface LocksApi {
    * @param ended Aborted with a RollcallError when the call ends early. The caller loses its place in the queue, unless
    * it is only being redirected to another member.
    */
-  lock(request: LockRequest, caller: Caller, ended: AbortSignal): Promise<LockAnswer>;
-  unlock(request: UnlockRequest, caller: Caller): Promise<UnlockAnswer>;
-  list(request: ListLocksRequest, caller: Caller): Promise<LocksAnswer>;
+  lock(request: LockRequest, caller: Caller, ended: AbortSignal): Promise<LockResponse>;
+  unlock(request: UnlockRequest, caller: Caller): Promise<UnlockResponse>;
+  list(request: ListLocksRequest, caller: Caller): Promise<LocksResponse>;
 }

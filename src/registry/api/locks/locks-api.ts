@@ -18,27 +18,27 @@ import {
   type LockResult,
   locksIn,
   lockTableName,
-  shareIn,
+  claimIn,
   waitersIn,
 } from '../../../core/state-machine/tables/lock-table.ts';
 import type { Admission } from '../admission.ts';
 import { checkOwner, writeAllowed } from '../allowed-commands.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
-import { changeOrTime, type FollowedReplica } from '../change-or-time.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { changeOrTimeout, type FollowedReplica } from '../change-or-timeout.ts';
 import { checkCaughtUp, needFeature } from '../caught-up.ts';
 import { readHeader, untilFresh, writeHeader } from '../fresh-state.ts';
 import type {
   ListedLock,
   ListLocksRequest,
-  LockAnswer,
+  LockResponse,
   LockRequest,
-  LocksAnswer,
+  LocksResponse,
   LocksApi,
-  UnlockAnswer,
+  UnlockResponse,
   UnlockRequest,
 } from './lock-types.ts';
 import { LockWaiters } from './lock-waiters.ts';
-import { seenRecords } from '../seen-records.ts';
+import { visibleRecords } from '../visible-records.ts';
 import { tableChange } from '../table-change.ts';
 import type { Caller } from '../types.ts';
 
@@ -88,7 +88,7 @@ export class ReplicatedLocksApi implements LocksApi {
     options.quotas?.add('lock_waiters', this.#waiters);
   }
 
-  async lock(request: LockRequest, caller: Caller, ended: AbortSignal): Promise<LockAnswer> {
+  async lock(request: LockRequest, caller: Caller, ended: AbortSignal): Promise<LockResponse> {
     const { access, clock, random, replica } = this.#options;
     const { leaseId, name, namespace, reason, waitMs } = request;
     const endMs = clock.monotonicMs() + (waitMs ?? Infinity);
@@ -116,7 +116,7 @@ export class ReplicatedLocksApi implements LocksApi {
     }
   }
 
-  async unlock({ leaseId, name, namespace }: UnlockRequest, caller: Caller): Promise<UnlockAnswer> {
+  async unlock({ leaseId, name, namespace }: UnlockRequest, caller: Caller): Promise<UnlockResponse> {
     const { access, replica } = this.#options;
     await needFeature(replica, 'name', 'configuration');
     await checkOwner(access, { replica, caller, method: 'Unlock' }, leaseId);
@@ -125,7 +125,7 @@ export class ReplicatedLocksApi implements LocksApi {
     return { header: writeHeader(replica, revision), held: outcome === 'released' };
   }
 
-  list(request: ListLocksRequest, caller: Caller): Promise<LocksAnswer> {
+  list(request: ListLocksRequest, caller: Caller): Promise<LocksResponse> {
     const { access, admission, replica } = this.#options;
     const { afterName, namespace, pageSize, prefix } = request;
     return admission.run('read', caller, async () => {
@@ -134,7 +134,7 @@ export class ReplicatedLocksApi implements LocksApi {
       const header = readHeader(replica, request.consistency);
       const locks: ListedLock[] = [];
       let bytes = 0;
-      const seen = seenRecords(access, caller, {
+      const seen = visibleRecords(access, caller, {
         namespace,
         prefix,
         kind: 'lock',
@@ -149,7 +149,7 @@ export class ReplicatedLocksApi implements LocksApi {
           waiting += 1;
         }
         bytes += [lock.holder, ...waiters].reduce((sum, owner) => sum + bytesOf(owner), lock.name.length);
-        if (locks.length === pageSize || bytes > apiBounds.pageBytesMax) return { header, locks, more: true };
+        if (locks.length === pageSize || bytes > apiLimits.pageBytesMax) return { header, locks, more: true };
         locks.push({ ...lock, waiters, waiting });
       }
       return { header, locks, more: false };
@@ -193,12 +193,12 @@ export class ReplicatedLocksApi implements LocksApi {
     for (let { revision } = place; ; revision = Math.max(revision, replica.state.position.revision)) {
       const ms = Math.max(0, Math.min(lookMs, endMs - clock.monotonicMs()));
       const change = { table: lockTableName, scope: leaseScope(leaseId), revision, ms, signal: ended };
-      await changeOrTime(replica, clock, change);
+      await changeOrTimeout(replica, clock, change);
       ended.throwIfAborted();
       replica.assertServing();
       // This member may not have applied the call itself yet.
       if (replica.state.position.revision >= place.revision) {
-        const share = shareIn(this.#table, leaseId, place);
+        const share = claimIn(this.#table, leaseId, place);
         if (share === undefined && replica.state.lease(leaseId)?.ended !== false) throw unknownLease(leaseId);
         if (share?.call !== call) throw replaced(place);
         if (share.isHeld) return lockIn(this.#table, place)?.fence ?? 0;
@@ -206,7 +206,7 @@ export class ReplicatedLocksApi implements LocksApi {
       if (clock.monotonicMs() >= endMs) throw this.#locked(place);
       if (replica.ageMs() > silentTimeouts * replica.electionTimeoutMs) {
         const message = 'this member has lost contact with the leader; repeat the call on another one';
-        throw new RollcallError('NO_LEADER', message, { retryAfterMs: apiBounds.overloadedRetryAfterMs });
+        throw new RollcallError('NO_LEADER', message, { retryAfterMs: apiLimits.overloadedRetryAfterMs });
       }
     }
   }

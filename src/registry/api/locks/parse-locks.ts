@@ -1,5 +1,5 @@
-import { lockBounds, type LockName } from '../../../core/state-machine/tables/lock-table.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { lockTableLimits, type LockName } from '../../../core/state-machine/tables/lock-table.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import {
   checkedNamespace,
   checkNotZero,
@@ -31,21 +31,21 @@ export function parseUnlock(bytes: Uint8Array): UnlockRequest {
 export function parseListLocks(bytes: Uint8Array): ListLocksRequest {
   const values = decodeRequest(tables.ListLocksRequest, bytes).values;
   const { after_name: afterName, namespace, page_size: pageSize, prefix } = values;
-  checkVisible('prefix', prefix, lockBounds.nameBytesMax);
-  checkVisible('after_name', afterName, lockBounds.nameBytesMax);
-  checkRange('page_size', pageSize, 0, apiBounds.listPageSizeMax);
+  checkVisible('prefix', prefix, lockTableLimits.nameBytesMax);
+  checkVisible('after_name', afterName, lockTableLimits.nameBytesMax);
+  checkRange('page_size', pageSize, 0, apiLimits.listPageSizeMax);
   return {
     namespace: checkedNamespace('namespace', namespace),
     prefix,
     consistency: consistencyOf(values.consistency),
     minRevision: values.min_revision,
-    pageSize: pageSize || apiBounds.listPageSizeMax,
+    pageSize: pageSize || apiLimits.listPageSizeMax,
     afterName,
   };
 }
 
 function nameOf({ name, namespace }: LockName): LockName {
   checkPresent('name', name);
-  checkVisible('name', name, lockBounds.nameBytesMax);
+  checkVisible('name', name, lockTableLimits.nameBytesMax);
   return { namespace: checkedNamespace('namespace', namespace), name };
 }

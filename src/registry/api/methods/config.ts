@@ -6,7 +6,7 @@ import {
   writeWatchConfigResponse,
 } from '../../../gen/responses.ts';
 import { type ConfigKey, isLock } from '../../../core/state-machine/tables/config-table.ts';
-import type { ConfigBatch, KeysAnswer } from '../config/config-types.ts';
+import type { ConfigBatch, KeysResponse } from '../config/config-types.ts';
 import {
   parseConfigHistory,
   parseDeleteConfig,
@@ -94,7 +94,7 @@ function toBatch({ header, kind, toRevision, entries, more }: ConfigBatch): Watc
   return { header, kind, toRevision, entries: entries.map(toEntry), more };
 }
 
-function toPage({ header, keys, more }: KeysAnswer): ListConfigResponse {
+function toPage({ header, keys, more }: KeysResponse): ListConfigResponse {
   return { header, entries: keys.map(toEntry), more };
 }
 

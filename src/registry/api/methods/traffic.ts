@@ -19,7 +19,7 @@ import {
   parseResolve,
   parseUndrain,
 } from '../traffic/parse-traffic.ts';
-import type { ExplainAnswer, ListRemotesAnswer, ResolveAnswer, ResolvedEndpoint } from '../traffic/traffic-types.ts';
+import type { ExplainResult, ListRemotesResult, ResolveResult, ResolvedEndpoint } from '../traffic/traffic-types.ts';
 import { guardedWriteErrors, readErrors, writeErrors } from './errors.ts';
 import type { Methods } from './method.ts';
 
@@ -127,7 +127,7 @@ function toResolved({
   registered,
   callable,
   place,
-}: ResolveAnswer): ResolveResponse {
+}: ResolveResult): ResolveResponse {
   return {
     header,
     endpoints: endpoints.map(encodeEndpoint),
@@ -155,7 +155,7 @@ function encodeEndpoint(endpoint: ResolvedEndpoint): Uint8Array {
   return encoded;
 }
 
-function toExplanation({ instances, drains, fallback, ...rest }: ExplainAnswer): ExplainResponse {
+function toExplanation({ instances, drains, fallback, ...rest }: ExplainResult): ExplainResponse {
   return {
     ...rest,
     instances: instances.map(({ view, ...report }) => ({ ...report, instance: view })),
@@ -174,7 +174,7 @@ function toPolicy({ policy, ...record }: PolicyRecord): TrafficPolicy {
   };
 }
 
-function toRemotes(result: ListRemotesAnswer): ListRemotesResponse {
+function toRemotes(result: ListRemotesResult): ListRemotesResponse {
   const remotes = result.remotes.map((remote) => ({
     ...remote,
     services: remote.services.map(({ namespace, service }) => `${namespace}/${service}`),

@@ -1,12 +1,12 @@
 import type { Registry } from '../../../core/state-machine/interfaces.ts';
 import type { ChangeEvent } from '../../../core/state-machine/types.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
-import type { ListChangesAnswer, ListChangesRequest } from '../types.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
+import type { ListChangesResponse, ListChangesRequest } from '../types.ts';
 
 /** Once a page has this many bytes, it ends at the next revision boundary. */
-const fullPageBytes = apiBounds.pageBytesMax / 2;
+const fullPageBytes = apiLimits.pageBytesMax / 2;
 /** The rest of `pageBytesMax` is for the header. */
-const changesBytesMax = apiBounds.pageBytesMax - 4 * 1024;
+const changesBytesMax = apiLimits.pageBytesMax - 4 * 1024;
 /** Overhead per change: numbers and length prefixes. */
 const changeHeadBytesMax = 96;
 /**
@@ -19,8 +19,8 @@ const placeUnit = 2 ** 43;
 export function readChanges(
   state: Registry,
   { namespace, service, id, beforeRevision, pageSize }: ListChangesRequest,
-): Omit<ListChangesAnswer, 'header'> {
-  const countMax = pageSize === 0 ? apiBounds.listPageSizeMax : pageSize;
+): Omit<ListChangesResponse, 'header'> {
+  const countMax = pageSize === 0 ? apiLimits.listPageSizeMax : pageSize;
   const start = startOf(beforeRevision === 0 ? state.position.revision + 1 : beforeRevision);
   const changes: ChangeEvent[] = [];
   let bytes = 0;
@@ -32,7 +32,7 @@ export function readChanges(
   let whole = { count: 0, revision: 0 };
   for (const event of state.latestChanges(namespace, service, start.before)) {
     if (event.revision !== revision) {
-      const isFull = changes.length >= countMax || bytes >= fullPageBytes || looked >= apiBounds.discoverScanViewsMax;
+      const isFull = changes.length >= countMax || bytes >= fullPageBytes || looked >= apiLimits.discoverScanViewsMax;
       if (isFull) return { changes, nextBeforeRevision: revision };
       whole = { count: changes.length, revision };
       ({ revision } = event);

@@ -1,7 +1,7 @@
 import { isIPv6 } from 'node:net';
 import { invalidField } from '../../../base/errors.ts';
 import { WireWriter } from '../../../base/encoding/wire-writer.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { checkAddress, checkNotEmpty } from '../../../base/limits/field-checks.ts';
 import type { Decoded } from '../decoding/message-table.ts';
 import { tables } from '../decoding/request-tables.ts';
@@ -22,7 +22,7 @@ const endpointShapes = endpointsShape.table.fields;
  */
 export function chosenSpec({ values, bytes }: SpecMessage, address: string | undefined): Uint8Array | undefined {
   const { endpoints, id } = values;
-  if (id === '') checkNotEmpty('instance.endpoints', endpoints.length, apiBounds.endpointsMax);
+  if (id === '') checkNotEmpty('instance.endpoints', endpoints.length, apiLimits.endpointsMax);
   const isWhole = endpoints.every((one) => Object.values(one.values).every((value) => value !== ''));
   const [first] = endpoints;
   if (first === undefined || (isWhole && id !== '')) return undefined;

@@ -3,14 +3,14 @@ import { sha256Head, sha256HeadWords } from '../../../base/encoding/sha256.ts';
 import type { ViewMatcher } from '../../../core/filter/types.ts';
 import type { Registry } from '../../../core/state-machine/interfaces.ts';
 import { nameOf } from '../../../core/watch/view-reader.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import type { DiscoverRequest } from '../types.ts';
 
 /**
  * The byte budget for views. The rest of `pageBytesMax` is for the header, the token, and two to four bytes of framing
  * per view; a view has at least 43 bytes.
  */
-const pageViewBytesMax = apiBounds.pageBytesMax - apiBounds.pageBytesMax / 16;
+const pageViewBytesMax = apiLimits.pageBytesMax - apiLimits.pageBytesMax / 16;
 const pageViewsMax = 2 ** 31 - 1;
 /** The batch size of a filtered scan. */
 const scanViewsMax = 256;
@@ -61,7 +61,7 @@ class Scan {
 
   /** 'full': the view was not examined. All bytes count, matching or not, because they also limit the work. */
   look(view: Uint8Array): 'full' | 'looked' {
-    if (this.found.length >= this.#countMax || this.#looked >= apiBounds.discoverScanViewsMax) return 'full';
+    if (this.found.length >= this.#countMax || this.#looked >= apiLimits.discoverScanViewsMax) return 'full';
     if (this.#bytes + view.length > pageViewBytesMax) return 'full';
     if (this.#matcher.matches(view)) this.found.push(view);
     this.last = view;

@@ -2,7 +2,7 @@ import { must } from '../../../base/assert.ts';
 import { invalidField } from '../../../base/errors.ts';
 import { isHeaderName, isHeaderValue, isMethod, isOwnHeader, isVisible } from '../../health/request-text.ts';
 import { targetProblem } from '../../../daemon/net/targets.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import {
   checkAddress,
   checkBytesMax,
@@ -70,7 +70,7 @@ function checkOne(values: CheckValues, endpoints: SpecValues['endpoints'], path:
       `is ${quoted(values.endpoint)}, must be one of ${known}, or empty for the first`,
     );
   }
-  checkRange(at('port'), values.port, 0, apiBounds.portMax);
+  checkRange(at('port'), values.port, 0, apiLimits.portMax);
   if (kind !== 'TTL') {
     const target = targetOf(endpoints, values);
     // A host check works with any port.
@@ -85,13 +85,13 @@ function checkOne(values: CheckValues, endpoints: SpecValues['endpoints'], path:
     if (!values.tls) throw invalidField(at('tls_name'), 'is set, but tls is not; set tls or leave it out');
     checkHostName(at('tls_name'), values.tls_name);
   }
-  checkBytesMax(at('grpc_service'), values.grpc_service, apiBounds.checkGrpcServiceBytesMax);
+  checkBytesMax(at('grpc_service'), values.grpc_service, apiLimits.checkGrpcServiceBytesMax);
   checkTimes(values, checkPath);
-  const { checkRemoveAfterMsMax, checkRemoveAfterMsMin } = apiBounds;
+  const { checkRemoveAfterMsMax, checkRemoveAfterMsMin } = apiLimits;
   if (values.remove_after_ms !== 0) {
     checkRange(at('remove_after_ms'), values.remove_after_ms, checkRemoveAfterMsMin, checkRemoveAfterMsMax);
   }
-  for (const field of ['rise', 'fall'] as const) checkRange(at(field), values[field], 0, apiBounds.checkCountMax);
+  for (const field of ['rise', 'fall'] as const) checkRange(at(field), values[field], 0, apiLimits.checkCountMax);
 }
 
 interface Target {
@@ -118,7 +118,7 @@ function checkTarget({ address, place, port }: Target, path: string): void {
 
 /** Validates the parts of the HTTP request, so that none can inject a line break. */
 function checkRequest({ body, headers, method, path }: CheckValues, at: (field: keyof CheckValues) => string): void {
-  const { checkBodyBytesMax, checkHeadersBytesMax, checkMethodBytesMax } = apiBounds;
+  const { checkBodyBytesMax, checkHeadersBytesMax, checkMethodBytesMax } = apiLimits;
   checkPath(at('path'), path);
   checkBytesMax(at('method'), method, checkMethodBytesMax);
   if (!isMethod(method)) {
@@ -138,7 +138,7 @@ function checkRequest({ body, headers, method, path }: CheckValues, at: (field: 
 function checkHeader({ name, value }: CheckValues['headers'][number]['values'], path: string): void {
   const namePath = joinPath(path, 'name');
   checkPresent(namePath, name);
-  checkBytesMax(namePath, name, apiBounds.checkHeaderNameBytesMax);
+  checkBytesMax(namePath, name, apiLimits.checkHeaderNameBytesMax);
   if (isOwnHeader(name)) {
     const instead = name.toLowerCase() === 'host' ? 'use the field host of the check' : 'leave it out';
     throw invalidField(namePath, `is ${quoted(name)}, which members set themselves; ${instead}`);
@@ -147,7 +147,7 @@ function checkHeader({ name, value }: CheckValues['headers'][number]['values'], 
     throw invalidField(namePath, `is ${quoted(name)}, must be the name of an HTTP header, such as X-Token`);
   }
   const valuePath = joinPath(path, 'value');
-  checkBytesMax(valuePath, value, apiBounds.checkHeaderValueBytesMax);
+  checkBytesMax(valuePath, value, apiLimits.checkHeaderValueBytesMax);
   if (!isHeaderValue(value)) {
     throw invalidField(valuePath, `is ${quoted(value)}, must consist of printable ASCII characters and spaces`);
   }
@@ -155,18 +155,18 @@ function checkHeader({ name, value }: CheckValues['headers'][number]['values'], 
 
 /** The path becomes part of a request line. */
 function checkPath(field: string, path: string): void {
-  checkBytesMax(field, path, apiBounds.checkPathBytesMax);
+  checkBytesMax(field, path, apiLimits.checkPathBytesMax);
   if (path === '' || (path.startsWith('/') && isVisible(path))) return;
   throw invalidField(field, `is ${quoted(path)}, must be "/" and printable ASCII characters without spaces`);
 }
 
 function checkTimes({ interval_ms: intervalMs, timeout_ms: timeoutMs }: CheckValues, path: string): void {
-  const { checkIntervalMsMin, checkIntervalMsMax, checkTimeoutMsMin, checkTimeoutMsMax } = apiBounds;
+  const { checkIntervalMsMin, checkIntervalMsMax, checkTimeoutMsMin, checkTimeoutMsMax } = apiLimits;
   if (intervalMs !== 0) checkRange(joinPath(path, 'interval_ms'), intervalMs, checkIntervalMsMin, checkIntervalMsMax);
   if (timeoutMs === 0) return;
   const timeoutPath = joinPath(path, 'timeout_ms');
   checkRange(timeoutPath, timeoutMs, checkTimeoutMsMin, checkTimeoutMsMax);
-  const effectiveMs = intervalMs || apiBounds.checkIntervalMsDefault;
+  const effectiveMs = intervalMs || apiLimits.checkIntervalMsDefault;
   if (timeoutMs <= effectiveMs) return;
   throw invalidField(timeoutPath, `is ${timeoutMs}, must be at most the interval of ${effectiveMs}`);
 }

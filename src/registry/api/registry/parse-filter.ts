@@ -2,7 +2,7 @@ import { invalidField } from '../../../base/errors.ts';
 import { compileFilter, matchAll } from '../../../core/filter/compile-filter.ts';
 import type { InstanceFilter, InstanceStatus, MetadataCondition, ViewMatcher } from '../../../core/filter/types.ts';
 import { parseVersionRange } from '../../../core/filter/version-range.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { checkBytesMax, checkPresent, checkRange } from '../../../base/limits/field-checks.ts';
 import type { Decoded } from '../decoding/message-table.ts';
 import type { tables } from '../decoding/request-tables.ts';
@@ -26,8 +26,8 @@ const unsupported = 'conditions that this member does not support; leave them ou
 export function checkedFilter(filter: FilterMessage | undefined, path: string): ViewMatcher {
   if (filter === undefined) return matchAll;
   const { values, bytes, unknownFields } = filter;
-  if (bytes.length > apiBounds.filterBytesMax) {
-    throw invalidField(path, `has ${bytes.length} bytes, at most ${apiBounds.filterBytesMax} are allowed`);
+  if (bytes.length > apiLimits.filterBytesMax) {
+    throw invalidField(path, `has ${bytes.length} bytes, at most ${apiLimits.filterBytesMax} are allowed`);
   }
   const exceptions = values.except.map((exception, i) =>
     checkedException(exception, `${joinPath(path, 'except')}[${i}]`),
@@ -46,16 +46,16 @@ function checkedException({ values, bytes, unknownFields }: ExceptionMessage, pa
 }
 
 function checkedConditions(values: ExceptionMessage['values'], path: string): Omit<InstanceFilter, 'except'> {
-  checkTexts(joinPath(path, 'tags'), values.tags, apiBounds.tagBytesMax);
-  checkTexts(joinPath(path, 'zones'), values.zones, apiBounds.localityBytesMax);
-  checkTexts(joinPath(path, 'regions'), values.regions, apiBounds.localityBytesMax);
+  checkTexts(joinPath(path, 'tags'), values.tags, apiLimits.tagBytesMax);
+  checkTexts(joinPath(path, 'zones'), values.zones, apiLimits.localityBytesMax);
+  checkTexts(joinPath(path, 'regions'), values.regions, apiLimits.localityBytesMax);
   checkVersionRange(joinPath(path, 'version_range'), values.version_range);
-  checkTexts(joinPath(path, 'ids'), values.ids, apiBounds.idBytesMax);
-  checkTexts(joinPath(path, 'addresses'), values.addresses, apiBounds.hostNameBytesMax);
+  checkTexts(joinPath(path, 'ids'), values.ids, apiLimits.idBytesMax);
+  checkTexts(joinPath(path, 'addresses'), values.addresses, apiLimits.hostNameBytesMax);
   for (const [i, port] of values.ports.entries()) {
-    checkRange(`${joinPath(path, 'ports')}[${i}]`, port, 1, apiBounds.portMax);
+    checkRange(`${joinPath(path, 'ports')}[${i}]`, port, 1, apiLimits.portMax);
   }
-  checkTexts(joinPath(path, 'protocols'), values.protocols, apiBounds.protocolBytesMax);
+  checkTexts(joinPath(path, 'protocols'), values.protocols, apiLimits.protocolBytesMax);
   return {
     tags: values.tags,
     metadata: values.metadata.map((condition, i) => checkedCondition(`${joinPath(path, 'metadata')}[${i}]`, condition)),
@@ -80,7 +80,7 @@ function checkTexts(path: string, texts: readonly string[], bytesMax: number): v
 }
 
 function checkVersionRange(path: string, text: string): void {
-  checkBytesMax(path, text, apiBounds.versionRangeBytesMax);
+  checkBytesMax(path, text, apiLimits.versionRangeBytesMax);
   if (text === '') return;
   const outcome = parseVersionRange(text);
   if (outcome.kind === 'problem') throw invalidField(path, outcome.problem);
@@ -89,9 +89,9 @@ function checkVersionRange(path: string, text: string): void {
 function checkedCondition(path: string, { values: fields }: ConditionMessage): MetadataCondition {
   const { key, operator, values } = fields;
   checkPresent(joinPath(path, 'key'), key);
-  checkBytesMax(joinPath(path, 'key'), key, apiBounds.metadataKeyBytesMax);
+  checkBytesMax(joinPath(path, 'key'), key, apiLimits.metadataKeyBytesMax);
   for (const [i, value] of values.entries()) {
-    checkBytesMax(`${joinPath(path, 'values')}[${i}]`, value, apiBounds.metadataBytesMax);
+    checkBytesMax(`${joinPath(path, 'values')}[${i}]`, value, apiLimits.metadataBytesMax);
   }
   const refuseValues = (allowed: string): never => {
     throw invalidField(joinPath(path, 'values'), `has ${values.length} elements, must have ${allowed}`);
@@ -101,7 +101,7 @@ function checkedCondition(path: string, { values: fields }: ConditionMessage): M
       if (values.length !== 1) refuseValues('1 with EQUALS');
       return { key, operator: 'equals', values };
     case 2:
-      if (values.length === 0) refuseValues(`1 to ${apiBounds.filterValuesMax} with IN`);
+      if (values.length === 0) refuseValues(`1 to ${apiLimits.filterValuesMax} with IN`);
       return { key, operator: 'in', values };
     case 3:
       if (values.length > 0) refuseValues('none with EXISTS');

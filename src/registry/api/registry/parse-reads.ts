@@ -1,7 +1,7 @@
 import { must } from '../../../base/assert.ts';
 import { invalidField } from '../../../base/errors.ts';
 import type { Uint64 } from '../../../base/encoding/wire-writer.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import {
   checkBytesMax,
   checkClusterId,
@@ -40,7 +40,7 @@ export function parseDiscover(bytes: Uint8Array): DiscoverRequest {
   const { values } = decodeRequest(tables.DiscoverRequest, bytes);
   const namespace = checkedNamespace('namespace', values.namespace);
   checkService('service', values.service);
-  checkBytesMax('page_token', values.page_token, apiBounds.pageTokenBytesMax);
+  checkBytesMax('page_token', values.page_token, apiLimits.pageTokenBytesMax);
   return {
     namespace,
     service: values.service,
@@ -65,8 +65,8 @@ export function parseListNamespaces(bytes: Uint8Array): ListNamespacesRequest {
 /** The fields shared by ListServices and ListNamespaces, whose names have the same syntax. */
 function checkedListing(values: Decoded<typeof tables.ListNamespacesRequest>['values']): ListNamespacesRequest {
   checkServicePrefix('prefix', values.prefix);
-  checkRange('page_size', values.page_size, 0, apiBounds.listPageSizeMax);
-  checkBytesMax('page_token', values.page_token, apiBounds.pageTokenBytesMax);
+  checkRange('page_size', values.page_size, 0, apiLimits.listPageSizeMax);
+  checkBytesMax('page_token', values.page_token, apiLimits.pageTokenBytesMax);
   return {
     prefix: values.prefix,
     consistency: consistencyOf(values.consistency),
@@ -81,7 +81,7 @@ export function parseListChanges(bytes: Uint8Array): ListChangesRequest {
   const namespace = checkedNamespace('namespace', values.namespace);
   checkService('service', values.service);
   if (values.id !== '') checkInstanceId('id', values.id);
-  checkRange('page_size', values.page_size, 0, apiBounds.listPageSizeMax);
+  checkRange('page_size', values.page_size, 0, apiLimits.listPageSizeMax);
   return {
     namespace,
     service: values.service,
@@ -135,8 +135,8 @@ function checkedCreate(values: CreateMessage['values'], path: string): WatchCrea
   }
   if (cluster !== '' && fallback)
     throw invalidField(joinPath(path, 'fallback'), 'is set together with cluster, set only one of them');
-  if (progressIntervalMs > 0 && progressIntervalMs < apiBounds.progressIntervalMsMin) {
-    const allowed = `0 (never) or at least ${apiBounds.progressIntervalMsMin}`;
+  if (progressIntervalMs > 0 && progressIntervalMs < apiLimits.progressIntervalMsMin) {
+    const allowed = `0 (never) or at least ${apiLimits.progressIntervalMsMin}`;
     throw invalidField(joinPath(path, 'progress_interval_ms'), `is ${progressIntervalMs}, must be ${allowed}`);
   }
   return {

@@ -1,7 +1,7 @@
 import { must } from '../../../base/assert.ts';
 import { invalidField } from '../../../base/errors.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import {
   checkAddress,
   checkBytesMax,
@@ -46,22 +46,22 @@ export function checkSpec(bytes: Uint8Array, path = 'instance', rules: SpecRules
 export function checkedSpec(spec: SpecMessage | undefined, path: string, rules: SpecRules = {}): CheckedSpec {
   if (spec === undefined) throw invalidField(path, 'is required');
   const { values, bytes, unknownFields } = spec;
-  if (bytes.length > apiBounds.specBytesMax) {
-    throw invalidField(path, `has ${bytes.length} bytes, at most ${apiBounds.specBytesMax} are allowed`);
+  if (bytes.length > apiLimits.specBytesMax) {
+    throw invalidField(path, `has ${bytes.length} bytes, at most ${apiLimits.specBytesMax} are allowed`);
   }
   const name = checkedName(values, path);
   checkEndpoints(spec, joinPath(path, 'endpoints'), rules);
-  checkBytesMax(joinPath(path, 'version'), values.version, apiBounds.versionBytesMax);
-  checkRange(joinPath(path, 'weight'), values.weight ?? 0, 0, apiBounds.weightMax);
+  checkBytesMax(joinPath(path, 'version'), values.version, apiLimits.versionBytesMax);
+  checkRange(joinPath(path, 'weight'), values.weight ?? 0, 0, apiLimits.weightMax);
   checkTags(values.tags, joinPath(path, 'tags'));
   checkMetadata(values.metadata, joinPath(path, 'metadata'));
   if (values.locality !== undefined) {
     const { region, zone } = values.locality.values;
-    checkBytesMax(joinPath(path, 'locality.region'), region, apiBounds.localityBytesMax);
-    checkBytesMax(joinPath(path, 'locality.zone'), zone, apiBounds.localityBytesMax);
+    checkBytesMax(joinPath(path, 'locality.region'), region, apiLimits.localityBytesMax);
+    checkBytesMax(joinPath(path, 'locality.zone'), zone, apiLimits.localityBytesMax);
   }
   checkHealthChecks(values, path);
-  checkBytesMax(joinPath(path, 'consul'), values.consul, apiBounds.consulBytesMax);
+  checkBytesMax(joinPath(path, 'consul'), values.consul, apiLimits.consulBytesMax);
   return { name, bytes: withSortedMetadata(bytes, values.metadata), unknownFields };
 }
 
@@ -97,13 +97,13 @@ export function checkedName(
 function checkEndpoints(spec: SpecMessage, path: string, rules: SpecRules): void {
   const { consul, endpoints } = spec.values;
   const { isPortless = consul !== '' } = rules;
-  checkNotEmpty(path, endpoints.length, apiBounds.endpointsMax);
+  checkNotEmpty(path, endpoints.length, apiLimits.endpointsMax);
   for (const [i, { values }] of endpoints.entries()) {
     const at = `${path}[${i}]`;
     checkEndpointName(joinPath(at, 'name'), values.name);
     checkProtocol(joinPath(at, 'protocol'), values.protocol);
     checkAddress(joinPath(at, 'address'), values.address);
-    checkRange(joinPath(at, 'port'), values.port, isPortless && i === 0 ? 0 : 1, apiBounds.portMax);
+    checkRange(joinPath(at, 'port'), values.port, isPortless && i === 0 ? 0 : 1, apiLimits.portMax);
   }
   const repeated = repeatedAt(endpoints.map(({ values }) => values.name));
   if (repeated === -1) return;
@@ -116,8 +116,8 @@ function checkTags(tags: readonly string[], path: string): void {
   // Builds no path for a valid tag: that would take most of the time of a large batch.
   for (let i = 0; i < tags.length; i++) {
     const tag = tags[i] as string;
-    if (tag === '') throw invalidField(`${path}[${i}]`, `is empty, must have 1 to ${apiBounds.tagBytesMax} bytes`);
-    if (tag.length * 3 > apiBounds.tagBytesMax) checkBytesMax(`${path}[${i}]`, tag, apiBounds.tagBytesMax);
+    if (tag === '') throw invalidField(`${path}[${i}]`, `is empty, must have 1 to ${apiLimits.tagBytesMax} bytes`);
+    if (tag.length * 3 > apiLimits.tagBytesMax) checkBytesMax(`${path}[${i}]`, tag, apiLimits.tagBytesMax);
   }
   const repeated = repeatedAt(tags);
   if (repeated !== -1) {
@@ -137,15 +137,15 @@ function checkMetadata(metadata: ReadonlyMap<string, string>, path: string): voi
   let i = 0;
   for (const [key, value] of metadata) {
     if (key === '') {
-      throw invalidField(`${path}[${i}].key`, `is empty, must have 1 to ${apiBounds.metadataKeyBytesMax} bytes`);
+      throw invalidField(`${path}[${i}].key`, `is empty, must have 1 to ${apiLimits.metadataKeyBytesMax} bytes`);
     }
-    if (key.length * 3 > apiBounds.metadataKeyBytesMax) {
-      checkBytesMax(`${path}[${i}].key`, key, apiBounds.metadataKeyBytesMax);
+    if (key.length * 3 > apiLimits.metadataKeyBytesMax) {
+      checkBytesMax(`${path}[${i}].key`, key, apiLimits.metadataKeyBytesMax);
     }
     bytes += Buffer.byteLength(key, 'utf8') + Buffer.byteLength(value, 'utf8');
     i++;
   }
-  if (bytes > apiBounds.metadataBytesMax) {
-    throw invalidField(path, `keys and values have ${bytes} bytes, at most ${apiBounds.metadataBytesMax} are allowed`);
+  if (bytes > apiLimits.metadataBytesMax) {
+    throw invalidField(path, `keys and values have ${bytes} bytes, at most ${apiLimits.metadataBytesMax} are allowed`);
   }
 }

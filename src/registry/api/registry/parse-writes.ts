@@ -1,6 +1,6 @@
 import { invalidField } from '../../../base/errors.ts';
 import type { Lifetime } from '../../../core/state-machine/types.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { chosenSpec } from './choose-spec.ts';
 import {
   checkNotEmpty,
@@ -57,7 +57,7 @@ function specsOf(
 /** All or nothing: one invalid item rejects the whole batch. */
 export function parseBatchRegister(bytes: Uint8Array): BatchRegisterRequest {
   const { values } = decodeRequest(tables.BatchRegisterRequest, bytes);
-  checkNotEmpty('items', values.items.length, apiBounds.batchItemsMax);
+  checkNotEmpty('items', values.items.length, apiLimits.batchItemsMax);
   const lifetime = checkedLifetime(values);
   const names = new UniqueNames();
   const items = values.items.map((item, i) => {
@@ -160,7 +160,7 @@ export interface KeepAliveRequest {
 /** Throws RollcallError INVALID_FIELD or MALFORMED_MESSAGE and nothing else, whatever the bytes are. */
 export function parseKeepAlive(bytes: Uint8Array): KeepAliveRequest {
   const { lease_ids: leaseIds, cluster_id: clusterId } = decodeRequest(tables.KeepAliveRequest, bytes).values;
-  checkNotEmpty('lease_ids', leaseIds.length, apiBounds.leaseIdsMax);
+  checkNotEmpty('lease_ids', leaseIds.length, apiLimits.leaseIdsMax);
   for (const [i, leaseId] of leaseIds.entries()) checkNotZero(`lease_ids[${i}]`, leaseId);
   checkClusterId('cluster_id', clusterId);
   return { leaseIds, clusterId };

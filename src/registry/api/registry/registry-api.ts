@@ -5,54 +5,54 @@ import { levelAllows } from '../../../base/feature-levels.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { NamespaceSummary } from '../../../core/state-machine/interfaces.ts';
 import type { CommandBody, CommandResult } from '../../../core/state-machine/types.ts';
-import { watchBounds } from '../../../core/watch/watch-bounds.ts';
+import { watchHubLimits } from '../../../core/watch/watch-limits.ts';
 import type { WatchSink } from '../../../core/watch/types.ts';
 import type { WatchHub } from '../../../core/watch/watch-hub.ts';
 import type { Access } from '../../auth/access.ts';
 import type { Admission } from '../admission.ts';
 import { checkOwner, methodOf, serviceTarget, writeAllowed } from '../allowed-commands.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { readChanges } from './changes-page.ts';
 import { viewRedactor } from '../check-headers.ts';
-import { isOfAnother } from '../clusters.ts';
+import { isForeignCluster } from '../clusters.ts';
 import { filterHash, readPage } from './discover-page.ts';
 import { needFeature } from '../caught-up.ts';
 import { readHeader, untilFresh, writeHeader } from '../fresh-state.ts';
 import { decodePageToken, encodePageToken } from './page-token.ts';
 import type {
-  BatchRegisterAnswer,
+  BatchRegisterResponse,
   BatchRegisterRequest,
   Caller,
-  DeregisterAnswer,
+  DeregisterResponse,
   DeregisterRequest,
-  DiscoverAnswer,
+  DiscoverResponse,
   DiscoverRequest,
-  GetLeaseAnswer,
+  GetLeaseResponse,
   GetLeaseRequest,
-  GrantLeaseAnswer,
+  GrantLeaseResponse,
   GrantLeaseRequest,
-  ListChangesAnswer,
+  ListChangesResponse,
   ListChangesRequest,
-  ListNamespacesAnswer,
+  ListNamespacesResponse,
   ListNamespacesRequest,
-  ListServicesAnswer,
+  ListServicesResponse,
   ListServicesRequest,
-  RegisterAnswer,
+  RegisterResponse,
   RegisterRequest,
   RegistryApi,
-  RenewAnswer,
+  RenewResponse,
   RenewLeaseRequest,
-  RevokeLeaseAnswer,
+  RevokeLeaseResponse,
   RevokeLeaseRequest,
   SessionCall,
   SessionOpenRequest,
   SessionSink,
   SetStatusRequest,
-  UpdateAnswer,
+  UpdateResponse,
   UpdateRequest,
   WatchSession,
 } from '../types.ts';
-import { WatchRooms } from './watch-rooms.ts';
+import { WatchLimiter } from './watch-limiter.ts';
 import { HubWatchSession, type WatchSessionOptions } from './watch-session.ts';
 
 /** Opens the streams of sessions. Throws RollcallError OVERLOADED if there are too many. */
@@ -89,7 +89,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
   readonly #onRenewal: RegistryApiOptions['onRenewal'];
   readonly #sessions: SessionOpener;
   readonly #access: Access | undefined;
-  readonly #rooms: WatchRooms;
+  readonly #rooms: WatchLimiter;
 
   constructor(options: RegistryApiOptions) {
     this.#replica = options.replica;
@@ -99,10 +99,10 @@ export class ReplicatedRegistryApi implements RegistryApi {
     this.#onRenewal = options.onRenewal;
     this.#sessions = options.sessions;
     this.#access = options.access;
-    this.#rooms = new WatchRooms(options.watchesPerConnectionMax ?? watchBounds.watchesPerStreamMax);
+    this.#rooms = new WatchLimiter(options.watchesPerConnectionMax ?? watchHubLimits.watchesPerStreamMax);
   }
 
-  async register(request: RegisterRequest, caller: Caller): Promise<RegisterAnswer> {
+  async register(request: RegisterRequest, caller: Caller): Promise<RegisterResponse> {
     const { spec, asked, lifetime, ifAbsent, ifIncarnation, requestId } = request;
     const registration = { name: spec.name, spec: spec.bytes, lifetime, ifAbsent, ifIncarnation };
     if (asked !== undefined && levelAllows(this.#replica.state.featureLevel, 'register-chosen')) {
@@ -119,13 +119,13 @@ export class ReplicatedRegistryApi implements RegistryApi {
     return this.#registered(result, asked === undefined ? undefined : spec.bytes);
   }
 
-  #registered(result: ResultOf<'registered' | 'registered-chosen'>, chosen: Uint8Array | undefined): RegisterAnswer {
+  #registered(result: ResultOf<'registered' | 'registered-chosen'>, chosen: Uint8Array | undefined): RegisterResponse {
     const { incarnation, leaseId, ttlMs, replaced } = result;
     const answer = { header: writeHeader(this.#replica, result.revision), incarnation, leaseId, ttlMs, replaced };
     return chosen === undefined ? answer : { ...answer, chosen };
   }
 
-  async batchRegister(request: BatchRegisterRequest, caller: Caller): Promise<BatchRegisterAnswer> {
+  async batchRegister(request: BatchRegisterRequest, caller: Caller): Promise<BatchRegisterResponse> {
     const { items, lifetime, requestId } = request;
     const body: CommandBody = {
       kind: 'batch-register',
@@ -139,7 +139,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
     return { header: writeHeader(this.#replica, result.revision), leaseId, ttlMs, results };
   }
 
-  async update(request: UpdateRequest, caller: Caller): Promise<UpdateAnswer> {
+  async update(request: UpdateRequest, caller: Caller): Promise<UpdateResponse> {
     const { spec, incarnation, ifModifyRevision: modifyRevision } = request;
     const update = { name: spec.name, spec: spec.bytes, incarnation };
     if (modifyRevision !== 0) await needFeature(this.#replica, 'if_modify_revision', 'update-condition');
@@ -149,27 +149,27 @@ export class ReplicatedRegistryApi implements RegistryApi {
     return { header: writeHeader(this.#replica, result.revision), changed: result.changed };
   }
 
-  async setStatus(request: SetStatusRequest, caller: Caller): Promise<UpdateAnswer> {
+  async setStatus(request: SetStatusRequest, caller: Caller): Promise<UpdateResponse> {
     const { name, status, incarnation, requestId } = request;
     await needFeature(this.#replica, 'status', 'set-status');
     const result = await this.#write('updated', { kind: 'set-status', name, incarnation, status }, caller, requestId);
     return { header: writeHeader(this.#replica, result.revision), changed: result.changed };
   }
 
-  async deregister(request: DeregisterRequest, caller: Caller): Promise<DeregisterAnswer> {
+  async deregister(request: DeregisterRequest, caller: Caller): Promise<DeregisterResponse> {
     const { name, incarnation, requestId, reason } = request;
     const body: CommandBody = { kind: 'deregister', name, incarnation };
     const result = await this.#write('deregistered', body, caller, requestId, reason);
     return { header: writeHeader(this.#replica, result.revision), existed: result.existed };
   }
 
-  async grantLease(request: GrantLeaseRequest, caller: Caller): Promise<GrantLeaseAnswer> {
+  async grantLease(request: GrantLeaseRequest, caller: Caller): Promise<GrantLeaseResponse> {
     const body: CommandBody = { kind: 'grant-lease', ttlMs: request.ttlMs };
     const result = await this.#write('lease-granted', body, caller, request.requestId);
     return { header: writeHeader(this.#replica, result.revision), leaseId: result.leaseId, ttlMs: result.ttlMs };
   }
 
-  async revokeLease(request: RevokeLeaseRequest, caller: Caller): Promise<RevokeLeaseAnswer> {
+  async revokeLease(request: RevokeLeaseRequest, caller: Caller): Promise<RevokeLeaseResponse> {
     const { leaseId, requestId, reason } = request;
     const body: CommandBody = { kind: 'revoke-lease', leaseId };
     const result = await this.#write('lease-ended', body, caller, requestId, reason);
@@ -181,10 +181,10 @@ export class ReplicatedRegistryApi implements RegistryApi {
   }
 
   isOfAnother(clusterId: string): boolean {
-    return isOfAnother(this.#replica, clusterId);
+    return isForeignCluster(this.#replica, clusterId);
   }
 
-  renew(leaseIds: readonly number[], caller: Caller): Promise<readonly RenewAnswer[]> {
+  renew(leaseIds: readonly number[], caller: Caller): Promise<readonly RenewResponse[]> {
     return this.#admission.run('renewal', caller, async () => {
       this.#onRenewal?.(caller, leaseIds[0] ?? 0);
       if (this.#access === undefined || this.#access.enforcement === 'off') return this.#replica.renew(leaseIds);
@@ -193,7 +193,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
   }
 
   /** For the caller, the leases of others do not exist. */
-  async #renewOwn(access: Access, leaseIds: readonly number[], caller: Caller): Promise<readonly RenewAnswer[]> {
+  async #renewOwn(access: Access, leaseIds: readonly number[], caller: Caller): Promise<readonly RenewResponse[]> {
     access.check('KeepAlive', caller);
     // Another member may have granted one a moment ago.
     if (leaseIds.some((id) => this.#replica.state.lease(id) === undefined)) await this.#replica.readBarrier();
@@ -213,12 +213,12 @@ export class ReplicatedRegistryApi implements RegistryApi {
       'NO_LEADER',
       `no leader confirmed the renewal of lease ${leaseId} in time; it may still be alive: try again`,
       {
-        retryAfterMs: apiBounds.overloadedRetryAfterMs,
+        retryAfterMs: apiLimits.overloadedRetryAfterMs,
       },
     );
   }
 
-  getLease(request: GetLeaseRequest, caller: Caller): Promise<GetLeaseAnswer> {
+  getLease(request: GetLeaseRequest, caller: Caller): Promise<GetLeaseResponse> {
     const { consistency, leaseId } = request;
     return this.#admission.run('read', caller, async () => {
       await untilFresh(this.#replica, request);
@@ -236,7 +236,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
     });
   }
 
-  discover(request: DiscoverRequest, caller: Caller): Promise<DiscoverAnswer> {
+  discover(request: DiscoverRequest, caller: Caller): Promise<DiscoverResponse> {
     return this.#admission.run('read', caller, async () => {
       const { namespace, service, pageToken, matcher } = request;
       const query = { kind: 'discover', namespace, name: service, filter: filterHash(matcher) } as const;
@@ -253,7 +253,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
     });
   }
 
-  listServices(request: ListServicesRequest, caller: Caller): Promise<ListServicesAnswer> {
+  listServices(request: ListServicesRequest, caller: Caller): Promise<ListServicesResponse> {
     return this.#admission.run('read', caller, async () => {
       const { namespace, prefix, pageSize, pageToken } = request;
       const query = { kind: 'list-services', namespace, name: prefix, filter: '' } as const;
@@ -271,7 +271,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
     });
   }
 
-  listNamespaces(request: ListNamespacesRequest, caller: Caller): Promise<ListNamespacesAnswer> {
+  listNamespaces(request: ListNamespacesRequest, caller: Caller): Promise<ListNamespacesResponse> {
     return this.#admission.run('read', caller, async () => {
       const { prefix, pageSize, pageToken } = request;
       const query = { kind: 'list-namespaces', namespace: '', name: prefix, filter: '' } as const;
@@ -300,7 +300,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
     return seen === 0 ? [] : [{ namespace, services: seen }];
   }
 
-  listChanges(request: ListChangesRequest, caller: Caller): Promise<ListChangesAnswer> {
+  listChanges(request: ListChangesRequest, caller: Caller): Promise<ListChangesResponse> {
     return this.#admission.run('read', caller, async () => {
       await untilFresh(this.#replica, request);
       this.#access?.check('ListChanges', caller, () => [serviceTarget(request)]);
@@ -355,7 +355,7 @@ function leaseOf(body: CommandBody): number | undefined {
 }
 
 function countMaxOf(pageSize: number): number {
-  return pageSize === 0 ? apiBounds.listPageSizeMax : pageSize;
+  return pageSize === 0 ? apiLimits.listPageSizeMax : pageSize;
 }
 
 function unknownLease(leaseId: number): RollcallError {

@@ -4,7 +4,7 @@ import { type Uint64, WireWriter } from '../../../base/encoding/wire-writer.ts';
 import { encodeBody, encodeHead, joined, writePut } from '../../../core/watch/batch-encoder.ts';
 import type { WatchSink } from '../../../core/watch/types.ts';
 import { modifyRevisionOf } from '../../../core/watch/view-reader.ts';
-import type { ClusterView, Elsewhere } from '../traffic/cluster-view.ts';
+import type { ClusterView, RemoteClusterService } from '../traffic/cluster-view.ts';
 import type { RemoteRequest } from '../traffic/remote-types.ts';
 import type { WatchCreateRequest } from '../types.ts';
 
@@ -137,12 +137,16 @@ export class RemoteWatches {
 }
 
 /** Throws if this member has no instances of that cluster to return. */
-export function assertKnown({ cluster, instances, problem }: Elsewhere): void {
+export function assertKnown({ cluster, instances, problem }: RemoteClusterService): void {
   if (instances !== undefined) return;
   throw new RollcallError('REMOTE_UNAVAILABLE', `cluster ${cluster}: ${problem}`, { retryAfterMs: 1_000 });
 }
 
-function segmentsOf(sources: readonly Elsewhere[], { matcher }: WatchCreateRequest, atLeast: number): Uint8Array[] {
+function segmentsOf(
+  sources: readonly RemoteClusterService[],
+  { matcher }: WatchCreateRequest,
+  atLeast: number,
+): Uint8Array[] {
   const segments: Uint8Array[] = [];
   writer.reset();
   for (const [rank, { cluster, gateway, instances, isStale }] of sources.entries()) {

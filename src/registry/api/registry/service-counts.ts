@@ -26,18 +26,18 @@ export interface ServiceCountsOptions {
   readonly replica: Replica;
   readonly access: Access;
   readonly clock: Clock;
-  /** Default `serviceCountBounds`. */
-  readonly bounds?: ServiceCountBounds;
+  /** Default `serviceCountLimits`. */
+  readonly bounds?: ServiceCountLimits;
 }
 
-export interface ServiceCountBounds {
+export interface ServiceCountLimits {
   /** How long a service without instances is still reported, so that its alert does not resolve unnoticed. */
   readonly goneMsMax: number;
   /** The maximum number of such empty services. */
   readonly goneMax: number;
 }
 
-export const serviceCountBounds: ServiceCountBounds = { goneMsMax: 7 * 86_400_000, goneMax: 10_000 };
+export const serviceCountLimits: ServiceCountLimits = { goneMsMax: 7 * 86_400_000, goneMax: 10_000 };
 
 /** Changes within this window cause one notification. */
 const gatherMs = 200;
@@ -59,7 +59,7 @@ const failingMsMax = 3_600_000;
 /** Counts the instances of all services, including recently emptied ones. Only changed services are recounted. */
 export class ServiceCounts {
   readonly #options: ServiceCountsOptions;
-  readonly #limits: ServiceCountBounds;
+  readonly #limits: ServiceCountLimits;
   /** By `namespace/service`, as last counted. */
   #present: ReadonlyMap<string, Counted> = new Map();
   /** Services without instances; the first is forgotten first. */
@@ -74,7 +74,7 @@ export class ServiceCounts {
 
   constructor(options: ServiceCountsOptions) {
     this.#options = options;
-    this.#limits = options.bounds ?? serviceCountBounds;
+    this.#limits = options.bounds ?? serviceCountLimits;
     options.replica.onReplaced(() => {
       this.#isStateNew = true;
       this.#changed();

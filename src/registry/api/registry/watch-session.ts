@@ -6,19 +6,19 @@ import { unknownAgeMs } from '../../../core/replica/serving/freshness.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { WatchSink, WatchStream } from '../../../core/watch/types.ts';
 import type { WatchHub } from '../../../core/watch/watch-hub.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { redactedResponse } from '../check-headers.ts';
 import type { ClusterView } from '../traffic/cluster-view.ts';
-import { isOfAnother } from '../clusters.ts';
+import { isForeignCluster } from '../clusters.ts';
 import { type RemoteWatchParts, RemoteWatches } from './remote-watches.ts';
 import type { Caller, WatchCreateRequest, WatchSession } from '../types.ts';
-import type { RoomHolder, WatchRooms } from './watch-rooms.ts';
+import type { WatchHolder, WatchLimiter } from './watch-limiter.ts';
 
 export interface WatchSessionOptions {
   readonly replica: Replica;
   readonly hub: WatchHub;
   readonly sink: WatchSink;
-  readonly rooms: WatchRooms;
+  readonly rooms: WatchLimiter;
   /** All streams of one connection share one limit. */
   readonly caller: Caller;
   /** Undefined: everybody may watch everything. */
@@ -28,10 +28,10 @@ export interface WatchSessionOptions {
 }
 
 /** The watches of one client stream. Each waits until the state is fresh enough, then opens in the hub. */
-export class HubWatchSession implements WatchSession, RoomHolder, WatchSink {
+export class HubWatchSession implements WatchSession, WatchHolder, WatchSink {
   readonly #replica: Replica;
   readonly #hub: WatchHub;
-  readonly #rooms: WatchRooms;
+  readonly #rooms: WatchLimiter;
   readonly #caller: Caller;
   readonly #access: Access | undefined;
   readonly #stream: WatchStream;
@@ -84,13 +84,13 @@ export class HubWatchSession implements WatchSession, RoomHolder, WatchSink {
     // The hub can queue twice as many end messages: for rejected watches, and for those open or being opened.
     if (this.#stream.endings >= max) {
       const message = `this stream has ${max} ended watches that you have not read; read them before you create more`;
-      throw new RollcallError('OVERLOADED', message, { retryAfterMs: apiBounds.overloadedRetryAfterMs });
+      throw new RollcallError('OVERLOADED', message, { retryAfterMs: apiLimits.overloadedRetryAfterMs });
     }
     if (!this.#rooms.hasRoom(this.#caller.origin)) {
       const message = `this connection already has ${max} watches, the maximum; use another connection`;
       this.#stream.fail(
         watchId,
-        new RollcallError('OVERLOADED', message, { retryAfterMs: apiBounds.overloadedRetryAfterMs }),
+        new RollcallError('OVERLOADED', message, { retryAfterMs: apiLimits.overloadedRetryAfterMs }),
       );
       return;
     }
@@ -140,7 +140,7 @@ export class HubWatchSession implements WatchSession, RoomHolder, WatchSink {
     const { watchId } = request;
     if (this.#isRemote(request)) return this.#openRemote(request);
     // A revision of another cluster means nothing here, whether it is higher or lower.
-    const isForeign = isOfAnother(this.#replica, request.clusterId);
+    const isForeign = isForeignCluster(this.#replica, request.clusterId);
     // A watch that resumes from before a permission was revoked may have missed changes.
     const isDated = request.resumeRevision < (this.#access?.withdrawnAt ?? 0);
     const replaces = request.resumeRevision > 0 && (isForeign || isDated);

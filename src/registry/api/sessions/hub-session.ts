@@ -7,9 +7,9 @@ import type { Replica } from '../../../core/replica/types.ts';
 import type { SessionInfo } from '../../../core/state-machine/interfaces.ts';
 import type { CommandBody, CommandResult, LostInstance, SessionChange } from '../../../core/state-machine/types.ts';
 import { checkOwner, executeAllowed } from '../allowed-commands.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
-import { isOfAnother } from '../clusters.ts';
-import { refusal } from '../refusal.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { isForeignCluster } from '../clusters.ts';
+import { rejectionError } from '../rejection.ts';
 import { resultsOf, toOperations } from './session-operations.ts';
 import type { RenewalStatus, SessionRenewals } from './session-renewals.ts';
 import type { SessionSlots } from './session-slots.ts';
@@ -69,7 +69,7 @@ export class HubSession implements SessionCall {
   }
 
   get full(): boolean {
-    if (this.#writes.length >= apiBounds.sessionWritesQueuedMax) return true;
+    if (this.#writes.length >= apiLimits.sessionWritesQueuedMax) return true;
     return this.#writes.length > 0 && this.#options.slots.full;
   }
 
@@ -84,9 +84,9 @@ export class HubSession implements SessionCall {
         this.#take(message);
         return;
       case 'ping':
-        if (this.#pings.length >= apiBounds.sessionPingsQueuedMax) {
+        if (this.#pings.length >= apiLimits.sessionPingsQueuedMax) {
           const tooMany = `${this.#pings.length} pings have no answer yet; wait for some before you send more`;
-          this.#end(new RollcallError('OVERLOADED', tooMany, { retryAfterMs: apiBounds.overloadedRetryAfterMs }));
+          this.#end(new RollcallError('OVERLOADED', tooMany, { retryAfterMs: apiLimits.overloadedRetryAfterMs }));
           return;
         }
         this.#pings.push(message.pingId);
@@ -148,14 +148,14 @@ export class HubSession implements SessionCall {
   async #open(request: SessionOpenRequest): Promise<void> {
     const { sessionId, ttlMs, requestId, attachment, clusterId } = request;
     // Ids count from 1 in every cluster: here the id may belong to a session of another client.
-    if (sessionId !== 0 && isOfAnother(this.#options.replica, clusterId)) {
+    if (sessionId !== 0 && isForeignCluster(this.#options.replica, clusterId)) {
       this.#end(ended(sessionId, 'unknown'));
       return;
     }
     const body: CommandBody =
       sessionId === 0 ? { kind: 'open-session', ttlMs } : { kind: 'attach-session', sessionId, attachment };
     // Attaching ends the stream on the current member at once, so first make sure that this one can serve.
-    const isBehind = sessionId !== 0 && this.#options.replica.ageMs() > apiBounds.sessionStateAgeMsMax;
+    const isBehind = sessionId !== 0 && this.#options.replica.ageMs() > apiLimits.sessionStateAgeMsMax;
     if (isBehind && !(await this.#caughtUp())) return;
     if (sessionId !== 0 && !(await this.#isOwn(sessionId))) return;
     const result = await this.#execute(body, requestId);
@@ -314,7 +314,7 @@ export class HubSession implements SessionCall {
       if (body.kind === 'close-session' && result.reason === 'UNKNOWN_SESSION') {
         return { kind: 'lease-ended', revision: result.revision, existed: false, instances: 0, remaining: 0 };
       }
-      return refusal(body, result);
+      return rejectionError(body, result);
     } catch (error) {
       if (error instanceof RollcallError) return error;
       throw error;

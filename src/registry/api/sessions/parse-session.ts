@@ -1,6 +1,6 @@
 import { must } from '../../../base/assert.ts';
 import { invalidField } from '../../../base/errors.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import {
   checkNotEmpty,
   checkNotZero,
@@ -58,7 +58,7 @@ function checkedOpen(values: OpenMessage['values']): SessionOpenRequest {
 
 function checkedWrite(values: WriteMessage['values']): SessionMessage {
   checkNotZero('write.sequence', values.sequence);
-  checkNotEmpty('write.operations', values.operations.length, apiBounds.sessionOperationsMax);
+  checkNotEmpty('write.operations', values.operations.length, apiLimits.sessionOperationsMax);
   const names = new UniqueNames();
   const operations = values.operations.map((operation, i) => {
     const path = `write.operations[${i}]`;

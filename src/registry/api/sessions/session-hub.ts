@@ -5,7 +5,7 @@ import type { Random } from '../../../base/random.ts';
 import { quotaKeyOf, Quotas, type SharedQuota } from '../../../base/limits/shared-quota.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { SessionChange } from '../../../core/state-machine/types.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { HubSession } from './hub-session.ts';
 import type { LeaseHolder } from '../traffic/map-types.ts';
 import { SessionRenewals } from './session-renewals.ts';
@@ -42,7 +42,7 @@ export class SessionHub {
 
   constructor(options: SessionHubOptions) {
     this.#options = options;
-    const { replica, clock, quotas = new Quotas(), streamsMax = apiBounds.sessionStreamsMax } = options;
+    const { replica, clock, quotas = new Quotas(), streamsMax = apiLimits.sessionStreamsMax } = options;
     this.#streams = quotas.create('session_streams', streamsMax);
     this.#renewals = new SessionRenewals(replica, clock);
     replica.onApplied(({ sessions }) => this.#notify(sessions));
@@ -92,7 +92,7 @@ export class SessionHub {
 
   #full(): RollcallError {
     const message = `this member already has ${this.#streams.limit} session streams, the maximum; use another member`;
-    return new RollcallError('OVERLOADED', message, { retryAfterMs: apiBounds.overloadedRetryAfterMs });
+    return new RollcallError('OVERLOADED', message, { retryAfterMs: apiLimits.overloadedRetryAfterMs });
   }
 
   #notify(changes: readonly SessionChange[]): void {

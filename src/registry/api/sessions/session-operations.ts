@@ -1,6 +1,6 @@
 import { assertEqual, must, unreachable } from '../../../base/assert.ts';
 import type { SessionOperation, SessionOutcome } from '../../../core/state-machine/types.ts';
-import { printedName } from '../refusal.ts';
+import { printedName } from '../rejection.ts';
 import type { CheckedOperation, SessionResult } from '../types.ts';
 
 /** Converts operations to their form in the command. */

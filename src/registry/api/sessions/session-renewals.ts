@@ -2,7 +2,7 @@ import { assert } from '../../../base/assert.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { RollcallError } from '../../../base/errors.ts';
 import type { RenewResult, Replica } from '../../../core/replica/types.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 
 export type RenewalStatus = RenewResult['status'];
 
@@ -36,9 +36,9 @@ export class SessionRenewals {
     this.#scheduled = false;
     const asked = [...this.#asked];
     this.#asked = new Map();
-    for (let at = 0; at < asked.length; at += apiBounds.sessionRenewalsMax) {
+    for (let at = 0; at < asked.length; at += apiLimits.sessionRenewalsMax) {
       // Only rejects for a broken invariant, which ends the process.
-      void this.#renew(asked.slice(at, at + apiBounds.sessionRenewalsMax));
+      void this.#renew(asked.slice(at, at + apiLimits.sessionRenewalsMax));
     }
   }
 

@@ -1,6 +1,6 @@
 import { assert } from '../../../base/assert.ts';
 import { RollcallError } from '../../../base/errors.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 
 interface Waiter {
   readonly settle: (isTurn: boolean) => void;
@@ -20,8 +20,8 @@ export class SessionSlots {
   #bytes = 0;
 
   constructor(
-    inFlightMax: number = apiBounds.sessionWritesInFlightMax,
-    bytesMax: number = apiBounds.sessionBytesQueuedMax,
+    inFlightMax: number = apiLimits.sessionWritesInFlightMax,
+    bytesMax: number = apiLimits.sessionBytesQueuedMax,
   ) {
     this.#inFlightMax = inFlightMax;
     this.#bytesMax = bytesMax;

@@ -2,14 +2,14 @@ import type { Clock } from '../../../base/clock.ts';
 import { peerMessage } from '../../../base/encoding/peer-message.ts';
 import { fields, flag, listOf, text, varint } from '../../../base/encoding/record-shape.ts';
 import type { Replica } from '../../../core/replica/types.ts';
-import { askAll } from './ask-all.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { requestAll } from './request-all.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import type { LocalCallers } from './local-callers.ts';
-import type { GetMapAnswer, MapArrow } from './map-types.ts';
+import type { GetMapResponse, MapEdge } from './map-types.ts';
 
-type Arrows = Pick<GetMapAnswer, 'arrows' | 'truncated'>;
+type Arrows = Pick<GetMapResponse, 'arrows' | 'truncated'>;
 
-const arrow = fields<MapArrow>({
+const arrow = fields<MapEdge>({
   caller: text,
   identity: text,
   target: text,
@@ -24,7 +24,7 @@ const arrow = fields<MapArrow>({
 /** The peer request for the edges from and to a service; '' requests all edges. */
 const messages = {
   question: peerMessage('question for the map', text),
-  answer: peerMessage('map', fields<Arrows>({ arrows: listOf(arrow, apiBounds.mapArrowsMax), truncated: flag })),
+  answer: peerMessage('map', fields<Arrows>({ arrows: listOf(arrow, apiLimits.mapArrowsMax), truncated: flag })),
 };
 
 /** How long a member caches its own edges. */
@@ -32,12 +32,12 @@ const keptMs = 1_000;
 /** Overhead per edge: numbers and length prefixes. */
 const arrowHeadBytesMax = 72;
 /** The rest of a page is for the header, and the list of unresponsive members. */
-const arrowsBytesMax = apiBounds.pageBytesMax - 16 * 1024;
+const arrowsBytesMax = apiLimits.pageBytesMax - 16 * 1024;
 
 /** The service call graph, merged from each member's view of its own clients. */
 export class CallMap {
   readonly #replica: Replica;
-  #own: { readonly atMs: number; readonly arrows: readonly MapArrow[] } | undefined;
+  #own: { readonly atMs: number; readonly arrows: readonly MapEdge[] } | undefined;
 
   constructor(replica: Replica, callers: Pick<LocalCallers, 'arrows'>, clock: Clock) {
     this.#replica = replica;
@@ -54,8 +54,8 @@ export class CallMap {
   }
 
   /** @param sees Whether the caller may read a service. */
-  async read(name: string, sees: (target: string) => boolean): Promise<Omit<GetMapAnswer, 'header'>> {
-    const answers = await askAll(this.#replica, 'map', messages, name);
+  async read(name: string, sees: (target: string) => boolean): Promise<Omit<GetMapResponse, 'header'>> {
+    const answers = await requestAll(this.#replica, 'map', messages, name);
     const all = merged(answers.flatMap(({ answer }) => answer?.arrows ?? []));
     const { arrows, truncated } = fitting(
       all.filter(({ caller, target }) => sees(target) && (!caller || sees(caller))),
@@ -69,13 +69,13 @@ export class CallMap {
 }
 
 /** Callers without a name come last. */
-function keyOf({ caller, identity, target }: MapArrow): string {
+function keyOf({ caller, identity, target }: MapEdge): string {
   return `${caller || `~${identity}`} ${target}`;
 }
 
 /** Merges the edges with the same caller and service. */
-function merged(arrows: Iterable<MapArrow>): MapArrow[] {
-  const byKey = new Map<string, MapArrow>();
+function merged(arrows: Iterable<MapEdge>): MapEdge[] {
+  const byKey = new Map<string, MapEdge>();
   for (const next of arrows) {
     const key = keyOf(next);
     const known = byKey.get(key);
@@ -84,7 +84,7 @@ function merged(arrows: Iterable<MapArrow>): MapArrow[] {
   return [...byKey.values()];
 }
 
-function sum(a: MapArrow, b: MapArrow): MapArrow {
+function sum(a: MapEdge, b: MapEdge): MapEdge {
   // Clients may report any numbers, and the sums must still be encoded.
   const both = (name: 'callsPerMinute' | 'errorsPerMinute'): number =>
     Math.min(a[name] + b[name], Number.MAX_SAFE_INTEGER);
@@ -101,14 +101,14 @@ function sum(a: MapArrow, b: MapArrow): MapArrow {
 }
 
 /** Truncates to one response, keeping the edges with the most errors and calls. */
-function fitting(arrows: readonly MapArrow[]): Arrows {
+function fitting(arrows: readonly MapEdge[]): Arrows {
   const sorted = arrows.toSorted(
     (a, b) => b.errorsPerMinute - a.errorsPerMinute || b.callsPerMinute - a.callsPerMinute,
   );
   let bytes = 0;
   const count = sorted.findIndex(({ caller, identity, target }, i) => {
     bytes += arrowHeadBytesMax + caller.length + target.length + Buffer.byteLength(identity);
-    return bytes > arrowsBytesMax || i === apiBounds.mapArrowsMax;
+    return bytes > arrowsBytesMax || i === apiLimits.mapArrowsMax;
   });
   return count < 0 ? { arrows, truncated: false } : { arrows: sorted.slice(0, count), truncated: true };
 }

@@ -3,7 +3,7 @@ import { syncKey } from '../../../base/instances/copy-marks.ts';
 import { WireReader } from '../../../base/encoding/wire-reader.ts';
 import {
   metaOf,
-  placeOf,
+  versionAndZoneOf,
   routeMarkOf,
   specOf,
   statusOf,
@@ -52,7 +52,7 @@ export function candidateOf(view: Uint8Array, wanted: WantedEndpoint): Candidate
     else reader.skip();
   }
   if (endpoint === undefined) return undefined;
-  const { version, zone } = placeOf(spec);
+  const { version, zone } = versionAndZoneOf(spec);
   const condition = storedConditionOf(view);
   const failure = condition?.failure ?? 0;
   const drained = condition?.drain !== undefined;

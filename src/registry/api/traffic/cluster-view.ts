@@ -3,7 +3,7 @@ import type { Identity } from '../../auth/identity.ts';
 import { callableSet } from '../../../base/instances/choose-instances.ts';
 import type { Clock, Timer } from '../../../base/clock.ts';
 import { invalidField, RollcallError } from '../../../base/errors.ts';
-import { countCallable, type Place, Recovery, withFallback } from '../../../base/instances/fallback.ts';
+import { countCallable, type RemoteSet, Recovery, withFallback } from '../../../base/instances/fallback.ts';
 import { quotaKeyOf } from '../../../base/limits/shared-quota.ts';
 import { unknownAgeMs } from '../../../core/replica/serving/freshness.ts';
 import type { Replica } from '../../../core/replica/types.ts';
@@ -15,18 +15,18 @@ import {
   policyTableName,
 } from '../../../core/state-machine/tables/policy-table.ts';
 import { serviceTarget } from '../allowed-commands.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { type Candidate, candidateOf } from './candidate.ts';
 import type { RemoteInstances, RemoteReport, RemoteRequest, RemoteService, RemoteSource } from './remote-types.ts';
 import { keyOf, type ServiceSet } from './service-sets.ts';
-import type { ServiceQuestion, ServiceView } from './service-view.ts';
+import type { ServiceViewQuery, ServiceView } from './service-view.ts';
 
-export interface PlacedQuestion extends ServiceQuestion, RemoteRequest {
+export interface ClusterQuery extends ServiceViewQuery, RemoteRequest {
   /** Another cluster, or this one by its name and without a fallback. Default: this one, with its fallback. */
   readonly cluster?: string;
 }
 
-type PlacedService = Pick<PlacedQuestion, 'cluster' | keyof RemoteRequest>;
+type PlacedService = Pick<ClusterQuery, 'cluster' | keyof RemoteRequest>;
 
 export interface ClusterViewOptions {
   readonly view: Pick<ServiceView, 'follow' | 'read'>;
@@ -39,7 +39,7 @@ export interface ClusterViewOptions {
 }
 
 /** A remote cluster that contributes to a result. */
-export type Elsewhere = RemoteService & { readonly cluster: string };
+export type RemoteClusterService = RemoteService & { readonly cluster: string };
 
 /** The cached result of a query with a fallback, and its inputs. */
 interface Mixed {
@@ -95,7 +95,7 @@ export class ClusterView {
   }
 
   /** Like `read`, but checks the caller's permission locally, since remote clusters see only this member. */
-  of(question: PlacedQuestion, caller: Identity): ServiceSet {
+  of(question: ClusterQuery, caller: Identity): ServiceSet {
     const { access, replica } = this.#options;
     replica.assertServing();
     access?.check('Resolve', caller, () => [serviceTarget(question)]);
@@ -104,7 +104,7 @@ export class ClusterView {
   }
 
   /** Ids and zones of remote instances are prefixed with their cluster. Instances behind a gateway are omitted. */
-  read(question: PlacedQuestion): ServiceSet {
+  read(question: ClusterQuery): ServiceSet {
     const { cluster = '' } = question;
     if (!this.isOwn(cluster)) return this.#setOf(this.elsewhere(cluster, question), question);
     const own = this.#options.view.read(question);
@@ -113,17 +113,17 @@ export class ClusterView {
   }
 
   /** Throws INVALID_FIELD if no cluster has this name. */
-  elsewhere(cluster: string, name: RemoteRequest): Elsewhere {
+  elsewhere(cluster: string, name: RemoteRequest): RemoteClusterService {
     const remote = this.#options.remotes.read(cluster, name);
     if (remote !== undefined) return { ...remote, cluster };
     throw invalidField('cluster', `is ${cluster}, which this cluster does not know; see \`rollcall remote list\``);
   }
 
   /** The remote clusters of a query, in order. A fallback skips those that it cannot watch. */
-  sources(question: PlacedService): Elsewhere[] {
+  sources(question: PlacedService): RemoteClusterService[] {
     const { cluster = '' } = question;
     if (cluster !== '') return this.isOwn(cluster) ? [] : [this.elsewhere(cluster, question)];
-    return this.#namedFor(question).flatMap((each) => unlessRefused(() => this.elsewhere(each, question)));
+    return this.#namedFor(question).flatMap((each) => unlessRejected(() => this.elsewhere(each, question)));
   }
 
   #namedFor(question: PlacedService): readonly string[] {
@@ -139,12 +139,12 @@ export class ClusterView {
   }
 
   /** Whether there is nothing to call only because another cluster has not responded yet. */
-  isPending(question: PlacedQuestion): boolean {
+  isPending(question: ClusterQuery): boolean {
     return this.sources(question).some(({ isPending }) => isPending) && this.read(question).set.instances.length === 0;
   }
 
   /** Resolves when `isPending` is over, which takes a few seconds at most. */
-  async known(question: PlacedQuestion): Promise<void> {
+  async known(question: ClusterQuery): Promise<void> {
     while (this.isPending(question)) {
       await new Promise<void>((resolve) => {
         const stop = this.follow(question, () => {
@@ -159,7 +159,7 @@ export class ClusterView {
    * Calls the reader at least once if the result may have changed; then unsubscribe and follow again. Returns the
    * function that unsubscribes.
    */
-  follow(question: PlacedQuestion, reader: () => void): () => void {
+  follow(question: ClusterQuery, reader: () => void): () => void {
     const { clock, view } = this.#options;
     const stopOthers = this.followElsewhere(question, reader);
     if (!this.isOwn(question.cluster ?? '')) return stopOthers;
@@ -178,7 +178,7 @@ export class ClusterView {
     const { clock, remotes, replica } = this.#options;
     const listener = (): void => reader();
     const named = this.#namedFor(question);
-    const stops = named.flatMap((cluster) => unlessRefused(() => remotes.listen(cluster, question, listener)));
+    const stops = named.flatMap((cluster) => unlessRejected(() => remotes.listen(cluster, question, listener)));
     // No event signals the first leader contact, or new capacity for a rejected service.
     const isStarting = replica.ageMs() === unknownAgeMs;
     const mustPoll = isStarting || stops.length < named.length;
@@ -191,7 +191,7 @@ export class ClusterView {
     };
   }
 
-  #setOf({ cluster, gateway, instances }: Elsewhere, question: PlacedQuestion): ServiceSet {
+  #setOf({ cluster, gateway, instances }: RemoteClusterService, question: ClusterQuery): ServiceSet {
     if (instances === undefined) return none;
     const sets = this.#remoteSets.get(instances) ?? new Map<string, ServiceSet>();
     const key = `${gateway} ${keyOf(question)}`;
@@ -207,25 +207,25 @@ export class ClusterView {
     const counts = { registered: all.length, callable: countCallable(set), revision: instances.revision };
     const made = { ...(gateway === '' ? { set, all } : none), ...counts };
     // Callers control the queries, so the cache must be limited.
-    if (sets.size >= apiBounds.remoteSetsMax) sets.clear();
+    if (sets.size >= apiLimits.remoteSetsMax) sets.clear();
     this.#remoteSets.set(instances, sets.set(key, made));
     return made;
   }
 
-  #mix(own: ServiceSet, { atLeast }: FallbackPolicy, question: PlacedQuestion): ServiceSet {
+  #mix(own: ServiceSet, { atLeast }: FallbackPolicy, question: ClusterQuery): ServiceSet {
     const key = keyOf(question);
     const mixed = this.#mixed.get(key) ?? { recovery: new Recovery(), inputs: [], set: own };
     this.#mixed.delete(key);
     this.#mixed.set(key, mixed);
     const [oldest = key] = this.#mixed.keys();
-    if (this.#mixed.size > apiBounds.decodedSetsMax) this.#mixed.delete(oldest);
+    if (this.#mixed.size > apiLimits.decodedSetsMax) this.#mixed.delete(oldest);
     const nowMs = stepMs * Math.floor(this.#options.clock.monotonicMs() / stepMs);
     const counted = mixed.recovery.count(own.callable, atLeast, nowMs);
     const direct = this.sources(question).filter(({ gateway }) => gateway === '');
     const sets = direct.map((source) => ({ ...source, ...this.#setOf(source, question) }));
     const inputs = [own, atLeast, counted, ...sets.flatMap(({ isStale, set }) => [set, isStale])];
     if (inputs.length === mixed.inputs.length && inputs.every((each, i) => each === mixed.inputs[i])) return mixed.set;
-    const set = withFallback(own.set, sets satisfies Place<Candidate>[], { atLeast, counted });
+    const set = withFallback(own.set, sets satisfies RemoteSet<Candidate>[], { atLeast, counted });
     mixed.inputs = inputs;
     mixed.set = { ...own, set, all: [...own.all, ...set.instances.filter(({ cluster }) => cluster !== undefined)] };
     return mixed.set;
@@ -233,7 +233,7 @@ export class ClusterView {
 }
 
 /** The result as a list, which is empty after a RollcallError. */
-export function unlessRefused<T>(make: () => T): T[] {
+export function unlessRejected<T>(make: () => T): T[] {
   try {
     return [make()];
   } catch (error) {

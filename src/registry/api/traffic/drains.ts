@@ -12,9 +12,9 @@ import {
   encodeDrainCommand,
 } from '../../../core/state-machine/tables/drain-table.ts';
 import type { Registry, ServiceName } from '../../../core/state-machine/interfaces.ts';
-import { placeOf, specOf } from '../../../core/state-machine/codecs/view-codec.ts';
+import { versionAndZoneOf, specOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import { executeFor, serviceTarget, writeAllowed } from '../allowed-commands.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { checkCaughtUp, needFeature } from '../caught-up.ts';
 import { hasNewName, underscore } from '../needed-feature.ts';
 import { tableChange } from '../table-change.ts';
@@ -69,7 +69,7 @@ export function countCovered(state: Registry, { namespace, service }: ServiceNam
   const { kind, value } = selector;
   if (kind === 'id') return state.view(namespace, service, value) === undefined ? 0 : 1;
   const { views } = state.views(namespace, service, '', Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
-  return kind === 'all' ? views.length : views.filter((view) => placeOf(specOf(view))[kind] === value).length;
+  return kind === 'all' ? views.length : views.filter((view) => versionAndZoneOf(specOf(view))[kind] === value).length;
 }
 
 function checkRoom(state: Registry, { namespace, selector, service }: DrainRequest): void {
@@ -77,8 +77,8 @@ function checkRoom(state: Registry, { namespace, selector, service }: DrainReque
     const isSame = drain.selector.kind === selector.kind && drain.selector.value === selector.value;
     return !isSame || drain.namespace !== namespace || drain.service !== service;
   });
-  if (others.length < apiBounds.drainsMax) return;
-  const problem = `would exceed the limit of ${apiBounds.drainsMax} drains per cluster`;
+  if (others.length < apiLimits.drainsMax) return;
+  const problem = `would exceed the limit of ${apiLimits.drainsMax} drains per cluster`;
   throw invalidField('selector', `${problem}; end some first`);
 }
 

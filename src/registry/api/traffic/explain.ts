@@ -1,23 +1,23 @@
 import type { Replica } from '../../../core/replica/types.ts';
 import {
   type ExplainedLease,
-  explainAnswer,
-  explainQuestion,
-  type ExplainQuestion,
+  explainPeerResponse,
+  explainPeerRequest,
+  type ExplainPeerRequest,
 } from '../../health/explain-messages.ts';
 import type { ChecksReport } from '../../health/types.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import { isCallable, metaOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import { nameOf } from '../../../core/watch/view-reader.ts';
-import { askAll } from './ask-all.ts';
+import { requestAll } from './request-all.ts';
 import type { InstanceReport } from './traffic-types.ts';
 
 /** Serves peer requests for the lease ages and check results that only this member has. */
-export function answerForExplanations(replica: Replica, checks: ChecksReport): void {
+export function serveExplainRequests(replica: Replica, checks: ChecksReport): void {
   replica.onQuestion('explain', async (_from, bytes) => {
-    const question = explainQuestion.decode(bytes);
+    const question = explainPeerRequest.decode(bytes);
     const { ids, namespace, service } = question;
-    return explainAnswer.encode({
+    return explainPeerResponse.encode({
       leases: leasesOf(replica, question),
       checks: checks.checksOf(namespace, service, ids),
     });
@@ -37,8 +37,8 @@ export async function explainInstances(
 ): Promise<InstanceReport[]> {
   const ids = views.map((view) => nameOf(view).id);
   if (ids.length === 0) return [];
-  const messages = { question: explainQuestion, answer: explainAnswer };
-  const answers = await askAll(replica, 'explain', messages, { namespace, service, ids });
+  const messages = { question: explainPeerRequest, answer: explainPeerResponse };
+  const answers = await requestAll(replica, 'explain', messages, { namespace, service, ids });
   const leases = new Map(answers.flatMap(({ answer }) => answer?.leases ?? []).map((lease) => [lease.id, lease]));
   const checks = answers.flatMap(({ member, answer }) => (answer?.checks ?? []).map((check) => ({ member, ...check })));
   const checksById = new Map<string, typeof checks>();
@@ -51,7 +51,7 @@ export async function explainInstances(
 }
 
 /** Empty unless this member is the leader. */
-function leasesOf(replica: Replica, { ids, namespace, service }: ExplainQuestion): ExplainedLease[] {
+function leasesOf(replica: Replica, { ids, namespace, service }: ExplainPeerRequest): ExplainedLease[] {
   const { state } = replica;
   return ids.flatMap((id) => {
     const view = state.view(namespace, service, id);

@@ -2,12 +2,12 @@ import { levelAllows } from '../../../base/feature-levels.ts';
 import { type PeerMessage, peerMessage } from '../../../base/encoding/peer-message.ts';
 import { fields, flag, listOf, type Shape, text, varint } from '../../../base/encoding/record-shape.ts';
 import type { Replica } from '../../../core/replica/types.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
-import { askAll } from './ask-all.ts';
-import type { ListWatchersAnswer, ListWatchersRequest, Watcher, WatcherSource } from './traffic-types.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { requestAll } from './request-all.ts';
+import type { ListWatchersResponse, ListWatchersRequest, Watcher, WatcherSource } from './traffic-types.ts';
 
 /** The rest of `pageBytesMax` is for the header, and the list of unresponsive members. */
-const watchersBytesMax = apiBounds.pageBytesMax - 16 * 1024;
+const watchersBytesMax = apiLimits.pageBytesMax - 16 * 1024;
 /** Overhead per watcher: numbers and length prefixes. */
 const watcherHeadBytesMax = 32;
 
@@ -29,11 +29,11 @@ function messagesWith(obeysRoutes: Shape<boolean>): {
   answer: PeerMessage<readonly Watcher[]>;
 } {
   const watcher = fields<Watcher>({ ...progress, obeysRoutes });
-  return { question, answer: peerMessage('watchers', listOf(watcher, apiBounds.watchersPerMemberMax)) };
+  return { question, answer: peerMessage('watchers', listOf(watcher, apiLimits.watchersPerMemberMax)) };
 }
 
 /** Serves peer requests for this member's watchers. */
-export function answerForWatchers(replica: Replica, sources: readonly WatcherSource[]): void {
+export function serveWatcherRequests(replica: Replica, sources: readonly WatcherSource[]): void {
   for (const topic of ['watchers', 'route-watchers'] as const) {
     replica.onQuestion(topic, async (_from, bytes) => {
       const { behindRevision, namespace, service } = question.decode(bytes);
@@ -42,7 +42,7 @@ export function answerForWatchers(replica: Replica, sources: readonly WatcherSou
         .filter(({ acknowledgedRevision: revision }) => behindRevision === 0 || revision < behindRevision)
         // If there are too many, those that lag matter most.
         .sort((a, b) => a.acknowledgedRevision - b.acknowledgedRevision);
-      return messages[topic].answer.encode(watchers.slice(0, apiBounds.watchersPerMemberMax));
+      return messages[topic].answer.encode(watchers.slice(0, apiLimits.watchersPerMemberMax));
     });
   }
 }
@@ -51,9 +51,9 @@ export function answerForWatchers(replica: Replica, sources: readonly WatcherSou
 export async function listWatchers(
   replica: Replica,
   request: ListWatchersRequest,
-): Promise<Omit<ListWatchersAnswer, 'header'>> {
+): Promise<Omit<ListWatchersResponse, 'header'>> {
   const topic = levelAllows(replica.state.featureLevel, 'policies') ? 'route-watchers' : 'watchers';
-  const answers = await askAll(replica, topic, messages[topic], request);
+  const answers = await requestAll(replica, topic, messages[topic], request);
   const watchers = answers.flatMap(({ member, answer = [] }) => answer.map((watcher) => ({ member, ...watcher })));
   return {
     watchers: fittingPage(watchers),
@@ -62,7 +62,7 @@ export async function listWatchers(
 }
 
 /** Truncates to one response, keeping the watchers that lag most. */
-export function fittingPage(watchers: ListWatchersAnswer['watchers']): ListWatchersAnswer['watchers'] {
+export function fittingPage(watchers: ListWatchersResponse['watchers']): ListWatchersResponse['watchers'] {
   const sorted = watchers.toSorted((a, b) => a.acknowledgedRevision - b.acknowledgedRevision);
   let bytes = 0;
   const count = sorted.findIndex(({ identity, member, origin }) => {

@@ -4,8 +4,8 @@ import { RollcallError } from '../../../base/errors.ts';
 import { type Holding, quotaKeyOf, Quotas, type SharedQuota } from '../../../base/limits/shared-quota.ts';
 import type { Registry } from '../../../core/state-machine/interfaces.ts';
 import { serviceTarget } from '../allowed-commands.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
-import type { Follower, LeaseHolder, MapArrow, ReportCallsRequest } from './map-types.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
+import type { Follower, LeaseHolder, MapEdge, ReportCallsRequest } from './map-types.ts';
 import type { Caller } from '../types.ts';
 
 export interface LocalCallersOptions {
@@ -41,7 +41,7 @@ export class LocalCallers {
 
   constructor(options: LocalCallersOptions) {
     this.#options = options;
-    this.#digests = (options.quotas ?? new Quotas()).create('call_digests', apiBounds.mapDigestsMax);
+    this.#digests = (options.quotas ?? new Quotas()).create('call_digests', apiLimits.mapDigestsMax);
   }
 
   addFollowers(source: () => Iterable<Follower>): void {
@@ -51,7 +51,7 @@ export class LocalCallers {
   renewed({ actor: identity, origin }: Caller, leaseId: number): void {
     const renewers = this.#renewers;
     // Connections that are still there come back with their next renewal.
-    if (renewers.size >= apiBounds.mapRenewersMax && !renewers.has(origin)) renewers.clear();
+    if (renewers.size >= apiLimits.mapRenewersMax && !renewers.has(origin)) renewers.clear();
     renewers.set(origin, { identity, origin, leaseId, atMs: this.#options.clock.monotonicMs() });
   }
 
@@ -61,7 +61,7 @@ export class LocalCallers {
    * @throws RollcallError OVERLOADED
    */
   report(request: ReportCallsRequest, { actor: identity, origin }: Caller): number {
-    const { mapDigestsMax, mapReportMsMin, mapReportsPerSecond } = apiBounds;
+    const { mapDigestsMax, mapReportMsMin, mapReportsPerSecond } = apiLimits;
     const nowMs = this.#options.clock.monotonicMs();
     this.#forget(origin);
     for (const [other, { untilMs }] of this.#reports) {
@@ -82,7 +82,7 @@ export class LocalCallers {
   }
 
   /** One edge for each connection and service. */
-  *arrows(): Generator<MapArrow, void, undefined> {
+  *arrows(): Generator<MapEdge, void, undefined> {
     const nowMs = this.#options.clock.monotonicMs();
     const names = this.#registrants(nowMs);
     const seen = new Set<string>();

@@ -22,7 +22,7 @@ export interface ReportCallsRequest {
 export type GetMapRequest = ServiceName;
 
 /** All programs of one caller that follow one service: rollcall.v1.MapArrow. */
-export interface MapArrow {
+export interface MapEdge {
   /** `namespace/service`; '': only `identity` is known. */
   readonly caller: string;
   readonly identity: string;
@@ -37,9 +37,9 @@ export interface MapArrow {
   readonly slowestUs: number;
 }
 
-export interface GetMapAnswer {
+export interface GetMapResponse {
   readonly header: Header;
-  readonly arrows: readonly MapArrow[];
+  readonly arrows: readonly MapEdge[];
   /** Edges with few calls are left out. */
   readonly truncated: boolean;
   readonly silentMembers: readonly string[];

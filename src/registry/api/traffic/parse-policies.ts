@@ -8,7 +8,7 @@ import {
   type RoutePolicy,
   type TlsPolicy,
 } from '../../../core/state-machine/tables/policy-table.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import {
   checkBytesMax,
   checkClusterName,
@@ -54,7 +54,7 @@ export function parseListRemotes(bytes: Uint8Array): void {
 
 /** Only the certificates: a key that was given by mistake must not get into the log. */
 function checkedCa(ca: string): string {
-  checkBytesMax('ca', ca, apiBounds.remoteCaBytesMax);
+  checkBytesMax('ca', ca, apiLimits.remoteCaBytesMax);
   try {
     const certificates = pemParts(ca).map((part) => new X509Certificate(part));
     // The parser accepts dates that do not exist.
@@ -94,7 +94,7 @@ function fallbackOf({ values: { at_least: atLeast, clusters } }: NonNullable<Giv
     checkClusterName(`fallback.clusters[${i}]`, cluster);
     if (clusters.indexOf(cluster) < i) throw invalidField(`fallback.clusters[${i}]`, 'is named twice; name it once');
   }
-  checkRange('fallback.at_least', atLeast, 0, apiBounds.fallbackAtLeastMax);
+  checkRange('fallback.at_least', atLeast, 0, apiLimits.fallbackAtLeastMax);
   return { kind: 'fallback', clusters, atLeast: atLeast || 1 };
 }
 
@@ -103,7 +103,7 @@ function routeOf(route: Given['route']): RoutePolicy {
   for (const [i, { percent, version }] of shares.entries()) {
     const field = `route.shares[${i}]`;
     if (version === '') throw invalidField(`${field}.version`, 'is required');
-    checkBytesMax(`${field}.version`, version, apiBounds.versionBytesMax);
+    checkBytesMax(`${field}.version`, version, apiLimits.versionBytesMax);
     checkRange(`${field}.percent`, percent, 0, 100);
     if (shares.findIndex((other) => other.version === version) < i) {
       throw invalidField(`${field}.version`, 'is named twice; give each version one percentage');
@@ -111,8 +111,8 @@ function routeOf(route: Given['route']): RoutePolicy {
   }
   const sum = shares.reduce((all, { percent }) => all + percent, 0);
   if (sum > 100) throw invalidField('route.shares', `add up to ${sum} percent; lower them to 100 at most`);
-  const reviewAfterMs = route?.values.review_after_ms || apiBounds.routeReviewMsDefault;
-  checkRange('route.review_after_ms', reviewAfterMs, apiBounds.routeReviewMsMin, apiBounds.routeReviewMsMax);
+  const reviewAfterMs = route?.values.review_after_ms || apiLimits.routeReviewMsDefault;
+  checkRange('route.review_after_ms', reviewAfterMs, apiLimits.routeReviewMsMin, apiLimits.routeReviewMsMax);
   return { kind: 'route', shares, reviewAfterMs: shares.length === 0 ? 0 : reviewAfterMs };
 }
 
@@ -127,6 +127,6 @@ function tlsOf({ values: { certificate, names, trust } }: NonNullable<Given['tls
 }
 
 function checkTlsName(field: string, name: string): void {
-  checkBytesMax(field, name, apiBounds.tlsNameBytesMax);
+  checkBytesMax(field, name, apiLimits.tlsNameBytesMax);
   if (!/^[!-~]+$/.test(name)) throw invalidField(field, 'must be a name of printable ASCII characters except space');
 }

@@ -2,7 +2,7 @@ import { invalidField } from '../../../base/errors.ts';
 import type { HealthReport } from '../../health/types.ts';
 import type { DrainSelector } from '../../../core/state-machine/codecs/condition-codec.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import {
   checkBytesMax,
   checkClusterName,
@@ -38,16 +38,16 @@ export function parseResolve(bytes: Uint8Array): ResolveRequest {
   const name = serviceOf(values);
   if (endpoint !== '') checkEndpointName('endpoint', endpoint);
   if (protocol !== '') checkProtocol('protocol', protocol);
-  checkBytesMax('zone', zone, apiBounds.localityBytesMax);
-  checkRange('limit', limit, 0, apiBounds.resolvedMax);
-  checkBytesMax('caller', caller, apiBounds.callerBytesMax);
+  checkBytesMax('zone', zone, apiLimits.localityBytesMax);
+  checkRange('limit', limit, 0, apiLimits.resolvedMax);
+  checkBytesMax('caller', caller, apiLimits.callerBytesMax);
   return {
     ...name,
     ...(cluster !== '' && { cluster }),
     endpoint,
     protocol,
     zone,
-    countMax: limit || apiBounds.resolvedMax,
+    countMax: limit || apiLimits.resolvedMax,
     caller,
     consistency: consistencyOf(values.consistency),
     minRevision: values.min_revision,
@@ -60,13 +60,13 @@ export function parseExplain(bytes: Uint8Array): ExplainRequest {
   const { after_id: afterId, id, page_size: pageSize } = values;
   const name = serviceOf(values);
   if (id !== '') checkInstanceId('id', id);
-  checkRange('page_size', pageSize, 0, apiBounds.listPageSizeMax);
+  checkRange('page_size', pageSize, 0, apiLimits.listPageSizeMax);
   if (afterId !== '') checkInstanceId('after_id', afterId);
   if (id !== '' && afterId !== '') throw invalidField('after_id', 'is set together with id, set only one of them');
   return {
     ...name,
     id,
-    pageSize: pageSize || apiBounds.listPageSizeMax,
+    pageSize: pageSize || apiLimits.listPageSizeMax,
     afterId,
     consistency: consistencyOf(values.consistency),
     minRevision: values.min_revision,
@@ -78,7 +78,7 @@ export function parseDrain(bytes: Uint8Array): DrainRequest {
   const { ttl_ms: ttlMs } = values;
   const request = { ...serviceOf(values), selector: selectorOf(values.selector), reason: values.reason, ttlMs };
   checkReason('reason', values.reason);
-  if (ttlMs !== 0) checkRange('ttl_ms', ttlMs, apiBounds.drainTtlMsMin, apiBounds.drainTtlMsMax);
+  if (ttlMs !== 0) checkRange('ttl_ms', ttlMs, apiLimits.drainTtlMsMin, apiLimits.drainTtlMsMax);
   return request;
 }
 
@@ -118,7 +118,7 @@ function selectorOf(selector: Decoded<typeof tables.DrainRequest>['values']['sel
     checkInstanceId('selector.id', id);
     return { kind: 'id', value: id };
   }
-  checkBytesMax('selector.version', version, apiBounds.versionBytesMax);
-  checkBytesMax('selector.zone', zone, apiBounds.localityBytesMax);
+  checkBytesMax('selector.version', version, apiLimits.versionBytesMax);
+  checkBytesMax('selector.zone', zone, apiLimits.localityBytesMax);
   return version === '' ? { kind: 'zone', value: zone } : { kind: 'version', value: version };
 }

@@ -16,7 +16,7 @@ import {
   policyTableName,
 } from '../../../core/state-machine/tables/policy-table.ts';
 import { executeFor, serviceTarget, writeAllowed } from '../allowed-commands.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { checkCaughtUp, needFeature } from '../caught-up.ts';
 import { tableChange } from '../table-change.ts';
 import type { ListPoliciesRequest, SetPolicyRequest } from './traffic-types.ts';
@@ -62,7 +62,7 @@ export function readPolicies(
   sees: (name: ServiceName) => boolean,
 ): PolicyRecord[] {
   const table = state.table(policyTableName);
-  if (request.history) return policyHistory(table, request).slice(0, apiBounds.policyHistoryMax);
+  if (request.history) return policyHistory(table, request).slice(0, apiLimits.policyHistoryMax);
   if (request.service !== '') return policyKinds.flatMap((kind) => policyOf(table, kind, request) ?? []);
   const all = policyKinds.flatMap((kind): PolicyRecord[] => [...policiesOf(table, kind)]);
   return all.filter((record) => !isEmptyPolicy(record.policy) && sees(record));
@@ -86,10 +86,10 @@ function checkRoom(state: Registry, request: SetPolicyRequest): void {
       `has ${unknown}, which is not a remote; add it first: \`rollcall remote add\``,
     );
   }
-  if (kind === 'remote' && table.count(kind) >= apiBounds.remotesMax && !isRemote(request.service)) {
-    throw invalidField('name', `would exceed the limit of ${apiBounds.remotesMax} remotes per cluster`);
+  if (kind === 'remote' && table.count(kind) >= apiLimits.remotesMax && !isRemote(request.service)) {
+    throw invalidField('name', `would exceed the limit of ${apiLimits.remotesMax} remotes per cluster`);
   }
-  if (table.size.followed < apiBounds.policiesMax || policyOf(table, kind, request) !== undefined) return;
-  const problem = `would exceed the limit of ${apiBounds.policiesMax} policies per cluster`;
+  if (table.size.followed < apiLimits.policiesMax || policyOf(table, kind, request) !== undefined) return;
+  const problem = `would exceed the limit of ${apiLimits.policiesMax} policies per cluster`;
   throw invalidField(kind, `${problem}; remove some first`);
 }

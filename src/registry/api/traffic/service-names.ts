@@ -3,8 +3,8 @@ import { matchAll } from '../../../core/filter/compile-filter.ts';
 import type { ViewMatcher } from '../../../core/filter/types.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import { specOf } from '../../../core/state-machine/codecs/view-codec.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
-import type { PlacedQuestion } from './cluster-view.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
+import type { ClusterQuery } from './cluster-view.ts';
 
 /** A parsed DNS or xDS name. Parsing depends only on syntax, so no registration can hijack another's name. */
 export interface NamedService extends ServiceName {
@@ -36,7 +36,7 @@ export function serviceOfPath(path: string): NamedService | undefined {
   return others.length === 0 && isValid(named) ? named : undefined;
 }
 
-export function queryOf({ cluster, endpoint, namespace, service, tag }: NamedService): PlacedQuestion {
+export function queryOf({ cluster, endpoint, namespace, service, tag }: NamedService): ClusterQuery {
   const matcher = tag === '' ? matchAll : withTag(tag);
   return { namespace, service, endpoint, protocol: '', matcher, ...(cluster !== '' && { cluster }) };
 }
@@ -70,7 +70,7 @@ function placeOf(labels: readonly string[]): Pick<NamedService, 'cluster' | 'nam
 }
 
 function isValid({ namespace, service }: ServiceName): boolean {
-  const fits = namespace.length <= apiBounds.namespaceBytesMax && service.length <= apiBounds.serviceBytesMax;
+  const fits = namespace.length <= apiLimits.namespaceBytesMax && service.length <= apiLimits.serviceBytesMax;
   return fits && /^[a-z0-9.-]+$/.test(namespace) && /^[a-z0-9._-]+$/.test(service);
 }
 

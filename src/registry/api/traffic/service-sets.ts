@@ -1,7 +1,7 @@
 import { type CallableSet, callableSet } from '../../../base/instances/choose-instances.ts';
 import { countCallable } from '../../../base/instances/fallback.ts';
 import type { Registry } from '../../../core/state-machine/interfaces.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { type Candidate, candidateOf, type WantedEndpoint } from './candidate.ts';
 import type { ResolveRequest } from './traffic-types.ts';
 
@@ -69,7 +69,7 @@ export class ServiceSets {
     this.#known.set(key, set);
     this.#instances += set.registered;
     for (const [oldest, { registered }] of this.#known) {
-      const isOver = this.#instances > apiBounds.decodedInstancesMax || this.#known.size > apiBounds.decodedSetsMax;
+      const isOver = this.#instances > apiLimits.decodedInstancesMax || this.#known.size > apiLimits.decodedSetsMax;
       if (!isOver || oldest === key) return;
       this.#known.delete(oldest);
       this.#instances -= registered;

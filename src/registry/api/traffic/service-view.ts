@@ -6,7 +6,7 @@ import type { AppliedTurn, Replica } from '../../../core/replica/types.ts';
 import { serviceTarget } from '../allowed-commands.ts';
 import { keyOf, type ServiceSet, ServiceSets, type SetQuery } from './service-sets.ts';
 
-export interface ServiceQuestion extends SetQuery {
+export interface ServiceViewQuery extends SetQuery {
   /** Wait for every change of an instance, not only of what can be called. Default: false. */
   readonly everything?: boolean;
 }
@@ -19,7 +19,7 @@ export interface ServiceViewOptions {
 
 /** A query and its subscribers. */
 interface Followed {
-  readonly question: ServiceQuestion;
+  readonly question: ServiceViewQuery;
   readonly readers: Set<() => void>;
   answer: ServiceSet;
 }
@@ -44,7 +44,7 @@ export class ServiceView {
   }
 
   /** Reads the applied state; valid until the next change. Throws RollcallError if the caller lacks permission. */
-  of(question: ServiceQuestion, caller: Identity): ServiceSet {
+  of(question: ServiceViewQuery, caller: Identity): ServiceSet {
     const { access, replica } = this.#options;
     replica.assertServing();
     access?.check('Resolve', caller, () => [serviceTarget(question)]);
@@ -60,7 +60,7 @@ export class ServiceView {
    * The next result after the one of `revision`. It may be equal if the service has changed before the call. Rejects as
    * `of` throws, and with the signal's reason.
    */
-  async next(question: ServiceQuestion, revision: number, caller: Identity, signal: AbortSignal): Promise<ServiceSet> {
+  async next(question: ServiceViewQuery, revision: number, caller: Identity, signal: AbortSignal): Promise<ServiceSet> {
     const present = this.of(question, caller);
     if (present.revision > revision) return present;
     await untilCalled<void>((listener) => this.#follow(question, present, listener), signal);
@@ -69,11 +69,11 @@ export class ServiceView {
   }
 
   /** Calls the reader when the result changes, without a permission check. Returns an unsubscribe function. */
-  follow(question: ServiceQuestion, reader: () => void): () => void {
+  follow(question: ServiceViewQuery, reader: () => void): () => void {
     return this.#follow(question, this.read(question), reader);
   }
 
-  #follow(question: ServiceQuestion, answer: ServiceSet, reader: () => void): () => void {
+  #follow(question: ServiceViewQuery, answer: ServiceSet, reader: () => void): () => void {
     const { namespace, service } = question;
     const services = entryOf(this.#followed, namespace, () => new Map<string, Map<string, Followed>>());
     const questions = entryOf(services, service, () => new Map<string, Followed>());

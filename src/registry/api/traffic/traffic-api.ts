@@ -13,37 +13,37 @@ import { drainsOf, drainTableName } from '../../../core/state-machine/tables/dra
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import type { Admission } from '../admission.ts';
 import { serviceTarget } from '../allowed-commands.ts';
-import { apiBounds } from '../../../base/limits/bounds.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { CallMap } from './call-map.ts';
 import { viewRedactor } from '../check-headers.ts';
 import type { ClusterView } from './cluster-view.ts';
 import { changeDrain, countCovered } from './drains.ts';
-import { answerForExplanations, explainInstances } from './explain.ts';
+import { serveExplainRequests, explainInstances } from './explain.ts';
 import { needFeature } from '../caught-up.ts';
 import { type Freshness, readHeader, untilFresh, writeHeader } from '../fresh-state.ts';
-import { answerForWatchers, listWatchers } from './list-watchers.ts';
+import { serveWatcherRequests, listWatchers } from './list-watchers.ts';
 import type { LocalCallers } from './local-callers.ts';
-import type { GetMapAnswer, GetMapRequest, ReportCallsRequest } from './map-types.ts';
+import type { GetMapResponse, GetMapRequest, ReportCallsRequest } from './map-types.ts';
 import { changePolicy, readPolicies } from './policies.ts';
 import { activeFallbacks, fallbackReport } from './fallback-reports.ts';
 import { assertKnown } from '../registry/remote-watches.ts';
 import type { ServiceView } from './service-view.ts';
 import type {
-  DrainAnswer,
+  DrainResponse,
   DrainRequest,
-  ExplainAnswer,
+  ExplainResult,
   ExplainRequest,
-  ListPoliciesAnswer,
+  ListPoliciesResponse,
   ListPoliciesRequest,
-  ListRemotesAnswer,
-  ListWatchersAnswer,
+  ListRemotesResult,
+  ListWatchersResponse,
   ListWatchersRequest,
-  ResolveAnswer,
+  ResolveResult,
   ResolveRequest,
-  SetPolicyAnswer,
+  SetPolicyResponse,
   SetPolicyRequest,
   TrafficApi,
-  UndrainAnswer,
+  UndrainResponse,
   UndrainRequest,
   WatcherSource,
 } from './traffic-types.ts';
@@ -66,7 +66,7 @@ export interface TrafficApiOptions {
 }
 
 /** The byte budget for views in an Explain response. The rest of `pageBytesMax` is for reports and drains. */
-const explainedBytesMax = apiBounds.pageBytesMax / 2;
+const explainedBytesMax = apiLimits.pageBytesMax / 2;
 const linearizable: Freshness = { consistency: 'linearizable', minRevision: 0 };
 const stale: Freshness = { consistency: 'stale', minRevision: 0 };
 const noService: ServiceName = { namespace: '', service: '' };
@@ -82,8 +82,8 @@ export class ReplicatedTrafficApi implements TrafficApi {
     this.#options = options;
     this.#watchers = [hub];
     this.#map = new CallMap(replica, options.callers, options.clock);
-    answerForWatchers(replica, this.#watchers);
-    answerForExplanations(replica, checks);
+    serveWatcherRequests(replica, this.#watchers);
+    serveExplainRequests(replica, checks);
   }
 
   /** Drains wait for the clients of this front end too. */
@@ -91,19 +91,19 @@ export class ReplicatedTrafficApi implements TrafficApi {
     this.#watchers.push(source);
   }
 
-  resolve(request: ResolveRequest, caller: Caller): Promise<ResolveAnswer> {
+  resolve(request: ResolveRequest, caller: Caller): Promise<ResolveResult> {
     const { clusters } = this.#options;
     const question = { ...request, quotaKey: quotaKeyOf(caller) };
-    const attempt = (): Promise<ResolveAnswer | undefined> =>
+    const attempt = (): Promise<ResolveResult | undefined> =>
       this.#read('Resolve', request, request, caller, () =>
         clusters.isPending(question) ? undefined : this.#resolved(request),
       );
     // Wait outside admission control, so that a slow remote cluster cannot block local reads.
-    const again = (): Promise<ResolveAnswer> => clusters.known(question).then(() => this.resolve(request, caller));
+    const again = (): Promise<ResolveResult> => clusters.known(question).then(() => this.resolve(request, caller));
     return attempt().then((answer) => answer ?? again());
   }
 
-  #resolved(request: ResolveRequest): ResolveAnswer {
+  #resolved(request: ResolveRequest): ResolveResult {
     const { clusters, random, replica } = this.#options;
     const { cluster, consistency, countMax, namespace, service, zone } = request;
     const { set, registered, callable } = clusters.read(request);
@@ -125,7 +125,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
     return { ...answer, header, known: (there.instances?.views.length ?? 0) > 0, place: there };
   }
 
-  explain(request: ExplainRequest, caller: Caller): Promise<ExplainAnswer> {
+  explain(request: ExplainRequest, caller: Caller): Promise<ExplainResult> {
     return this.#read('Explain', request, request, caller, async () => {
       const { access, replica, view } = this.#options;
       const { state } = replica;
@@ -151,7 +151,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
     });
   }
 
-  drain(request: DrainRequest, caller: Caller): Promise<DrainAnswer> {
+  drain(request: DrainRequest, caller: Caller): Promise<DrainResponse> {
     const { admission, replica } = this.#options;
     return admission.run('write', caller, async () => {
       const { revision } = await changeDrain(this.#options, request, caller);
@@ -161,7 +161,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
     });
   }
 
-  undrain(request: UndrainRequest, caller: Caller): Promise<UndrainAnswer> {
+  undrain(request: UndrainRequest, caller: Caller): Promise<UndrainResponse> {
     const { admission, replica } = this.#options;
     return admission.run('write', caller, async () => {
       const { existed, revision } = await changeDrain(this.#options, request, caller);
@@ -169,7 +169,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
     });
   }
 
-  setPolicy(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyAnswer> {
+  setPolicy(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyResponse> {
     const { admission, replica } = this.#options;
     return admission.run('write', caller, async () => {
       const { existed, revision } = await changePolicy(this.#options, request, caller);
@@ -177,16 +177,16 @@ export class ReplicatedTrafficApi implements TrafficApi {
     });
   }
 
-  setRemote(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyAnswer> {
+  setRemote(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyResponse> {
     if (!this.#options.clusters.isOwn(request.service)) return this.setPolicy(request, caller);
     return Promise.reject(invalidField('name', 'is the name of this cluster; choose another one'));
   }
 
-  listRemotes(_request: void, caller: Caller): Promise<ListRemotesAnswer> {
+  listRemotes(_request: void, caller: Caller): Promise<ListRemotesResult> {
     const { access, clusters, replica } = this.#options;
     const sees = (name: ServiceName): boolean => access?.sees(caller, serviceTarget(name)) ?? true;
     return this.#read('ListRemotes', noService, stale, caller, () => {
-      const { remoteListedMax } = apiBounds;
+      const { remoteListedMax } = apiLimits;
       const seen = clusters.reports().map((report) => ({ ...report, services: report.services.filter(sees) }));
       const active = activeFallbacks(clusters, seen).slice(0, remoteListedMax);
       const remotes = seen.map((report) => ({ ...report, services: report.services.slice(0, remoteListedMax) }));
@@ -194,7 +194,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
     });
   }
 
-  listPolicies(request: ListPoliciesRequest, caller: Caller): Promise<ListPoliciesAnswer> {
+  listPolicies(request: ListPoliciesRequest, caller: Caller): Promise<ListPoliciesResponse> {
     const { access, replica } = this.#options;
     const sees = (name: ServiceName): boolean => access?.sees(caller, serviceTarget(name)) ?? true;
     return this.#read('ListPolicies', request, request, caller, () => {
@@ -202,7 +202,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
     });
   }
 
-  listWatchers(request: ListWatchersRequest, caller: Caller): Promise<ListWatchersAnswer> {
+  listWatchers(request: ListWatchersRequest, caller: Caller): Promise<ListWatchersResponse> {
     const { replica } = this.#options;
     return this.#read('ListWatchers', request, linearizable, caller, async () => {
       return { header: readHeader(replica, 'linearizable'), ...(await listWatchers(replica, request)) };
@@ -213,7 +213,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
     return this.#read('ReportCalls', noService, stale, caller, () => this.#options.callers.report(request, caller));
   }
 
-  getMap(request: GetMapRequest, caller: Caller): Promise<GetMapAnswer> {
+  getMap(request: GetMapRequest, caller: Caller): Promise<GetMapResponse> {
     const { access, replica } = this.#options;
     return this.#read('GetMap', request, stale, caller, async () => {
       // Older members do not support this request.

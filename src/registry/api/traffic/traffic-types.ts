@@ -4,7 +4,7 @@ import type { Drain, DrainSelector } from '../../../core/state-machine/codecs/co
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import type { Policy, PolicyRecord } from '../../../core/state-machine/tables/policy-table.ts';
 import type { Freshness } from '../fresh-state.ts';
-import type { GetMapAnswer, GetMapRequest, ReportCallsRequest } from './map-types.ts';
+import type { GetMapResponse, GetMapRequest, ReportCallsRequest } from './map-types.ts';
 import type { RemoteReport } from './remote-types.ts';
 import type { Caller, Header } from '../types.ts';
 
@@ -19,7 +19,7 @@ export interface ResolveRequest extends ServiceName, Freshness {
   /** Seed for a stable choice of instances; '': a random order each time. */
   readonly caller: string;
   readonly matcher: ViewMatcher;
-  /** As in PlacedQuestion. */
+  /** As in ClusterQuery. */
   readonly cluster?: string;
 }
 
@@ -38,7 +38,7 @@ export interface ResolvedEndpoint {
   readonly cluster?: string;
 }
 
-export interface ResolveAnswer {
+export interface ResolveResult {
   readonly header: Header;
   readonly endpoints: readonly ResolvedEndpoint[];
   /** The result includes instances with failing checks. */
@@ -65,7 +65,7 @@ export interface FallbackReport extends ServiceName {
   }[];
 }
 
-export interface ListRemotesAnswer {
+export interface ListRemotesResult {
   readonly header: Header;
   readonly clusterName: string;
   readonly remotes: readonly RemoteReport[];
@@ -87,7 +87,7 @@ export interface InstanceReport {
   readonly checks: readonly (CheckReport & { readonly member: string })[];
 }
 
-export interface ExplainAnswer {
+export interface ExplainResult {
   readonly header: Header;
   readonly known: boolean;
   readonly instances: readonly InstanceReport[];
@@ -104,7 +104,7 @@ export interface DrainRequest extends ServiceName {
   readonly ttlMs: number;
 }
 
-export interface DrainAnswer {
+export interface DrainResponse {
   /** Has the revision of the last change: a watcher that acknowledged it no longer calls the instances. */
   readonly header: Header;
   /** The number of instances that the drain covers now. */
@@ -113,7 +113,7 @@ export interface DrainAnswer {
 
 export type UndrainRequest = Omit<DrainRequest, 'ttlMs'>;
 
-export interface UndrainAnswer {
+export interface UndrainResponse {
   readonly header: Header;
   readonly existed: boolean;
 }
@@ -124,14 +124,14 @@ export interface SetPolicyRequest extends ServiceName {
   readonly reason: string;
 }
 
-export type SetPolicyAnswer = UndrainAnswer;
+export type SetPolicyResponse = UndrainResponse;
 
 /** The service '' stands for all services of all namespaces. */
 export interface ListPoliciesRequest extends ServiceName, Freshness {
   readonly history: boolean;
 }
 
-export interface ListPoliciesAnswer {
+export interface ListPoliciesResponse {
   readonly header: Header;
   readonly policies: readonly PolicyRecord[];
 }
@@ -156,7 +156,7 @@ export interface WatcherSource {
   progressOf(namespace: string, service: string): Iterable<Watcher>;
 }
 
-export interface ListWatchersAnswer {
+export interface ListWatchersResponse {
   readonly header: Header;
   readonly watchers: readonly (Watcher & { readonly member: string })[];
   /** Members that did not respond. */
@@ -165,18 +165,18 @@ export interface ListWatchersAnswer {
 
 /** Which instances of a service can be called, and why. */
 export interface TrafficApi {
-  resolve(request: ResolveRequest, caller: Caller): Promise<ResolveAnswer>;
-  explain(request: ExplainRequest, caller: Caller): Promise<ExplainAnswer>;
-  drain(request: DrainRequest, caller: Caller): Promise<DrainAnswer>;
-  undrain(request: UndrainRequest, caller: Caller): Promise<UndrainAnswer>;
-  setPolicy(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyAnswer>;
-  listPolicies(request: ListPoliciesRequest, caller: Caller): Promise<ListPoliciesAnswer>;
-  setRemote(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyAnswer>;
-  listRemotes(request: void, caller: Caller): Promise<ListRemotesAnswer>;
-  listWatchers(request: ListWatchersRequest, caller: Caller): Promise<ListWatchersAnswer>;
+  resolve(request: ResolveRequest, caller: Caller): Promise<ResolveResult>;
+  explain(request: ExplainRequest, caller: Caller): Promise<ExplainResult>;
+  drain(request: DrainRequest, caller: Caller): Promise<DrainResponse>;
+  undrain(request: UndrainRequest, caller: Caller): Promise<UndrainResponse>;
+  setPolicy(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyResponse>;
+  listPolicies(request: ListPoliciesRequest, caller: Caller): Promise<ListPoliciesResponse>;
+  setRemote(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyResponse>;
+  listRemotes(request: void, caller: Caller): Promise<ListRemotesResult>;
+  listWatchers(request: ListWatchersRequest, caller: Caller): Promise<ListWatchersResponse>;
   /** Resolves with the delay until the next report. */
   reportCalls(request: ReportCallsRequest, caller: Caller): Promise<number>;
-  getMap(request: GetMapRequest, caller: Caller): Promise<GetMapAnswer>;
+  getMap(request: GetMapRequest, caller: Caller): Promise<GetMapResponse>;
   /** Resolves with the time within which the next report must come. */
   reportHealth(report: HealthReport, caller: Caller): Promise<number>;
 }

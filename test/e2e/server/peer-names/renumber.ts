@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Load } from '../../../kit/load/load.ts';
-import { ProcessCluster, WaitedInVain, waitFor } from '../../../kit/processes/process-cluster.ts';
+import { ProcessCluster, WaitTimeoutError, waitFor } from '../../../kit/processes/process-cluster.ts';
 import { RegistryStore } from '../../../kit/load/registry-store.ts';
 import { NameServer } from './name-server.ts';
 
@@ -118,7 +118,7 @@ async function main(): Promise<number> {
     isClean = breaches.length === 0 && load.unknown === 0;
     return isClean ? 0 : 1;
   } catch (error) {
-    if (!(error instanceof WaitedInVain)) throw error;
+    if (!(error instanceof WaitTimeoutError)) throw error;
     for (const id of ids) process.stdout.write(`${id} said last:\n${cluster.logTail(id, 5)}\n`);
     process.stdout.write(`BREACH: ${error.message}\n`);
     return 1;

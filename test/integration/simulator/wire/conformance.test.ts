@@ -1,7 +1,7 @@
 import type { ServiceError } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { Rig } from '../../../kit/simulator/wire/rigs.ts';
-import { heard, MemoryRig, socketRig, told } from '../../../kit/simulator/wire/rigs.ts';
+import { recordEvents, MemoryRig, socketRig, errorSummary } from '../../../kit/simulator/wire/rigs.ts';
 
 const ask = '/probe.Probe/Ask';
 const talk = '/probe.Probe/Talk';
@@ -21,7 +21,7 @@ function answerTo(rig: Rig, text: string, extras: { timeoutMs?: number } = {}): 
   const call = rig.channel.call(
     ask,
     Buffer.from(text),
-    (error: ServiceError | null, answer) => log.push(error === null ? `answer ${String(answer)}` : told(error)),
+    (error: ServiceError | null, answer) => log.push(error === null ? `answer ${String(answer)}` : errorSummary(error)),
     extras,
   );
   return { log, cancel: () => call.cancel() };
@@ -64,14 +64,14 @@ const scenes: Readonly<Record<string, Scene>> = {
   'a method that nobody has': async (rig) => {
     const log: string[] = [];
     rig.channel.call('/probe.Probe/Nothing', Buffer.from('x'), (error) => {
-      log.push(error === null ? 'answer' : told(error));
+      log.push(error === null ? 'answer' : errorSummary(error));
     });
     await rig.until('a refusal', () => log.length > 0);
     return log;
   },
   'a stream that the client half-closes': async (rig) => {
     const stream = rig.channel.stream(talk);
-    const log = heard(stream);
+    const log = recordEvents(stream);
     stream.write(Buffer.from('echo 1'));
     stream.write(Buffer.from('echo 2'));
     stream.end();
@@ -80,7 +80,7 @@ const scenes: Readonly<Record<string, Scene>> = {
   },
   'a stream that the member ends': async (rig) => {
     const stream = rig.channel.stream(talk);
-    const log = heard(stream);
+    const log = recordEvents(stream);
     stream.write(Buffer.from('keep'));
     stream.write(Buffer.from('echo'));
     stream.write(Buffer.from('end'));
@@ -91,14 +91,14 @@ const scenes: Readonly<Record<string, Scene>> = {
   },
   'a stream that the member refuses': async (rig) => {
     const stream = rig.channel.stream(talk);
-    const log = heard(stream);
+    const log = recordEvents(stream);
     stream.write(Buffer.from('refuse'));
     await rig.until('the end', () => log.some((line) => line.startsWith('status')) && serverIsDone(rig)());
     return log.filter((line) => line !== 'got before');
   },
   'a stream that the client cancels': async (rig) => {
     const stream = rig.channel.stream(talk);
-    const log = heard(stream);
+    const log = recordEvents(stream);
     stream.write(Buffer.from('keep'));
     await rig.until('the message', () => rig.server.includes('got keep'));
     stream.cancel();
@@ -109,7 +109,7 @@ const scenes: Readonly<Record<string, Scene>> = {
   },
   'a stream that is cancelled behind its half-close': async (rig) => {
     const stream = rig.channel.stream(talk);
-    const log = heard(stream);
+    const log = recordEvents(stream);
     stream.write(Buffer.from('keep'));
     stream.end();
     await rig.until('the half-close', () => rig.server.includes('end'));
@@ -119,7 +119,7 @@ const scenes: Readonly<Record<string, Scene>> = {
   },
   'a stream that is not read by the member': async (rig) => {
     const stream = rig.channel.stream(talk);
-    const log = heard(stream);
+    const log = recordEvents(stream);
     stream.write(Buffer.from('pause'));
     await rig.until('the pause', () => rig.server.includes('got pause'));
     stream.write(Buffer.from('echo'));
@@ -130,7 +130,7 @@ const scenes: Readonly<Record<string, Scene>> = {
   },
   'a flood that fits': async (rig) => {
     const stream = rig.channel.stream(talk);
-    const log = heard(stream);
+    const log = recordEvents(stream);
     stream.write(Buffer.from('flood 3'));
     await rig.until('the flood', () => log.length === 3 && rig.server.includes('taken 2'));
     stream.end();
@@ -139,7 +139,7 @@ const scenes: Readonly<Record<string, Scene>> = {
   },
   'a member that is gone in the middle of a stream': async (rig) => {
     const stream = rig.channel.stream(talk);
-    const log = heard(stream);
+    const log = recordEvents(stream);
     stream.write(Buffer.from('keep'));
     await rig.until('the message', () => rig.server.includes('got keep'));
     const { length } = rig.server;
@@ -155,7 +155,7 @@ const scenes: Readonly<Record<string, Scene>> = {
 const clientScenes: Readonly<Record<string, Scene>> = {
   'a client that is gone in the middle of a stream': async (rig) => {
     const stream = rig.channel.stream(talk);
-    heard(stream);
+    recordEvents(stream);
     stream.write(Buffer.from('keep'));
     await rig.until('the message', () => rig.server.includes('got keep'));
     rig.killClient();
@@ -165,7 +165,7 @@ const clientScenes: Readonly<Record<string, Scene>> = {
   },
   'a client that is gone behind its half-close': async (rig) => {
     const stream = rig.channel.stream(talk);
-    heard(stream);
+    recordEvents(stream);
     stream.write(Buffer.from('keep'));
     stream.end();
     await rig.until('the half-close', () => rig.server.includes('end'));
@@ -226,7 +226,7 @@ describe('the in-memory transport behaves like real sockets', () => {
     for (const rig of [new MemoryRig(), await socketRig()]) {
       rigs.push(rig);
       const stream = rig.channel.stream(talk);
-      const log = heard(stream);
+      const log = recordEvents(stream);
       await rig.pass(1);
       stream.pause();
       stream.write(Buffer.from('flood 60'));

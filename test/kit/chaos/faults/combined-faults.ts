@@ -1,4 +1,4 @@
-import { WaitedInVain } from '../../processes/process-cluster.ts';
+import { WaitTimeoutError } from '../../processes/process-cluster.ts';
 import type { Fault, FaultContext, Injected } from './fault.ts';
 import { pick } from './fault.ts';
 import { networkFaults } from './network-faults.ts';
@@ -30,7 +30,7 @@ async function beginAll(context: FaultContext): Promise<Injected> {
         begun.push(await pick(context.random, 'part', possible).begin(context));
       } catch (error) {
         // The earlier faults may have broken the quorum, leaving no leader to target.
-        if (!(error instanceof WaitedInVain) || begun.length === 0) throw error;
+        if (!(error instanceof WaitTimeoutError) || begun.length === 0) throw error;
       }
     }
   } catch (error) {

@@ -1,14 +1,14 @@
 import type { RollcallClient } from '../../../../src/client/client.ts';
 import type { Random } from '../../../../src/base/random.ts';
-import type { Ability, Place } from '../places/place.ts';
+import type { Capability, Place } from '../places/place.ts';
 
 /** The cluster's state as reported by its members. */
 export interface FaultView {
-  /** Resolves with the leader that a majority agrees on. @throws WaitedInVain */
+  /** Resolves with the leader that a majority agrees on. @throws WaitTimeoutError */
   leader(timeoutMs: number): Promise<string>;
   /** Returns undefined if the member does not respond. */
   statusOf(id: string, timeoutMs?: number): Promise<object | undefined>;
-  /** Resolves once all of these follow one leader, and none is far behind. @throws WaitedInVain */
+  /** Resolves once all of these follow one leader, and none is far behind. @throws WaitTimeoutError */
   whole(ids: readonly string[], timeoutMs: number): Promise<void>;
 }
 
@@ -21,7 +21,7 @@ export interface FaultContext {
   /** A member that has never run and may join. */
   readonly spare: () => string;
   sleep(ms: number): Promise<void>;
-  /** Resolves once clients have had new writes acknowledged. @throws WaitedInVain */
+  /** Resolves once clients have had new writes acknowledged. @throws WaitTimeoutError */
   writesFlow(): Promise<void>;
 }
 
@@ -41,7 +41,7 @@ export interface Fault {
   readonly name: string;
   /** A human-readable description. */
   readonly about: string;
-  readonly needs?: Ability;
+  readonly needs?: Capability;
   /** Clusters with fewer members cannot have it. Default: 3. */
   readonly membersMin?: number;
   /** A majority stays connected and reachable, so writes must continue during a long fault. */

@@ -1,4 +1,4 @@
-import { WaitedInVain, waitFor } from '../../processes/process-cluster.ts';
+import { WaitTimeoutError, waitFor } from '../../processes/process-cluster.ts';
 import { must } from '../../../../src/base/assert.ts';
 import { ShimControl } from '../shim/control.ts';
 import { type Fault, type FaultContext, type Injected, pick } from './fault.ts';
@@ -29,7 +29,7 @@ async function cutPower(context: FaultContext, ids: readonly string[]): Promise<
   const oneEnded = async (): Promise<true | undefined> =>
     (await Promise.all(ids.map((id) => place.isRunning(id)))).includes(false) ? true : undefined;
   await waitFor('a member to end in the midst of a write', writeMsMax, oneEnded).catch((error: unknown) => {
-    if (!(error instanceof WaitedInVain)) throw error;
+    if (!(error instanceof WaitTimeoutError)) throw error;
   });
   await Promise.all(ids.map((id) => place.end(id, 'SIGKILL')));
   for (const control of controls) {

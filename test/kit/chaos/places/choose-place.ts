@@ -4,13 +4,13 @@ import { buildShim } from '../shim/build-shim.ts';
 import { ContainerPlace, removeAllContainers } from './containers.ts';
 import { buildImages, dockerClient } from './images.ts';
 import { canMakeNamespaces, makeNamespaces } from './namespaces.ts';
-import type { Ability, Place, PlaceName, PlaceOptions } from './place.ts';
+import type { Capability, Place, PlaceName, PlaceOptions } from './place.ts';
 import { makeProcesses } from './processes.ts';
 import { canMakeDisks } from './small-disks.ts';
 
 export interface ChosenPlace {
   readonly name: PlaceName;
-  readonly abilities: ReadonlySet<Ability>;
+  readonly abilities: ReadonlySet<Capability>;
   /** For PlaceOptions. */
   readonly shim: string | undefined;
   readonly makePlace: (options: PlaceOptions) => Promise<Place>;
@@ -35,9 +35,9 @@ export async function choosePlace(
   source?: { readonly tag: string; readonly directory: string },
 ): Promise<ChosenPlace> {
   const shim = buildShim();
-  const shimAbility: readonly Ability[] = shim === undefined ? [] : ['shim'];
+  const shimAbility: readonly Capability[] = shim === undefined ? [] : ['shim'];
   const removeAll = (): Promise<void> => Promise.resolve();
-  const abilities = new Set<Ability>(shimAbility);
+  const abilities = new Set<Capability>(shimAbility);
   if (await canMakeDisks()) abilities.add('small-disk');
   const local = { name: 'processes', abilities, shim, makePlace: makeProcesses, removeAll } as const;
   if (asked === 'processes') return built(local);
@@ -49,7 +49,7 @@ export async function choosePlace(
     const images = await buildImages(client, source?.tag, source?.directory);
     return {
       name: 'containers',
-      abilities: new Set<Ability>(['network', 'small-disk', ...shimAbility]),
+      abilities: new Set<Capability>(['network', 'small-disk', ...shimAbility]),
       shim,
       makePlace: (options) => ContainerPlace.make(options, images),
       removeAll: () => removeAllContainers(client),
@@ -58,7 +58,7 @@ export async function choosePlace(
   if (asked === 'containers') throw new NoSuchPlace('no Docker engine answers: start it, or choose another place');
   if (await canMakeNamespaces()) {
     say('processes in network namespaces');
-    const inNamespaces = new Set<Ability>(['network', 'small-disk', ...shimAbility]);
+    const inNamespaces = new Set<Capability>(['network', 'small-disk', ...shimAbility]);
     return built({ ...local, name: 'namespaces', abilities: inNamespaces, makePlace: makeNamespaces });
   }
   if (asked === 'namespaces') throw new NoSuchPlace('network namespaces need Linux, root, iproute2 and iptables');

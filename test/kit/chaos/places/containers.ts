@@ -19,7 +19,14 @@ import { undoProgram } from '../shim/build-shim.ts';
 import { ShimControl } from '../shim/control.ts';
 import { type ComposeService, readComposeService } from './compose-service.ts';
 import { type MemberEndpoints, memberConfiguration } from './member-configuration.ts';
-import { type Ability, endsInTime, memberNames, type Place, type PlaceOptions, type Ran } from './place.ts';
+import {
+  type Capability,
+  endsInTime,
+  memberNames,
+  type Place,
+  type PlaceOptions,
+  type ProgramResult,
+} from './place.ts';
 
 /** Labels identify this process's resources, even if it is stopped before it has recorded them. */
 const ownerLabel = 'rollcall.chaos';
@@ -77,7 +84,7 @@ export interface ContainerImages {
 export class ContainerPlace implements Place {
   readonly name = 'containers';
   onStart: (id: string) => void = () => undefined;
-  readonly abilities: ReadonlySet<Ability>;
+  readonly abilities: ReadonlySet<Capability>;
   readonly ids: readonly string[];
   readonly initial: readonly string[];
   readonly #options: PlaceOptions;
@@ -100,7 +107,7 @@ export class ContainerPlace implements Place {
     this.#network = network;
     this.ids = memberNames(options.members + options.spares);
     this.initial = this.ids.slice(0, options.members);
-    const abilities: Ability[] = ['network'];
+    const abilities: Capability[] = ['network'];
     if (options.diskBytes !== undefined) abilities.push('small-disk');
     if (options.shim !== undefined) abilities.push('shim');
     this.abilities = new Set(abilities);
@@ -184,7 +191,7 @@ export class ContainerPlace implements Place {
     return (await this.#containerOf(id).inspect()).State.Running;
   }
 
-  run(id: string, command: readonly string[]): Promise<Ran> {
+  run(id: string, command: readonly string[]): Promise<ProgramResult> {
     return this.#member(id).holder.exec([...command], { user: 'root' });
   }
 

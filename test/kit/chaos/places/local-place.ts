@@ -3,10 +3,17 @@ import { once } from 'node:events';
 import { closeSync, cpSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { must } from '../../../../src/base/assert.ts';
-import { endsWithUs } from '../../processes/process-cluster.ts';
+import { killOnExit } from '../../processes/process-cluster.ts';
 import { undoProgram } from '../shim/build-shim.ts';
 import { type MemberEndpoints, memberConfiguration } from './member-configuration.ts';
-import { type Ability, endsInTime, type Place, type PlaceName, type PlaceOptions, type Ran } from './place.ts';
+import {
+  type Capability,
+  endsInTime,
+  type Place,
+  type PlaceName,
+  type PlaceOptions,
+  type ProgramResult,
+} from './place.ts';
 
 /** One member as a process of this machine. */
 export interface LocalMember {
@@ -23,7 +30,7 @@ const launcher = join(import.meta.dirname, '../../../../dist/cli/launcher.cjs');
 export class LocalPlace implements Place {
   onStart: (id: string) => void = () => undefined;
   readonly name: PlaceName;
-  readonly abilities: ReadonlySet<Ability>;
+  readonly abilities: ReadonlySet<Capability>;
   readonly ids: readonly string[];
   readonly initial: readonly string[];
   readonly #options: PlaceOptions;
@@ -35,7 +42,7 @@ export class LocalPlace implements Place {
   /** @param onClose Cleans up the environment after all members have exited. */
   constructor(
     name: PlaceName,
-    abilities: readonly Ability[],
+    abilities: readonly Capability[],
     options: PlaceOptions,
     members: readonly LocalMember[],
     onClose: () => Promise<void>,
@@ -77,7 +84,7 @@ export class LocalPlace implements Place {
     // With a separate process group, Ctrl-C reaches only the harness, which shuts down gracefully.
     const child = spawn(command, args, { stdio: ['ignore', log, log], env, detached: true });
     closeSync(log);
-    endsWithUs(child);
+    killOnExit(child);
     this.#processes.set(id, child);
     child.once('exit', () => {
       if (this.#processes.get(id) === child) this.#processes.delete(id);
@@ -107,7 +114,7 @@ export class LocalPlace implements Place {
     return Promise.resolve(this.#processes.has(id));
   }
 
-  run(id: string, command: readonly string[]): Promise<Ran> {
+  run(id: string, command: readonly string[]): Promise<ProgramResult> {
     return runProgram([...this.#member(id).prefix, ...command]);
   }
 
@@ -176,7 +183,7 @@ export class LocalPlace implements Place {
 }
 
 /** Never rejects: a program that cannot be started has an exit code too. */
-export function runProgram([command = '', ...args]: readonly string[]): Promise<Ran> {
+export function runProgram([command = '', ...args]: readonly string[]): Promise<ProgramResult> {
   return new Promise((resolve) => {
     execFile(command, args, (error, stdout, stderr) => {
       const code = error === null ? 0 : typeof error.code === 'number' ? error.code : 127;

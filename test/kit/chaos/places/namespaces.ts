@@ -1,7 +1,7 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { LocalPlace, runProgram } from './local-place.ts';
-import { type Ability, memberNames, type PlaceOptions } from './place.ts';
+import { type Capability, memberNames, type PlaceOptions } from './place.ts';
 import { makeDisk, removeDisk } from './small-disks.ts';
 
 /** A network that nobody else on a machine is likely to have; each run takes another part of it. */
@@ -65,7 +65,7 @@ export async function makeNamespaces(options: PlaceOptions): Promise<LocalPlace>
       prefix: ['ip', 'netns', 'exec', nameOf(id)],
     };
   });
-  const abilities: Ability[] = ['network'];
+  const abilities: Capability[] = ['network'];
   if (options.diskBytes !== undefined) abilities.push('small-disk');
   if (options.shim !== undefined) abilities.push('shim');
   return new LocalPlace('namespaces', abilities, options, members, close);

@@ -1,8 +1,8 @@
 import type { MemberEndpoints } from './member-configuration.ts';
-import { WaitedInVain } from '../../processes/process-cluster.ts';
+import { WaitTimeoutError } from '../../processes/process-cluster.ts';
 
 /** The kinds of fault injection that an environment supports. */
-export type Ability =
+export type Capability =
   /** Packets between members can be dropped. */
   | 'network'
   /** The disk of a member has a size that can be filled. */
@@ -13,7 +13,7 @@ export type Ability =
 export type PlaceName = 'containers' | 'namespaces' | 'processes';
 
 /** The result of a program run in a member's environment. */
-export interface Ran {
+export interface ProgramResult {
   readonly exitCode: number;
   readonly output: string;
 }
@@ -24,7 +24,7 @@ export interface Ran {
  */
 export interface Place {
   readonly name: PlaceName;
-  readonly abilities: ReadonlySet<Ability>;
+  readonly abilities: ReadonlySet<Capability>;
   /** All members that may run. Those not in `initial` join later. */
   readonly ids: readonly string[];
   readonly initial: readonly string[];
@@ -50,7 +50,7 @@ export interface Place {
   isRunning(id: string): Promise<boolean>;
 
   /** Runs a program beside the member, as root where that is so, in its network and with its files. */
-  run(id: string, command: readonly string[]): Promise<Ran>;
+  run(id: string, command: readonly string[]): Promise<ProgramResult>;
   /** Its data directory, as `run` sees it. */
   dataPathOf(id: string): string;
   /** Copies its data directory into a new directory of this machine. */
@@ -92,7 +92,7 @@ const endMsMax = 20_000;
 /**
  * Waits for the end of a member that was told to. One that does not end in time is killed.
  *
- * @throws WaitedInVain once it is gone, where it had to be killed.
+ * @throws WaitTimeoutError once it is gone, where it had to be killed.
  */
 export async function endsInTime(id: string, gone: Promise<unknown>, kill: () => Promise<unknown>): Promise<void> {
   let isLate = false;
@@ -102,5 +102,5 @@ export async function endsInTime(id: string, gone: Promise<unknown>, kill: () =>
   }, endMsMax);
   await gone;
   clearTimeout(timer);
-  if (isLate) throw new WaitedInVain(`member ${id} did not end within ${endMsMax} ms, and was killed`);
+  if (isLate) throw new WaitTimeoutError(`member ${id} did not end within ${endMsMax} ms, and was killed`);
 }

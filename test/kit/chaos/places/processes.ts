@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { planMembers } from '../../processes/process-cluster.ts';
 import { LocalPlace } from './local-place.ts';
-import type { Ability, PlaceOptions } from './place.ts';
+import type { Capability, PlaceOptions } from './place.ts';
 import { makeDisk, removeDisk } from './small-disks.ts';
 
 /** Members as plain processes on 127.0.0.1: they can be killed, paused and restarted, and need no rights at all. */
@@ -22,7 +22,7 @@ export async function makeProcesses(options: PlaceOptions): Promise<LocalPlace> 
       prefix: [],
     };
   });
-  const abilities: Ability[] = options.shim === undefined ? [] : ['shim'];
+  const abilities: Capability[] = options.shim === undefined ? [] : ['shim'];
   const { diskBytes } = options;
   if (diskBytes === undefined) {
     return new LocalPlace('processes', abilities, options, members, () => Promise.resolve());

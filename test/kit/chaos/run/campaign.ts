@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { WaitedInVain } from '../../processes/process-cluster.ts';
+import { WaitTimeoutError } from '../../processes/process-cluster.ts';
 import type { Fault } from '../faults/fault.ts';
 import type { Place, PlaceOptions } from '../places/place.ts';
 import { story } from '../report/text-report.ts';
@@ -122,7 +122,7 @@ async function runOnce(
 /** A bootstrap timeout is a violation. A harness failure only makes the run inconclusive. */
 function withoutResult(plan: RunPlan, place: Place | undefined, error: unknown): RunResult {
   const text = error instanceof Error ? error.message : String(error);
-  const isFinding = error instanceof WaitedInVain;
+  const isFinding = error instanceof WaitTimeoutError;
   return {
     plan,
     place: place?.name ?? 'nowhere',

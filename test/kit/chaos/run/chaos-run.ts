@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { must } from '../../../../src/base/assert.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
 import { RollcallClient } from '../../../../src/client/client.ts';
-import { WaitedInVain, waitFor } from '../../processes/process-cluster.ts';
+import { WaitTimeoutError, waitFor } from '../../processes/process-cluster.ts';
 import { Workload } from '../../simulator/clients/workload.ts';
 import { RunRecorder } from '../../simulator/run/recorder.ts';
 import type { SimEvent } from '../../simulator/types.ts';
@@ -15,7 +15,7 @@ import type { Place } from '../places/place.ts';
 import { readCommittedLog } from '../verdict/committed-log.ts';
 import { judge, type Judgement, type Violation } from '../verdict/judge.ts';
 import { EventRecord, type Recorded } from '../verdict/run-record.ts';
-import { Pace } from './pace.ts';
+import { ThroughputTracker } from './throughput-tracker.ts';
 import { startsOf } from './starts.ts';
 import type { FaultResult, RunPlan, RunResult } from './types.ts';
 import { type Usage, usageOf } from './usage.ts';
@@ -75,7 +75,7 @@ export class ChaosRun {
   readonly #world = new RealWorld();
   readonly #random: SeededRandom;
   readonly #record = new EventRecord(() => this.#world.monotonicMs());
-  readonly #pace = new Pace();
+  readonly #pace = new ThroughputTracker();
   readonly #recorder: RunRecorder;
   readonly #view: ClusterView;
   readonly #violations: Violation[] = [];
@@ -258,7 +258,7 @@ export class ChaosRun {
       this.#isBroken = true;
       const text = `${fault.name} (${injected?.text ?? 'not begun in full'}): ${reasonOf(error)}`;
       // A member's timeout is a violation; a harness failure is not.
-      if (error instanceof WaitedInVain) this.#violations.push({ checker: 'recovery', text });
+      if (error instanceof WaitTimeoutError) this.#violations.push({ checker: 'recovery', text });
       else this.#voidBecause = text;
       return undefined;
     }

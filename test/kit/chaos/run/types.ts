@@ -1,7 +1,7 @@
 import type { InstanceOperation } from '../../simulator/linearizability/types.ts';
 import type { PlaceName } from '../places/place.ts';
 import type { Violation } from '../verdict/judge.ts';
-import type { Slice } from './pace.ts';
+import type { Slice } from './throughput-tracker.ts';
 
 /** The plan of a run, determined by its seed. */
 export interface RunPlan {

@@ -1,16 +1,16 @@
-import { Acknowledged } from '../../simulator/checkers/acknowledged.ts';
-import { Holdings } from '../../simulator/checkers/holdings.ts';
-import { Horizon } from '../../simulator/checkers/horizon.ts';
+import { AcknowledgedWrites } from '../../simulator/checkers/acknowledged.ts';
+import { SessionInstanceChecker } from '../../simulator/checkers/session-instances.ts';
+import { SeenRevisions } from '../../simulator/checkers/seen-revisions.ts';
 import { Leases } from '../../simulator/checkers/leases.ts';
 import { type Applied, Ledger } from '../../simulator/checkers/ledger.ts';
 import { Linearizability } from '../../simulator/checkers/linearizability.ts';
 import { Reads } from '../../simulator/checkers/reads.ts';
-import { Refusals } from '../../simulator/checkers/refusals.ts';
+import { Rejections } from '../../simulator/checkers/rejections.ts';
 import { Sessions } from '../../simulator/checkers/sessions.ts';
 import { StateSafety } from '../../simulator/checkers/state-safety.ts';
-import { Strangers } from '../../simulator/checkers/strangers.ts';
+import { WrongDirectories } from '../../simulator/checkers/wrong-directories.ts';
 import { Values } from '../../simulator/checkers/values.ts';
-import { defaultResetBounds, Watches } from '../../simulator/checkers/watches.ts';
+import { defaultResetLimits, Watches } from '../../simulator/checkers/watches.ts';
 import type { InstanceOperation } from '../../simulator/linearizability/types.ts';
 import type { Observer, RunView, SimEvent } from '../../simulator/types.ts';
 import type { Recorded, RunRecord, StateReport } from './run-record.ts';
@@ -55,8 +55,8 @@ export function judge({ events, states }: RunRecord, log: readonly Applied[]): J
     },
   };
   const ledger = new Ledger();
-  const strangers = new Strangers();
-  const horizon = new Horizon(view);
+  const strangers = new WrongDirectories();
+  const horizon = new SeenRevisions(view);
   const safety = new StateSafety(view, ledger, strangers);
   const shownAtMs = firstShown(events);
   let revision = 0;
@@ -70,14 +70,14 @@ export function judge({ events, states }: RunRecord, log: readonly Applied[]): J
   compareStates(states, ledger, view);
   const linearizability = new Linearizability(view, ledger);
   const observers: Observer[] = [
-    new Acknowledged(view, ledger, horizon),
+    new AcknowledgedWrites(view, ledger, horizon),
     new Reads(view, ledger, horizon),
     new Values(view, ledger),
-    new Refusals(view, ledger, horizon),
+    new Rejections(view, ledger, horizon),
     new Leases(view, ledger),
     new Sessions(view, ledger),
-    new Holdings(view, ledger),
-    new Watches(view, ledger, horizon, defaultResetBounds),
+    new SessionInstanceChecker(view, ledger),
+    new Watches(view, ledger, horizon, defaultResetLimits),
     linearizability,
     horizon,
   ];

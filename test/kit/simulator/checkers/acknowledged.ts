@@ -1,8 +1,8 @@
 import { unreachable } from '../../../../src/base/assert.ts';
 import type { Action, Observer, Operation, Outcome, RunView, SimEvent } from '../types.ts';
-import type { Horizon } from './horizon.ts';
+import type { SeenRevisions } from './seen-revisions.ts';
 import type { Ledger } from './ledger.ts';
-import { printed } from './printed.ts';
+import { callLine } from './call-text.ts';
 import { shown } from './views.ts';
 
 type Ok = Extract<Outcome, { kind: 'ok' }>;
@@ -28,15 +28,15 @@ const later = Symbol('the ledger does not reach so far');
  * Checks that every acknowledged write is in the committed log, at the returned revision and with exactly its effect.
  * Revisions must agree with real time: a write follows everything that any client had seen when it was sent.
  */
-export class Acknowledged implements Observer {
+export class AcknowledgedWrites implements Observer {
   readonly name = 'acknowledged';
   readonly #view: RunView;
   readonly #ledger: Ledger;
-  readonly #horizon: Horizon;
+  readonly #horizon: SeenRevisions;
   readonly #leases = new Map<number, Operation>();
   #waiting: Operation[] = [];
 
-  constructor(view: RunView, ledger: Ledger, horizon: Horizon) {
+  constructor(view: RunView, ledger: Ledger, horizon: SeenRevisions) {
     this.#view = view;
     this.#ledger = ledger;
     this.#horizon = horizon;
@@ -171,7 +171,7 @@ export class Acknowledged implements Observer {
     const other = this.#leases.get(leaseId);
     this.#leases.set(leaseId, operation);
     if (other === undefined || other === operation) return '';
-    return `answered with lease ${leaseId}, which was given to ${printed(other)}`;
+    return `answered with lease ${leaseId}, which was given to ${callLine(other)}`;
   }
 
   #ended(leaseId: number, { existed }: Ok): Finding {
@@ -181,7 +181,7 @@ export class Acknowledged implements Observer {
   }
 
   #breach(operation: Operation, text: string): void {
-    this.#view.breach(this.name, `${printed(operation)}: ${text}`);
+    this.#view.breach(this.name, `${callLine(operation)}: ${text}`);
   }
 }
 

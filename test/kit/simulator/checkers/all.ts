@@ -1,12 +1,12 @@
-import { type StateMachineBounds, stateMachineBounds } from '../../../../src/core/state-machine/types.ts';
+import { type StateMachineLimits, stateMachineLimits } from '../../../../src/core/state-machine/types.ts';
 import type { Observer, RunView } from '../types.ts';
-import { Acknowledged } from './acknowledged.ts';
-import { Callable } from './callable.ts';
+import { AcknowledgedWrites } from './acknowledged.ts';
+import { DrainChecker } from './drains.ts';
 import { ConsulIndexes } from './consul-indexes.ts';
 import { ConsulLinearizability } from './consul-linearizability.ts';
 import { FeatureLevels } from './feature-levels.ts';
-import { Holdings } from './holdings.ts';
-import { Horizon } from './horizon.ts';
+import { SessionInstanceChecker } from './session-instances.ts';
+import { SeenRevisions } from './seen-revisions.ts';
 import { Leases } from './leases.ts';
 import { LeaseTime, type Pauses } from './lease-time.ts';
 import { Ledger } from './ledger.ts';
@@ -17,28 +17,28 @@ import { CommittedEntries } from './raft-commit.ts';
 import { RaftLogs } from './raft-log.ts';
 import { RaftPromises } from './raft-promises.ts';
 import { Reads } from './reads.ts';
-import { Refusals } from './refusals.ts';
+import { Rejections } from './rejections.ts';
 import { Renewals } from './renewals.ts';
 import { Sessions } from './sessions.ts';
 import { StateSafety } from './state-safety.ts';
 import { SettingCalls } from './setting-calls.ts';
 import { SettingWatches, type VersionsAtEnd } from './setting-watches.ts';
-import { Strangers } from './strangers.ts';
+import { WrongDirectories } from './wrong-directories.ts';
 import { Values } from './values.ts';
-import { Verdicts } from './verdicts.ts';
-import { defaultResetBounds, type ResetBounds, Watches } from './watches.ts';
+import { HealthChecks } from './health-checks.ts';
+import { defaultResetLimits, type ResetLimits, Watches } from './watches.ts';
 
 const noPauses: Pauses = { tickMs: 1, of: () => ({ ms: 0, count: 0 }) };
 
 export interface CheckerOptions {
   /** Lower for runs with smaller histories or queues. Default: the limits of a real member. */
-  readonly resetBounds?: ResetBounds;
+  readonly resetBounds?: ResetLimits;
   /** When members were paused. Default: never. */
   readonly pauses?: Pauses;
   /** The final versions of the configuration keys. Default: no keys. */
   readonly versionsAtEnd?: VersionsAtEnd;
   /** The members' state machine limits. Default: the production limits. */
-  readonly bounds?: StateMachineBounds;
+  readonly bounds?: StateMachineLimits;
 }
 
 /**
@@ -46,10 +46,10 @@ export interface CheckerOptions {
  * record data that the others read, and the last one counts the events that they have checked.
  */
 export function allCheckers(view: RunView, options: CheckerOptions = {}): Observer[] {
-  const { bounds = stateMachineBounds } = options;
+  const { bounds = stateMachineLimits } = options;
   const ledger = new Ledger();
-  const strangers = new Strangers();
-  const horizon = new Horizon(view);
+  const strangers = new WrongDirectories();
+  const horizon = new SeenRevisions(view);
   const committed = new CommittedEntries();
   const logs = new RaftLogs(view, committed);
   return [
@@ -57,21 +57,21 @@ export function allCheckers(view: RunView, options: CheckerOptions = {}): Observ
     new StateSafety(view, ledger, strangers),
     logs,
     new RaftPromises(view, committed, logs, strangers),
-    new Acknowledged(view, ledger, horizon),
+    new AcknowledgedWrites(view, ledger, horizon),
     new Reads(view, ledger, horizon),
     new Values(view, ledger),
-    new Refusals(view, ledger, horizon),
+    new Rejections(view, ledger, horizon),
     new Leases(view, ledger),
     new LeaseTime(view, ledger, options.pauses ?? noPauses),
     new Renewals(view),
     new Sessions(view, ledger),
-    new Holdings(view, ledger),
-    new Watches(view, ledger, horizon, options.resetBounds ?? defaultResetBounds),
-    new Callable(view, ledger, horizon),
+    new SessionInstanceChecker(view, ledger),
+    new Watches(view, ledger, horizon, options.resetBounds ?? defaultResetLimits),
+    new DrainChecker(view, ledger, horizon),
     new SettingCalls(view, ledger, horizon, bounds),
     new Locks(view, ledger),
     new SettingWatches(view, options.versionsAtEnd ?? (() => new Map()), bounds),
-    new Verdicts(view, ledger),
+    new HealthChecks(view, ledger),
     new FeatureLevels(view),
     new Progress(view, ledger),
     new Linearizability(view, ledger),

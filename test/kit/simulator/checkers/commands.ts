@@ -185,6 +185,6 @@ function readKey(reader: WireReader): KeyText {
 }
 
 /** Whether the command changes only the health or drain status of instances. */
-export function isOfCondition({ kind }: LoggedCommand): boolean {
+export function isConditionChange({ kind }: LoggedCommand): boolean {
   return kind === 'judge-instances' || kind === 'mark-drained';
 }

@@ -1,7 +1,7 @@
 import { unreachable } from '../../../../src/base/assert.ts';
 import type { Observer, Operation, RunView, SimEvent } from '../types.ts';
 import type { Change, Ledger, LedgerLease } from './ledger.ts';
-import { printed } from './printed.ts';
+import { callLine } from './call-text.ts';
 import { shown } from './views.ts';
 
 /** The longest gap between two leaders, and the extra time that an expiry may take, by a member's clock. */
@@ -96,7 +96,7 @@ export class Leases implements Observer {
     if (outcome?.kind !== 'ok' || !isSign(operation)) return;
     const lease = this.#ledger.leases.get(leaseId);
     const ttlMs = lease?.ttlMs ?? ('ttlMs' in action ? action.ttlMs : 0);
-    this.#safe(leaseId, care, startMs, ttlMs, printed(operation));
+    this.#safe(leaseId, care, startMs, ttlMs, callLine(operation));
   }
 
   /** Handles a background renewal by the client library. */

@@ -4,16 +4,16 @@ import type {
   InstanceInput,
   InstanceOperation,
   InstanceOutput,
-  InstanceRefusal,
+  InstanceRejection,
   Limits,
 } from '../linearizability/types.ts';
 import type { Action, KeyText, Observer, Operation, RunView, SimEvent } from '../types.ts';
 import { type Ledger, servicePath } from './ledger.ts';
-import { valuesOf } from './printed.ts';
+import { valuesOf } from './call-text.ts';
 
 /** A run has few operations per key. A search that exceeds these limits is abandoned and reported in `undecided`. */
 export const searchLimits: Limits = { stepsPerKeyMax: 2_000_000, configurationsPerKeyMax: 200_000 };
-const refusals: readonly InstanceRefusal[] = ['ALREADY_REGISTERED', 'SUPERSEDED', 'UNKNOWN_INSTANCE'];
+const refusals: readonly InstanceRejection[] = ['ALREADY_REGISTERED', 'SUPERSEDED', 'UNKNOWN_INSTANCE'];
 
 interface Call {
   readonly operation: Operation;

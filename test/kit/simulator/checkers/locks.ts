@@ -1,7 +1,7 @@
 import { must } from '../../../../src/base/assert.ts';
 import type { Observer, Operation, RunView, SimEvent } from '../types.ts';
 import type { Ledger, TableCommand } from './ledger.ts';
-import { printed } from './printed.ts';
+import { callLine } from './call-text.ts';
 import { type LockResult, readLockResult } from './table-commands.ts';
 
 /** A lease that has a lock or waits for it. */
@@ -46,7 +46,7 @@ export class Locks implements Observer {
       const { action, outcome } = operation;
       if (outcome?.kind !== 'ok' || action.kind !== 'lock') continue;
       if (this.#tokens.get(action.mark)?.has(outcome.fence ?? 0) === true) continue;
-      this.#view.breach(this.name, `${printed(operation)}: it got the token ${outcome.fence}, the log says otherwise`);
+      this.#view.breach(this.name, `${callLine(operation)}: it got the token ${outcome.fence}, the log says otherwise`);
     }
     for (const [name, places] of this.#places) {
       const dead = places.find(({ leaseId }) => !this.#isLive(leaseId, Infinity));

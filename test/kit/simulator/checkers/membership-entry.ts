@@ -75,12 +75,12 @@ export function withoutOutgoing({ voters, outgoing, learners, learnersNext, remo
 }
 
 /** Whether `has` selects a majority of the voters and, in a joint state, of the outgoing voters. */
-export function decides({ voters, outgoing }: LoggedMembership, has: (id: string) => boolean): boolean {
+export function formsQuorum({ voters, outgoing }: LoggedMembership, has: (id: string) => boolean): boolean {
   const most = (ids: readonly string[]): boolean => 2 * ids.filter(has).length > ids.length;
   return most(voters) && (outgoing.length === 0 || most(outgoing));
 }
 
-export function everybodyOf({ voters, outgoing, learners }: LoggedMembership): string[] {
+export function allMemberIds({ voters, outgoing, learners }: LoggedMembership): string[] {
   return [...new Set([...voters, ...outgoing, ...learners])];
 }
 

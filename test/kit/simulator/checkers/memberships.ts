@@ -2,8 +2,8 @@ import type { AppendRequest, MemberId, Message, SnapshotMessage } from '../../..
 import type { Observer, RunView, SimEvent } from '../types.ts';
 import type { KnownMembership, KnownMemberships } from './known-memberships.ts';
 import {
-  decides,
-  everybodyOf,
+  formsQuorum,
+  allMemberIds,
   isJointState,
   type LoggedMembership,
   membershipText,
@@ -77,7 +77,7 @@ export class Memberships implements Observer {
     // A sole voter requests no votes.
     if (asked === undefined) return;
     const held = this.#known.heldBy(asked.lastIndex, asked.lastTerm, this.#led.get(asked.lastTerm) === member);
-    if (held.some((membership) => decides(membership, (id) => asked.votes.has(id)))) return;
+    if (held.some((membership) => formsQuorum(membership, (id) => asked.votes.has(id)))) return;
     const text = `${[...asked.votes].join(', ')} have voted, its log ends at ${asked.lastIndex}`;
     this.#breach(`${member} leads term ${term}, ${text} with ${held.map(membershipText).join(' or ')}`);
   }
@@ -169,11 +169,11 @@ export class Memberships implements Observer {
 /** Why one membership cannot follow the other; undefined: it can. */
 function wrongStep(before: LoggedMembership, made: LoggedMembership): string | undefined {
   const behind = `behind ${membershipText(before)}`;
-  const back = everybodyOf(made).find((id) => before.removed.includes(id));
+  const back = allMemberIds(made).find((id) => before.removed.includes(id));
   if (back !== undefined) return `${behind}: ${back} was removed`;
   const forgotten = before.removed.find((id) => !made.removed.includes(id));
   if (forgotten !== undefined) return `${behind}: that ${forgotten} was removed is forgotten`;
-  const parts = apart(before, made);
+  const parts = disjointQuorum(before, made);
   if (parts !== undefined) return `${behind}: ${parts} could decide without the others`;
   const odd = oddStep(before, made);
   return odd === undefined ? undefined : `${behind}: ${odd}`;
@@ -192,11 +192,11 @@ function oddStep(before: LoggedMembership, made: LoggedMembership): string | und
 }
 
 /** Returns a quorum of `one` that is disjoint from a quorum of `other`, or undefined. */
-export function apart(one: LoggedMembership, other: LoggedMembership): string | undefined {
+export function disjointQuorum(one: LoggedMembership, other: LoggedMembership): string | undefined {
   const all = [...new Set([...one.voters, ...one.outgoing, ...other.voters, ...other.outgoing])];
   for (let set = 0; set < 2 ** all.length; set++) {
     const has = (id: string): boolean => (set & (1 << all.indexOf(id))) !== 0;
-    if (decides(one, has) && decides(other, (id) => !has(id))) return all.filter(has).join(' ');
+    if (formsQuorum(one, has) && formsQuorum(other, (id) => !has(id))) return all.filter(has).join(' ');
   }
   return undefined;
 }

@@ -1,9 +1,9 @@
 import type { Observer, Operation, RunView, SimEvent } from '../types.ts';
 import type { Ledger } from './ledger.ts';
-import { printed } from './printed.ts';
+import { callLine } from './call-text.ts';
 
 /** The response time limit for requests that are sent in the liveness phase, or in flight at its start. */
-export const answerMsMax = 30_000;
+export const responseMsMax = 30_000;
 const lookEveryMs = 1_000;
 
 interface Member {
@@ -46,7 +46,7 @@ export class Progress implements Observer {
   }
 
   atEnd(): void {
-    for (const operation of this.#open.values()) this.#breach(`${printed(operation)}: is open at the end`);
+    for (const operation of this.#open.values()) this.#breach(`${callLine(operation)}: is open at the end`);
     const members = [...this.#members].filter(([, { running }]) => running);
     const { index } = this.#ledger;
     const hash = this.#ledger.hashAt(index);
@@ -72,9 +72,9 @@ export class Progress implements Observer {
 
   #checkTime(operation: Operation, nowMs: number): void {
     const sinceMs = Math.max(operation.startMs, this.#livenessMs);
-    if (nowMs - sinceMs <= answerMsMax) return;
+    if (nowMs - sinceMs <= responseMsMax) return;
     const openMs = nowMs - sinceMs;
-    this.#breach(`${printed(operation)}: no answer in ${openMs} ms, all is well since ${this.#livenessMs}`);
+    this.#breach(`${callLine(operation)}: no answer in ${openMs} ms, all is well since ${this.#livenessMs}`);
   }
 
   #breach(text: string): void {

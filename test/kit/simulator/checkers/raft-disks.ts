@@ -1,6 +1,6 @@
 import type { MemberId, Message } from '../../../../src/core/raft/types.ts';
 import type { KnownMemberships } from './known-memberships.ts';
-import { decides, membershipText } from './membership-entry.ts';
+import { formsQuorum, membershipText } from './membership-entry.ts';
 import type { Observer, RunView, SimEvent } from '../types.ts';
 
 /** The synced contents of a member's disk during one process lifetime. */
@@ -158,7 +158,7 @@ export class RaftDisks implements Observer {
 
   #isEnough(holders: readonly MemberId[], term: number, index: number): boolean {
     const memberships = this.#options.memberships.countedBy(term, index, this.#committed);
-    return memberships.some((membership) => decides(membership, (id) => holders.includes(id)));
+    return memberships.some((membership) => formsQuorum(membership, (id) => holders.includes(id)));
   }
 
   #countedBy(term: number, leader: MemberId): Counted {

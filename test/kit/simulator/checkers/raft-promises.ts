@@ -2,7 +2,7 @@ import type { AppendReply, MemberId, Message } from '../../../../src/core/raft/t
 import type { Observer, RunView, SimEvent } from '../types.ts';
 import type { CommittedEntries } from './raft-commit.ts';
 import type { RaftLogs } from './raft-log.ts';
-import type { Strangers } from './strangers.ts';
+import type { WrongDirectories } from './wrong-directories.ts';
 
 type Recovered = Extract<SimEvent, { kind: 'recovered' }>;
 
@@ -26,13 +26,13 @@ export class RaftPromises implements Observer {
   readonly #view: RunView;
   readonly #committed: CommittedEntries;
   readonly #logs: RaftLogs;
-  readonly #strangers: Strangers;
+  readonly #strangers: WrongDirectories;
   readonly #promises = new Map<MemberId, Promises>();
   readonly #lives = new Map<MemberId, number>();
   /** By sender and addressee: messages of one pair keep their order. */
   readonly #termsTold = new Map<string, { readonly boot: number; readonly term: number }>();
 
-  constructor(view: RunView, committed: CommittedEntries, logs: RaftLogs, strangers: Strangers) {
+  constructor(view: RunView, committed: CommittedEntries, logs: RaftLogs, strangers: WrongDirectories) {
     this.#view = view;
     this.#committed = committed;
     this.#logs = logs;

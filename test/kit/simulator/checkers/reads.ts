@@ -1,7 +1,7 @@
 import type { Action, Observer, Operation, Outcome, RunView, SeenInstance, SimEvent } from '../types.ts';
-import type { Horizon } from './horizon.ts';
+import type { SeenRevisions } from './seen-revisions.ts';
 import type { Ledger } from './ledger.ts';
-import { printed } from './printed.ts';
+import { callLine } from './call-text.ts';
 import { isSame, shown } from './views.ts';
 
 type Ok = Extract<Outcome, { kind: 'ok' }>;
@@ -22,13 +22,13 @@ export class Reads implements Observer {
   readonly name = 'reads';
   readonly #view: RunView;
   readonly #ledger: Ledger;
-  readonly #horizon: Horizon;
+  readonly #horizon: SeenRevisions;
   readonly #lastStart = new Map<string, number>();
   /** By client and member; revisions rise along with the order. */
   readonly #seen = new Map<string, Read[]>();
   #waiting: { readonly operation: Operation; readonly action: Discover; readonly outcome: Ok }[] = [];
 
-  constructor(view: RunView, ledger: Ledger, horizon: Horizon) {
+  constructor(view: RunView, ledger: Ledger, horizon: SeenRevisions) {
     this.#view = view;
     this.#ledger = ledger;
     this.#horizon = horizon;
@@ -122,6 +122,6 @@ export class Reads implements Observer {
   }
 
   #breach(operation: Operation, text: string): void {
-    this.#view.breach(this.name, `${printed(operation)}: ${text}`);
+    this.#view.breach(this.name, `${callLine(operation)}: ${text}`);
   }
 }

@@ -1,6 +1,6 @@
 import type { Observer, Operation, RunView, SimEvent } from '../types.ts';
 import type { Change, Ledger } from './ledger.ts';
-import { valuesOf } from './printed.ts';
+import { valuesOf } from './call-text.ts';
 import { shown } from './views.ts';
 
 /**

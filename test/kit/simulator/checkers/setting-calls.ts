@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import { must } from '../../../../src/base/assert.ts';
-import type { CommandResult, StateMachineBounds } from '../../../../src/core/state-machine/types.ts';
+import type { CommandResult, StateMachineLimits } from '../../../../src/core/state-machine/types.ts';
 import type { Action, Observer, Operation, Outcome, RunView, SettingsChange, SimEvent } from '../types.ts';
-import type { Horizon } from './horizon.ts';
+import type { SeenRevisions } from './seen-revisions.ts';
 import type { Ledger } from './ledger.ts';
-import { printed } from './printed.ts';
+import { callLine } from './call-text.ts';
 import { SettingVersions } from './setting-versions.ts';
 import { readSettingsResult, type SettingsResult } from './table-commands.ts';
 
@@ -26,14 +26,14 @@ export class SettingCalls implements Observer {
   readonly name = 'settings';
   readonly #view: RunView;
   readonly #ledger: Ledger;
-  readonly #horizon: Horizon;
+  readonly #horizon: SeenRevisions;
   readonly #versions: SettingVersions;
   /** By the mark of the call. */
   readonly #answers = new Map<string, Answer>();
   readonly #returned: { readonly operation: Operation; readonly known: number }[] = [];
   #followedTo = 0;
 
-  constructor(view: RunView, ledger: Ledger, horizon: Horizon, bounds: StateMachineBounds) {
+  constructor(view: RunView, ledger: Ledger, horizon: SeenRevisions, bounds: StateMachineLimits) {
     this.#view = view;
     this.#ledger = ledger;
     this.#horizon = horizon;
@@ -51,7 +51,7 @@ export class SettingCalls implements Observer {
   atEnd(): void {
     for (const { known, operation } of this.#returned) {
       const problem = this.#judge(operation, known);
-      if (problem !== '') this.#view.breach(this.name, `${printed(operation)}: ${problem}`);
+      if (problem !== '') this.#view.breach(this.name, `${callLine(operation)}: ${problem}`);
     }
   }
 

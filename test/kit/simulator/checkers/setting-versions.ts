@@ -1,4 +1,4 @@
-import { type StateMachineBounds, stateMachineBounds } from '../../../../src/core/state-machine/types.ts';
+import { type StateMachineLimits, stateMachineLimits } from '../../../../src/core/state-machine/types.ts';
 import type { SettingOperation, SettingsChange } from '../types.ts';
 import type { SettingsResult } from './table-commands.ts';
 
@@ -11,9 +11,9 @@ export interface SettingVersion {
 }
 
 /** Whether states forget deleted settings in runs of a few hundred. */
-export function forgetsSettings({ deletedKeyBytesMax, deletedKeysMax }: StateMachineBounds): boolean {
+export function forgetsSettings({ deletedKeyBytesMax, deletedKeysMax }: StateMachineLimits): boolean {
   return (
-    deletedKeysMax < stateMachineBounds.deletedKeysMax || deletedKeyBytesMax < stateMachineBounds.deletedKeyBytesMax
+    deletedKeysMax < stateMachineLimits.deletedKeysMax || deletedKeyBytesMax < stateMachineLimits.deletedKeyBytesMax
   );
 }
 
@@ -24,11 +24,11 @@ type Outcome = SettingsResult['outcomes'][number];
  * small limits this model accepts either result.
  */
 export class SettingVersions {
-  readonly #bounds: StateMachineBounds;
+  readonly #bounds: StateMachineLimits;
   readonly #forgets: boolean;
   readonly #versions = new Map<string, SettingVersion[]>();
 
-  constructor(bounds: StateMachineBounds) {
+  constructor(bounds: StateMachineLimits) {
     this.#bounds = bounds;
     this.#forgets = forgetsSettings(bounds);
   }

@@ -1,4 +1,4 @@
-import { type StateMachineBounds, stateMachineBounds } from '../../../../src/core/state-machine/types.ts';
+import { type StateMachineLimits, stateMachineLimits } from '../../../../src/core/state-machine/types.ts';
 import type { Observer, Operation, RunView, SettingsStep, SimEvent } from '../types.ts';
 import { forgetsSettings } from './setting-versions.ts';
 
@@ -35,10 +35,10 @@ export class SettingWatches implements Observer {
   /** By member: the revision of the last snapshot that it installed. */
   readonly #replaced = new Map<string, number>();
 
-  constructor(view: RunView, versionsAtEnd: VersionsAtEnd, bounds: StateMachineBounds) {
+  constructor(view: RunView, versionsAtEnd: VersionsAtEnd, bounds: StateMachineLimits) {
     this.#view = view;
     this.#forgetsSettings = forgetsSettings(bounds);
-    this.#forgetsChanges = bounds.tableChangesMax < stateMachineBounds.tableChangesMax;
+    this.#forgetsChanges = bounds.tableChangesMax < stateMachineLimits.tableChangesMax;
     this.#versionsAtEnd = versionsAtEnd;
   }
 

@@ -1,6 +1,6 @@
 import type { Observer, RunView, SimEvent } from '../types.ts';
 import type { Applied, Ledger, LedgerEntry } from './ledger.ts';
-import type { Strangers } from './strangers.ts';
+import type { WrongDirectories } from './wrong-directories.ts';
 
 type Loaded = Extract<SimEvent, { kind: 'loaded' }>;
 
@@ -20,10 +20,10 @@ export class StateSafety implements Observer {
   readonly name = 'state-safety';
   readonly #view: RunView;
   readonly #ledger: Ledger;
-  readonly #strangers: Strangers;
+  readonly #strangers: WrongDirectories;
   readonly #lives = new Map<string, Life>();
 
-  constructor(view: RunView, ledger: Ledger, strangers: Strangers) {
+  constructor(view: RunView, ledger: Ledger, strangers: WrongDirectories) {
     this.#view = view;
     this.#ledger = ledger;
     this.#strangers = strangers;

@@ -4,7 +4,7 @@ import { WireWriter } from '../../../../src/base/encoding/wire-writer.ts';
 import type { Entry, Message } from '../../../../src/core/raft/types.ts';
 import { RegistryState } from '../../../../src/core/state-machine/registry-state.ts';
 import type { CommandBody, InstanceName, Lifetime } from '../../../../src/core/state-machine/types.ts';
-import { stateMachineBounds } from '../../../../src/core/state-machine/types.ts';
+import { stateMachineLimits } from '../../../../src/core/state-machine/types.ts';
 import { entryOf } from '../../doubles/change-model.ts';
 import type { Action, Observer, Operation, Outcome, RunView, SeenInstance, SimEvent, WatchStep } from '../types.ts';
 import { allCheckers, type CheckerOptions } from './all.ts';
@@ -32,7 +32,7 @@ export class Story implements RunView {
   readonly clockRateMin = 0.9;
   readonly breaches: Breach[] = [];
   readonly #observers: Observer[];
-  readonly #state = new RegistryState(stateMachineBounds);
+  readonly #state = new RegistryState(stateMachineLimits);
   #index = 0;
   #operations = 0;
   #lives = new Map<string, number>();
@@ -194,7 +194,7 @@ export class Story implements RunView {
 }
 
 /** Expects that the first violation comes from `checker` and contains all `texts`. */
-export function expectBreach(story: Story, checker: string, ...texts: readonly string[]): void {
+export function expectViolation(story: Story, checker: string, ...texts: readonly string[]): void {
   const [first] = story.breaches;
   expect(first?.checker).toBe(checker);
   for (const text of texts) expect(first?.text).toContain(text);

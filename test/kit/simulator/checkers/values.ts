@@ -1,8 +1,8 @@
 import { consulNamespace } from '../consul/types.ts';
 import type { Observer, Operation, RunView, SimEvent } from '../types.ts';
 import type { Change, Ledger } from './ledger.ts';
-import { isOfCondition } from './commands.ts';
-import { printed, valuesOf } from './printed.ts';
+import { isConditionChange } from './commands.ts';
+import { callLine, valuesOf } from './call-text.ts';
 import { shown } from './views.ts';
 
 interface Removal {
@@ -39,7 +39,7 @@ export class Values implements Observer {
       const { changes } = this.#ledger;
       for (let change = changes[this.#seenTo]; change !== undefined; change = changes[++this.#seenTo]) {
         // A status change leaves the value unchanged.
-        if (isOfCondition(change.command)) continue;
+        if (isConditionChange(change.command)) continue;
         // Consul's clients have their own checkers.
         if (change.key.startsWith(`${consulNamespace}/`)) continue;
         if (change.after === undefined) this.#removed(change);
@@ -66,7 +66,7 @@ export class Values implements Observer {
     for (const [key, value] of valuesOf(operation.action)) {
       const change = this.#ledger.changes.find(({ after }) => after?.key === key && after.value === value);
       if (change === undefined) continue;
-      this.#breach(`${printed(operation)}: had no effect, revision ${change.revision} has ${shown(change.after)}`);
+      this.#breach(`${callLine(operation)}: had no effect, revision ${change.revision} has ${shown(change.after)}`);
     }
   }
 
@@ -80,25 +80,25 @@ export class Values implements Observer {
     }
     const { action } = sender;
     if (!valuesOf(action).some(([sent, number]) => sent === key && number === value)) {
-      this.#breach(`${where}: it was sent by ${printed(sender)}`);
+      this.#breach(`${where}: it was sent by ${callLine(sender)}`);
     }
-    if (isDead(sender)) this.#breach(`${where}: it had no effect, said the answer to ${printed(sender)}`);
+    if (isDead(sender)) this.#breach(`${where}: it had no effect, said the answer to ${callLine(sender)}`);
     const once = onceBy(change, value);
     const earlier = once === '' ? undefined : this.#put.get(once);
-    if (earlier !== undefined) this.#breach(`${where}: it was put at ${earlier} already, by ${printed(sender)}`);
+    if (earlier !== undefined) this.#breach(`${where}: it was put at ${earlier} already, by ${callLine(sender)}`);
     this.#put.set(once, revision);
     if (action.kind === 'batch' && action.absent?.includes(key) === true && before !== undefined) {
-      this.#breach(`${where}: over ${shown(before)}, meant was over nothing by ${printed(sender)}`);
+      this.#breach(`${where}: over ${shown(before)}, meant was over nothing by ${callLine(sender)}`);
     }
     if (action.kind === 'update' && command.kind === 'update' && after?.incarnation !== action.incarnation) {
-      this.#breach(`${where}: meant was incarnation ${action.incarnation} by ${printed(sender)}`);
+      this.#breach(`${where}: meant was incarnation ${action.incarnation} by ${callLine(sender)}`);
     }
     if (action.kind !== 'register' || command.kind !== 'register') return;
     if (action.ifAbsent && before !== undefined) {
-      this.#breach(`${where}: over ${shown(before)}, meant was over nothing by ${printed(sender)}`);
+      this.#breach(`${where}: over ${shown(before)}, meant was over nothing by ${callLine(sender)}`);
     }
     if (action.ifIncarnation !== 0 && before?.incarnation !== action.ifIncarnation) {
-      this.#breach(`${where}: over ${shown(before)}, meant was ${action.ifIncarnation} by ${printed(sender)}`);
+      this.#breach(`${where}: over ${shown(before)}, meant was ${action.ifIncarnation} by ${callLine(sender)}`);
     }
   }
 

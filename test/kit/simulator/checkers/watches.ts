@@ -1,14 +1,14 @@
 import { unreachable } from '../../../../src/base/assert.ts';
 import type { Observer, RunView, SimEvent, Scope, WatchStep } from '../types.ts';
-import type { Horizon } from './horizon.ts';
+import type { SeenRevisions } from './seen-revisions.ts';
 import { type Change, inScope, type Ledger } from './ledger.ts';
-import { answerMsMax } from './progress.ts';
+import { responseMsMax } from './progress.ts';
 import { hasTag, isSame, type LedgerInstance, shown } from './views.ts';
 
 type StepEvent = WatchStep['events'][number];
 
 /** The minimum sizes of histories and queues. Beyond them, a reset is allowed. */
-export interface ResetBounds {
+export interface ResetLimits {
   /** The number of past revisions that every member keeps. */
   readonly historyRevisionsMin: number;
   /** The number of events that a client buffers for a slow watcher. */
@@ -17,7 +17,7 @@ export interface ResetBounds {
   readonly revisionEventsMin: number;
 }
 
-export const defaultResetBounds: ResetBounds = {
+export const defaultResetLimits: ResetLimits = {
   historyRevisionsMin: 100_000,
   queuedEventsMin: 5_000,
   revisionEventsMin: 200,
@@ -55,14 +55,14 @@ export class Watches implements Observer {
   readonly name = 'watches';
   readonly #view: RunView;
   readonly #ledger: Ledger;
-  readonly #horizon: Horizon;
-  readonly #bounds: ResetBounds;
+  readonly #horizon: SeenRevisions;
+  readonly #bounds: ResetLimits;
   readonly #watches = new Map<number, Watch>();
   /** When each member last loaded its state from disk or a snapshot. */
   readonly #loaded = new Map<string, { readonly event: number; readonly revision: number }>();
   #events = 0;
 
-  constructor(view: RunView, ledger: Ledger, horizon: Horizon, bounds: ResetBounds) {
+  constructor(view: RunView, ledger: Ledger, horizon: SeenRevisions, bounds: ResetLimits) {
     this.#view = view;
     this.#ledger = ledger;
     this.#horizon = horizon;
@@ -89,7 +89,7 @@ export class Watches implements Observer {
       if (last === undefined) {
         // A resumed watch may have had no changes to receive.
         const isOwed = to === 0 || this.#changes(about, to, revision).length > 0;
-        if (!isOwed || this.#view.nowMs - openedMs <= answerMsMax) continue;
+        if (!isOwed || this.#view.nowMs - openedMs <= responseMsMax) continue;
         this.#view.breach(this.name, `watch ${number} of ${client}, opened at ${openedMs}, was never told anything`);
         continue;
       }

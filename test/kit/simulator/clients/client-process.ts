@@ -6,7 +6,7 @@ import type { Action, KeyText, Operation, Outcome, Recorder } from '../types.ts'
 import type { ClientSockets, ClientWire } from '../wire/client-wire.ts';
 import { type MachineClock, ProcessClock } from '../world/process-clock.ts';
 import type { KeySpace } from './keys.ts';
-import { rejected } from './outcomes.ts';
+import { errorOutcome } from './outcomes.ts';
 import type { SettingsWatch } from './settings-watch.ts';
 import type { SimSession } from './sim-session.ts';
 import type { SimWatch } from './sim-watch.ts';
@@ -162,7 +162,7 @@ export class ClientProcess {
 
   failed(thrown: unknown, action: Action): Outcome {
     try {
-      return rejected(thrown, action.kind !== 'discover' && action.kind !== 'renew');
+      return errorOutcome(thrown, action.kind !== 'discover' && action.kind !== 'renew');
     } catch (fault) {
       this.world.onFault(`${this.name} ${action.kind}: ${String(fault)}`);
       return { kind: 'unknown', reason: 'FAULT' };

@@ -4,7 +4,7 @@ import { HeldLock } from '../../../../src/client/locks/held-lock.ts';
 import type { Outcome } from '../types.ts';
 import type { ClientProcess } from './client-process.ts';
 import type { Draw } from './draw.ts';
-import { ordered } from './traffic-actions.ts';
+import { featureGated } from './traffic-actions.ts';
 
 const lockNames = ['job', 'job~1', 'nightly'];
 const waitMsMax = 15_000;
@@ -21,7 +21,7 @@ export async function lock(process: ClientProcess, draw: Draw): Promise<void> {
   if (draw.chance(0.2)) process.clock.setTimer(draw.below(waitMsMax), () => givenUp.abort());
   let held: HeldLock | undefined;
   await process.call({ kind: 'lock', mark, name, waitMs }, () =>
-    ordered(async (): Promise<Outcome> => {
+    featureGated(async (): Promise<Outcome> => {
       try {
         const got = await process.client.lock(name, { ttlMs, waitMs, reason: mark, signal: givenUp.signal });
         held = must(got instanceof HeldLock ? got : undefined, 'a lock of the client');

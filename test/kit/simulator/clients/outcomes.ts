@@ -35,7 +35,7 @@ export function isStreamFault({ reason }: ClientError): boolean {
 }
 
 /** The outcome of a call that threw. A failed read reveals nothing. Rethrows errors that no client should see. */
-export function rejected(thrown: unknown, isWrite: boolean): Outcome {
+export function errorOutcome(thrown: unknown, isWrite: boolean): Outcome {
   if (!(thrown instanceof ClientError)) throw thrown;
   const { reason, mayHaveApplied } = thrown;
   if (faults.has(reason)) throw thrown;
@@ -43,11 +43,11 @@ export function rejected(thrown: unknown, isWrite: boolean): Outcome {
   return { kind: verdicts.has(reason) ? 'refused' : 'failed', reason };
 }
 
-export function answered({ revision, member, ageMs }: Header): Ok {
+export function okOutcome({ revision, member, ageMs }: Header): Ok {
   return { kind: 'ok', revision, member, ageMs };
 }
 
-export function seen(instance: Instance): SeenInstance {
+export function toSeenInstance(instance: Instance): SeenInstance {
   const { namespace, service, id, metadata, incarnation, modifyRevision, leaseId } = instance;
   const value = Number(metadata['v']);
   return { key: `${namespace}/${service}/${id}`, value, incarnation, modifyRevision, leaseId };

@@ -7,7 +7,7 @@ import type { Outcome } from '../types.ts';
 import type { ClientProcess, HeldLease } from './client-process.ts';
 import type { Draw } from './draw.ts';
 import { instanceOf, keyOf, services } from './keys.ts';
-import { answered, seen } from './outcomes.ts';
+import { okOutcome, toSeenInstance } from './outcomes.ts';
 
 const v1 = rollcall.v1;
 
@@ -65,7 +65,7 @@ async function rawWrite(process: ClientProcess, draw: Draw, requestId: string, c
     await process.call({ kind: 'deregister', key, incarnation: 0 }, () =>
       firstOf(process, answers, (bytes) => {
         const { header, existed } = v1.DeregisterResponse.decode(bytes);
-        return { ...answered(fromHeader(header)), existed };
+        return { ...okOutcome(fromHeader(header)), existed };
       }),
     );
     return;
@@ -83,7 +83,7 @@ async function rawWrite(process: ClientProcess, draw: Draw, requestId: string, c
     firstOf(process, copiesOf(process, methods.register, encoded, copies), (bytes) => {
       const { header, incarnation, replaced } = v1.RegisterResponse.decode(bytes);
       keys.heard(key, incarnation);
-      return { ...answered(fromHeader(header)), incarnation, replaced, leaseId: 0 };
+      return { ...okOutcome(fromHeader(header)), incarnation, replaced, leaseId: 0 };
     }),
   );
 }
@@ -171,8 +171,8 @@ export async function plainRead(process: ClientProcess, draw: Draw): Promise<voi
     const copy = await copyOf(process, methods.discover, request, address, copyTimeoutMs);
     if ('error' in copy) return { kind: 'failed', reason: copy.error.reason };
     const { header, instances, nextPageToken } = v1.DiscoverResponse.decode(copy.bytes);
-    const found = instances.map((view) => seen(fromView(view)));
-    return { ...answered(fromHeader(header)), instances: found, inexact: nextPageToken !== '' };
+    const found = instances.map((view) => toSeenInstance(fromView(view)));
+    return { ...okOutcome(fromHeader(header)), instances: found, inexact: nextPageToken !== '' };
   });
 }
 

@@ -7,7 +7,7 @@ import type { RawChannel } from '../wire/client-wire.ts';
 import type { ClientProcess } from './client-process.ts';
 import type { Draw } from './draw.ts';
 import { instanceOf, privateService } from './keys.ts';
-import { answered } from './outcomes.ts';
+import { okOutcome } from './outcomes.ts';
 
 const v1 = rollcall.v1;
 const answerMsMax = 3_000;
@@ -121,7 +121,7 @@ async function opened(process: ClientProcess, stream: RawStream, requestId: stri
     const info = await stream.next((response) => response.opened ?? undefined);
     if (typeof info === 'string') return { kind: 'unknown', reason: info };
     sessionId = info.sessionId ?? 0;
-    return { ...answered(fromHeader(info.header)), leaseId: sessionId };
+    return { ...okOutcome(fromHeader(info.header)), leaseId: sessionId };
   });
   return sessionId;
 }
@@ -180,7 +180,7 @@ function outcomeOf(written: Written | string, isUpdate: boolean): Outcome {
   const { status, incarnation, errorReason } = result ?? {};
   const statuses = v1.SessionResultStatus;
   if (status === statuses.SESSION_RESULT_STATUS_REFUSED) return { kind: 'refused', reason: errorReason ?? '' };
-  const ok = { ...answered(fromHeader(written.header)), incarnation: incarnation ?? 0 };
+  const ok = { ...okOutcome(fromHeader(written.header)), incarnation: incarnation ?? 0 };
   if (isUpdate) return { ...ok, changed: status === statuses.SESSION_RESULT_STATUS_UPDATED };
   return { ...ok, replaced: status === statuses.SESSION_RESULT_STATUS_REPLACED };
 }

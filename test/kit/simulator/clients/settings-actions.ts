@@ -5,9 +5,9 @@ import type { ConfigOrders } from '../../../../src/client/config/config-orders.t
 import type { Outcome, SettingOperation, SettingsChange } from '../types.ts';
 import type { ClientProcess } from './client-process.ts';
 import type { Draw } from './draw.ts';
-import { answered, valueOf } from './outcomes.ts';
+import { okOutcome, valueOf } from './outcomes.ts';
 import { watchSettings } from './settings-watch.ts';
-import { ordered } from './traffic-actions.ts';
+import { featureGated } from './traffic-actions.ts';
 
 const watchesMax = 2;
 const slowMsMax = 3_000;
@@ -52,10 +52,10 @@ export async function settings(process: ClientProcess, draw: Draw): Promise<void
 
 async function get(process: ClientProcess, name: string): Promise<void> {
   await process.call({ kind: 'get-setting', name }, () =>
-    ordered(async () => {
+    featureGated(async () => {
       const { entry, header } = await process.client.config.get(name);
       process.world.keys.sawVersion(name, entry?.version ?? 0);
-      return { ...answered(header), version: entry?.version ?? 0, value: valueOf(entry) };
+      return { ...okOutcome(header), version: entry?.version ?? 0, value: valueOf(entry) };
     }),
   );
 }
@@ -103,7 +103,7 @@ async function changeOne(process: ClientProcess, draw: Draw, operation: SettingO
     if (kind === 'delete') {
       const { existed, header } = await config.delete(name, { ...condition, reason });
       process.world.keys.sawVersion(name, 0);
-      return { ...answered(header), existed };
+      return { ...okOutcome(header), existed };
     }
     const written =
       kind === 'restore'
@@ -113,7 +113,7 @@ async function changeOne(process: ClientProcess, draw: Draw, operation: SettingO
             reason,
           });
     process.world.keys.sawVersion(name, written.version);
-    return { ...answered(written.header), versions: [written.version] };
+    return { ...okOutcome(written.header), versions: [written.version] };
   });
 }
 
@@ -131,7 +131,7 @@ async function change(process: ClientProcess, draw: Draw, wanted: SettingsChange
     for (const [i, { kind, name }] of made.entries()) {
       process.world.keys.sawVersion(name, kind === 'delete' ? 0 : (versions[i] ?? 0));
     }
-    return { ...answered(header), succeeded, versions };
+    return { ...okOutcome(header), succeeded, versions };
   });
 }
 
@@ -143,7 +143,7 @@ async function call(
   const mark = `call-${process.world.recorder.next('value')}`;
   await process.call({ kind: 'change-settings', mark, ...wanted }, async () => {
     try {
-      return await ordered(() => run(process.client.config, mark));
+      return await featureGated(() => run(process.client.config, mark));
     } catch (error) {
       // The version is no longer kept, or the change exceeds one revision. The checker verifies this against the log.
       const isRefused = error instanceof ClientError && error.reason === 'INVALID_FIELD';

@@ -3,7 +3,7 @@ import type { KeyText, Outcome } from '../types.ts';
 import type { ClientProcess } from './client-process.ts';
 import { instanceOf, keyOf } from './keys.ts';
 import type { Ok } from './outcomes.ts';
-import { answered, isStreamFault } from './outcomes.ts';
+import { okOutcome, isStreamFault } from './outcomes.ts';
 
 /** The timeout of a session call. The library itself waits as long as the session lasts. */
 const callTimeoutMs = 8_000;
@@ -107,7 +107,7 @@ export class SimSession {
           this.#process.world.keys.heard(key, incarnation);
           this.started.delete(key);
           this.started.add(key);
-          return { ...answered(header), incarnation, replaced };
+          return { ...okOutcome(header), incarnation, replaced };
         },
       ),
     );
@@ -118,7 +118,7 @@ export class SimSession {
     await this.#exclusively(key, () =>
       this.#process.call({ kind: 'update', key, value, incarnation }, async () => {
         const updated = await this.#session.update(instanceOf(key, value), { timeoutMs: callTimeoutMs });
-        return { ...answered(updated.header), incarnation: updated.incarnation, changed: updated.changed };
+        return { ...okOutcome(updated.header), incarnation: updated.incarnation, changed: updated.changed };
       }),
     );
   }
@@ -129,7 +129,7 @@ export class SimSession {
     await this.#exclusively(key, () =>
       this.#process.call({ kind: 'deregister', key, incarnation }, async () => {
         const { header, existed } = await this.#session.deregister(keyOf(key), { timeoutMs: callTimeoutMs });
-        return { ...answered(header), existed };
+        return { ...okOutcome(header), existed };
       }),
     );
   }
@@ -173,7 +173,7 @@ export class SimSession {
   async #revision(): Promise<Ok | undefined> {
     try {
       const { header } = await this.#process.client.listServices({ prefix: 'none' });
-      return answered(header);
+      return okOutcome(header);
     } catch {
       // No quorum in time: the write stands, but its revision is unknown.
       return undefined;

@@ -4,7 +4,7 @@ import { ClientError } from '../../../../src/client/client-error.ts';
 import type { WatchStep } from '../types.ts';
 import type { ClientProcess } from './client-process.ts';
 import { tag } from './keys.ts';
-import { isStreamFault, seen } from './outcomes.ts';
+import { isStreamFault, toSeenInstance } from './outcomes.ts';
 
 /** The scope and starting point of a watch. */
 export interface WatchScope {
@@ -117,7 +117,7 @@ export class SimWatch {
 function told(event: WatchEvent): WatchStep['events'][number] {
   const { kind, revision } = event;
   if (kind === 'put') {
-    return { kind, revision, instance: seen(event.instance), tagged: event.instance.tags.includes(tag) };
+    return { kind, revision, instance: toSeenInstance(event.instance), tagged: event.instance.tags.includes(tag) };
   }
   const { namespace, service, id } = event.key;
   return { kind, revision, key: `${namespace}/${service}/${id}` };

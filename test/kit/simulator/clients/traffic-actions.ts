@@ -3,7 +3,7 @@ import type { Outcome } from '../types.ts';
 import type { ClientProcess } from './client-process.ts';
 import type { Draw } from './draw.ts';
 import { services } from './keys.ts';
-import { answered } from './outcomes.ts';
+import { okOutcome } from './outcomes.ts';
 
 /** Resolves a service, or starts or cancels a drain. */
 export async function traffic(process: ClientProcess, draw: Draw): Promise<void> {
@@ -18,18 +18,18 @@ export async function traffic(process: ClientProcess, draw: Draw): Promise<void>
   const selector = id === '' ? ({ all: true } as const) : { id };
   if (kind === 'undrain') {
     await process.call({ kind, service, id }, async () =>
-      ordered(async () => {
+      featureGated(async () => {
         const { header, existed } = await process.client.undrain(service, { selector });
-        return { ...answered(header), existed };
+        return { ...okOutcome(header), existed };
       }),
     );
     return;
   }
   const ttlMs = draw.chance(0.7) ? draw.within(1_000, 8_000) * ttlScale : 0;
   await process.call({ kind, service, id, ttlMs }, async () =>
-    ordered(async () => {
+    featureGated(async () => {
       const { header } = await process.client.drain(service, { selector, ...(ttlMs > 0 ? { ttlMs } : {}) });
-      return answered(header);
+      return okOutcome(header);
     }),
   );
 }
@@ -39,12 +39,12 @@ async function resolve(process: ClientProcess, draw: Draw): Promise<void> {
   const consistency = draw.chance(0.7) ? 'linearizable' : 'stale';
   await process.call({ kind: 'resolve', service, consistency }, async () => {
     const { degraded, endpoints, header } = await process.client.resolve(service, { consistency });
-    return { ...answered(header), ids: endpoints.map(({ id }) => id), degraded };
+    return { ...okOutcome(header), ids: endpoints.map(({ id }) => id), degraded };
   });
 }
 
 /** Handles feature level errors: a cluster with older members does not support drains or keys yet. */
-export async function ordered(run: () => Promise<Outcome>): Promise<Outcome> {
+export async function featureGated(run: () => Promise<Outcome>): Promise<Outcome> {
   try {
     return await run();
   } catch (error) {

@@ -2,7 +2,7 @@ import type { KeyText } from '../types.ts';
 import type { ClientProcess, HeldLease } from './client-process.ts';
 import type { Draw } from './draw.ts';
 import { instanceOf, keyOf, services, tag } from './keys.ts';
-import { answered, seen } from './outcomes.ts';
+import { okOutcome, toSeenInstance } from './outcomes.ts';
 
 const ttlMsMin = 1_000;
 const ttlMsMost = 6_000;
@@ -33,7 +33,7 @@ export async function register(process: ClientProcess, draw: Draw, lease: HeldLe
       const { header, incarnation, replaced } = answer;
       keys.heard(key, incarnation);
       if (isNew && !process.isOver) hold(process, { leaseId: answer.leaseId, ttlMs: answer.ttlMs, isKept });
-      return { ...answered(header), incarnation, replaced, leaseId: answer.leaseId };
+      return { ...okOutcome(header), incarnation, replaced, leaseId: answer.leaseId };
     },
   );
 }
@@ -49,7 +49,7 @@ export async function update(process: ClientProcess, draw: Draw): Promise<void> 
   const value = recorder.next('value');
   await process.call({ kind: 'update', key, value, incarnation }, async () => {
     const { header, changed } = await process.client.update({ instance: instanceOf(key, value), incarnation });
-    return { ...answered(header), incarnation, changed };
+    return { ...okOutcome(header), incarnation, changed };
   });
 }
 
@@ -59,7 +59,7 @@ export async function deregister(process: ClientProcess, draw: Draw): Promise<vo
   const incarnation = draw.chance(0.5) ? (keys.incarnationOf(key) ?? 0) : 0;
   await process.call({ kind: 'deregister', key, incarnation }, async () => {
     const { header, existed } = await process.client.deregister({ ...keyOf(key), incarnation });
-    return { ...answered(header), existed };
+    return { ...okOutcome(header), existed };
   });
 }
 
@@ -77,7 +77,7 @@ export async function batch(process: ClientProcess, draw: Draw): Promise<void> {
       lifetime: { persistent: true },
     });
     for (const [i, { incarnation }] of results.entries()) keys.heard(names[i] ?? '', incarnation);
-    return answered(header);
+    return okOutcome(header);
   });
 }
 
@@ -99,7 +99,7 @@ export async function discover(process: ClientProcess, draw: Draw): Promise<void
     for (const { namespace, service: name, id, incarnation } of instances) {
       world.keys.heard(`${namespace}/${name}/${id}`, incarnation);
     }
-    return { ...answered(header), instances: instances.map(seen), inexact: !exact };
+    return { ...okOutcome(header), instances: instances.map(toSeenInstance), inexact: !exact };
   });
 }
 
@@ -113,7 +113,7 @@ export async function grant(process: ClientProcess, draw: Draw): Promise<void> {
   await process.call({ kind: 'grant', ttlMs }, async () => {
     const { header, leaseId, ttlMs: granted } = await process.client.grantLease({ ttlMs });
     if (!process.isOver) hold(process, { leaseId, ttlMs: granted, isKept });
-    return { ...answered(header), leaseId };
+    return { ...okOutcome(header), leaseId };
   });
 }
 
@@ -121,7 +121,7 @@ export async function grant(process: ClientProcess, draw: Draw): Promise<void> {
 export async function grantAlone(process: ClientProcess, ttlMs: number): Promise<number | undefined> {
   const outcome = await process.call({ kind: 'grant', ttlMs }, async () => {
     const { header, leaseId } = await process.client.grantLease({ ttlMs });
-    return { ...answered(header), leaseId };
+    return { ...okOutcome(header), leaseId };
   });
   return outcome?.kind === 'ok' ? outcome.leaseId : undefined;
 }
@@ -133,7 +133,7 @@ export async function revoke(process: ClientProcess, draw: Draw): Promise<void> 
   await process.call({ kind: 'revoke', leaseId }, async () => {
     const { header, existed } = await process.client.revokeLease({ leaseId });
     process.keeper.remove(leaseId);
-    return { ...answered(header), existed };
+    return { ...okOutcome(header), existed };
   });
 }
 

@@ -9,7 +9,7 @@ import { ClientHost } from './client-host.ts';
 import type { ClientProcess, ClientWorld } from './client-process.ts';
 import { Draw, seedFor } from './draw.ts';
 import { instanceOf, KeySpace } from './keys.ts';
-import { answered } from './outcomes.ts';
+import { okOutcome } from './outcomes.ts';
 
 export interface WorkloadMix extends ActionMix {
   /** The total number of actions, spread evenly over the run. */
@@ -143,7 +143,7 @@ export class Workload {
         instance,
         lifetime: { persistent: true },
       });
-      return { ...answered(header), incarnation, replaced };
+      return { ...okOutcome(header), incarnation, replaced };
     });
     process.client.close();
     return outcome?.kind === 'ok';

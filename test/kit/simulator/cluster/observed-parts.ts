@@ -8,7 +8,7 @@ import type { ReplicaStorage } from '../../../../src/core/replica/storage.ts';
 import { decodeBatch } from '../../../../src/core/state-machine/codecs/command-codec.ts';
 import type { AppliedEntry } from '../../../../src/core/state-machine/interfaces.ts';
 import { RegistryState } from '../../../../src/core/state-machine/registry-state.ts';
-import type { ApplyOutcome, StateMachineBounds } from '../../../../src/core/state-machine/types.ts';
+import type { ApplyOutcome, StateMachineLimits } from '../../../../src/core/state-machine/types.ts';
 import type { HardStateRecord } from '../../../../src/core/storage/log/hard-state.ts';
 import { MemoryTransport, type MemoryTransportOptions } from '../../twins/memory-transport.ts';
 import type { Forwarded } from '../../../../src/core/transport/types.ts';
@@ -18,7 +18,7 @@ import type { SimEvent } from '../types.ts';
 import type { CrashPoint } from './crash-points.ts';
 
 /** Receives the events of one member process, and ignores them once it has ended. */
-export interface LifeTap {
+export interface ProcessTap {
   readonly member: MemberId;
   readonly life: number;
   readonly isOver: boolean;
@@ -39,9 +39,9 @@ const pointOfMessage: { readonly [Kind in Message['kind']]?: CrashPoint } = {
 
 /** A transport that reports each outgoing message. */
 export class ObservedTransport extends MemoryTransport {
-  readonly #tap: LifeTap;
+  readonly #tap: ProcessTap;
 
-  constructor(options: MemoryTransportOptions, tap: LifeTap) {
+  constructor(options: MemoryTransportOptions, tap: ProcessTap) {
     super(options);
     this.#tap = tap;
   }
@@ -65,11 +65,11 @@ export class ObservedTransport extends MemoryTransport {
 
 /** A state machine that reports each applied entry. */
 export class ObservedState extends RegistryState {
-  readonly #tap: LifeTap;
+  readonly #tap: ProcessTap;
   #isHonest = false;
   #loaded: SimEvent | undefined;
 
-  constructor(bounds: StateMachineBounds | undefined, tap: LifeTap, levels: LevelRange) {
+  constructor(bounds: StateMachineLimits | undefined, tap: ProcessTap, levels: LevelRange) {
     super(bounds, levels);
     this.#tap = tap;
   }
@@ -139,7 +139,7 @@ export class ObservedState extends RegistryState {
 }
 
 /** Wraps the storage to report what is recovered at startup. */
-export function observeStorage(storage: ReplicaStorage, tap: LifeTap): ReplicaStorage {
+export function observeStorage(storage: ReplicaStorage, tap: ProcessTap): ReplicaStorage {
   const { member, life } = tap;
   let found: Awaited<ReturnType<ReplicaStorage['openLog']>> | undefined;
   const tell = ({ term, vote, boot }: HardStateRecord): void => {
@@ -170,7 +170,7 @@ export function observeStorage(storage: ReplicaStorage, tap: LifeTap): ReplicaSt
 }
 
 /** Reports each turn of the consensus side, on its own thread, and triggers its crash points. */
-export function observeConsensus(port: ConsensusPort, tap: LifeTap): ConsensusPort {
+export function observeConsensus(port: ConsensusPort, tap: ProcessTap): ConsensusPort {
   const asked = new Map<string, number>();
   const attach = port.attach.bind(port);
   port.attach = (events: ConsensusEvents): void =>
@@ -203,7 +203,7 @@ export function observeConsensus(port: ConsensusPort, tap: LifeTap): ConsensusPo
   return port;
 }
 
-function tellTurn(turn: ConsensusTurn, tap: LifeTap, asked: Map<string, number>): void {
+function tellTurn(turn: ConsensusTurn, tap: ProcessTap, asked: Map<string, number>): void {
   const { member, life } = tap;
   const { softState } = turn;
   if (softState !== undefined) {
@@ -227,7 +227,7 @@ function tellTurn(turn: ConsensusTurn, tap: LifeTap, asked: Map<string, number>)
 }
 
 /** Wraps the registry to trigger a crash point for each watch batch. */
-export function watchedRegistry(registry: RegistryApi, tap: LifeTap): RegistryApi {
+export function watchedRegistry(registry: RegistryApi, tap: ProcessTap): RegistryApi {
   const openWatch = registry.openWatch.bind(registry);
   registry.openWatch = (sink: WatchSink, caller: Caller) =>
     openWatch(

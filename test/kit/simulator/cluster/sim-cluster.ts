@@ -6,7 +6,7 @@ import { configKeysIn, configTableName } from '../../../../src/core/state-machin
 import { MemoryNetwork } from '../../twins/memory-network.ts';
 import type { KnownMemberships } from '../checkers/known-memberships.ts';
 import type { LoggedMembership } from '../checkers/membership-entry.ts';
-import { askToJoin } from '../operators/join.ts';
+import { requestJoin } from '../operators/join.ts';
 import type { SimEvent } from '../types.ts';
 import { Links } from '../world/links.ts';
 import { MachineClock } from '../world/process-clock.ts';
@@ -14,7 +14,7 @@ import { Targets } from '../world/targets.ts';
 import type { WorldClock } from '../world/world-clock.ts';
 import type { CrashPoint } from './crash-points.ts';
 import { MachineDisk } from './machine-disk.ts';
-import { Life, type MemberSetup, type ServedMember } from './sim-member.ts';
+import { SimProcess, type MemberSetup, type ServedMember } from './sim-member.ts';
 import { SyncedDisk } from './synced-disk.ts';
 
 /** The side of a member to pause. With one thread it is always both. */
@@ -27,7 +27,7 @@ export interface SimMember {
   readonly joins: 'no' | 'learner' | 'voter';
   readonly machine: MachineClock;
   readonly disk: MachineDisk;
-  life: Life | undefined;
+  life: SimProcess | undefined;
   /** The feature levels of the installed build, which its next process runs. */
   levels: LevelRange;
   lives: number;
@@ -61,7 +61,7 @@ export interface SimClusterOptions {
   /** A member's process ended by itself. */
   readonly onEnded: (member: SimMember, error: unknown) => void;
   /** A process is ready to serve clients. */
-  readonly onServing: (member: SimMember, life: Life, services: ServedMember) => void;
+  readonly onServing: (member: SimMember, life: SimProcess, services: ServedMember) => void;
   /** A graceful shutdown begins. Resolves when the clients have left. */
   readonly onStopping: (member: SimMember, graceMs: number) => Promise<void>;
   /** Its process is gone. */
@@ -78,7 +78,7 @@ interface ArmedPoint {
   readonly member: string;
   readonly point: CrashPoint;
   hitsLeft: number;
-  readonly fire: (life: Life) => void;
+  readonly fire: (life: SimProcess) => void;
 }
 
 /** A cluster on simulated machines, driven only by the world clock. */
@@ -267,14 +267,14 @@ export class SimCluster {
     if (member.life !== undefined || !this.#members.includes(member)) return;
     const { setup, tell, random, ids } = this.#options;
     const isFirst = member.joins === 'no';
-    const life: Life = new Life({
+    const life: SimProcess = new SimProcess({
       id: member.id,
       host: member.id,
       number: ++member.lives,
       setup,
       levels: member.levels,
       initialMembers: isFirst ? ids.map((id) => ({ id, peerAddress: `${id}:1` })) : [],
-      ...(isFirst ? {} : { join: { ask: (address: string) => askToJoin(this, member, life, address) } }),
+      ...(isFirst ? {} : { join: { ask: (address: string) => requestJoin(this, member, life, address) } }),
       machine: member.machine,
       disk: member.disk,
       network: this.network,
@@ -308,7 +308,7 @@ export class SimCluster {
     // A separate random source, so that its draws do not affect this cluster.
     const random = new SeededRandom(this.#options.random.below('foreign', 2 ** 32));
     const disk = new MachineDisk({ clock: world, random, syncMs, hit: () => undefined });
-    const life = new Life({
+    const life = new SimProcess({
       id,
       host,
       number: 1,
@@ -398,7 +398,7 @@ export class SimCluster {
   }
 
   /** Calls `fire` synchronously when the member passes this crash point, the next time or a later one. */
-  arm(member: SimMember, point: CrashPoint, hits: number, fire: (life: Life) => void): () => boolean {
+  arm(member: SimMember, point: CrashPoint, hits: number, fire: (life: SimProcess) => void): () => boolean {
     const armed: ArmedPoint = { member: member.id, point, hitsLeft: hits, fire };
     this.#armed.push(armed);
     return () => {
@@ -408,7 +408,7 @@ export class SimCluster {
     };
   }
 
-  #hit(life: Life, point: CrashPoint): void {
+  #hit(life: SimProcess, point: CrashPoint): void {
     this.passed.set(point, (this.passed.get(point) ?? 0) + 1);
     if (this.#armed.length === 0) return;
     const armed = this.#armed.find((one) => one.member === life.member && one.point === point);
@@ -417,14 +417,14 @@ export class SimCluster {
     armed.fire(life);
   }
 
-  #ended(member: SimMember, life: Life, error: unknown): void {
+  #ended(member: SimMember, life: SimProcess, error: unknown): void {
     if (member.life !== life) return;
     const reason = error instanceof Error ? error.message : String(error);
     this.#down(member, life, 'ended', reason);
     this.#options.onEnded(member, error);
   }
 
-  #down(member: SimMember, life: Life, how: 'crash' | 'kill' | 'stop' | 'ended', reason: string): void {
+  #down(member: SimMember, life: SimProcess, how: 'crash' | 'kill' | 'stop' | 'ended', reason: string): void {
     const { id } = member;
     this.#options.tell({ kind: 'down', member: id, life: life.life, how, reason });
     member.life = undefined;

@@ -9,7 +9,7 @@ import { MemberReplica } from '../../../../src/core/replica/member-replica.ts';
 import type { ReplicaTimes } from '../../../../src/core/replica/times.ts';
 import { composeServices, type MemberServices } from '../../../../src/server/member-services.ts';
 import { openMemberStorage } from '../../../../src/server/member-storage.ts';
-import type { StateMachineBounds } from '../../../../src/core/state-machine/types.ts';
+import type { StateMachineLimits } from '../../../../src/core/state-machine/types.ts';
 import type { InitialMember } from '../../../../src/core/storage/directory/directory-identity.ts';
 import type { MemoryNetwork } from '../../twins/memory-network.ts';
 import { behindThread } from '../../twins/behind-thread.ts';
@@ -19,7 +19,7 @@ import { type MachineClock, ProcessClock } from '../world/process-clock.ts';
 import type { CrashPoint } from './crash-points.ts';
 import type { MachineDisk } from './machine-disk.ts';
 import {
-  type LifeTap,
+  type ProcessTap,
   ObservedState,
   ObservedTransport,
   observeConsensus,
@@ -35,14 +35,14 @@ export interface MemberSetup {
   readonly newFollowerEntriesMax: number;
   readonly flushIntervalMs: number;
   readonly watchBacklogBytesMax: number;
-  readonly bounds: StateMachineBounds;
+  readonly bounds: StateMachineLimits;
   readonly twoThreads: boolean;
 }
 
 /** The services that a process's front ends call. */
 export type ServedMember = Omit<MemberServices, 'registry'> & { readonly registry: RegistryApi };
 
-export interface LifeOptions {
+export interface SimProcessOptions {
   readonly id: string;
   readonly host: string;
   readonly number: number;
@@ -58,26 +58,26 @@ export interface LifeOptions {
   readonly targets: Targets;
   readonly random: Random;
   readonly tell: (event: SimEvent) => void;
-  readonly hit: (life: Life, point: CrashPoint) => void;
+  readonly hit: (life: SimProcess, point: CrashPoint) => void;
   /** A fatal error ends the process. */
-  readonly onFatal: (life: Life, error: unknown) => void;
-  readonly onServing: (life: Life, services: ServedMember) => void;
+  readonly onFatal: (life: SimProcess, error: unknown) => void;
+  readonly onServing: (life: SimProcess, services: ServedMember) => void;
 }
 
 /** One member process, from start to exit: the server's components on a fake disk, network and clock. */
-export class Life implements LifeTap {
+export class SimProcess implements ProcessTap {
   readonly member: string;
   readonly life: number;
   readonly clock: ProcessClock;
   readonly consensusClock: ProcessClock;
-  readonly #options: LifeOptions;
+  readonly #options: SimProcessOptions;
   #transport: ObservedTransport | undefined;
   #replica: MemberReplica | undefined;
   #services: MemberServices | undefined;
   #over = false;
   isOdd = false;
 
-  constructor(options: LifeOptions) {
+  constructor(options: SimProcessOptions) {
     this.#options = options;
     this.member = options.id;
     this.life = options.number;

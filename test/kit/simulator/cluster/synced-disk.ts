@@ -1,5 +1,5 @@
 import type { MemoryDisk } from '../../twins/memory-disk.ts';
-import { decodeMark, markPath } from '../../../../src/core/storage/log/compaction-mark.ts';
+import { decodeLogCheckpoint, logCheckpointPath } from '../../../../src/core/storage/log/log-checkpoint.ts';
 import { pageBytes, readFrame } from '../../../../src/core/storage/log/frame.ts';
 import { hardStateIn, hardStatePath } from '../../../../src/core/storage/log/hard-state-file.ts';
 import type { HardStateRecord } from '../../../../src/core/storage/log/hard-state.ts';
@@ -51,9 +51,9 @@ export class SyncedDisk {
 
   /** A log that was restarted after a snapshot continues in another segment. */
   #readAnew(): void {
-    const content = this.#contentOf(markPath);
+    const content = this.#contentOf(logCheckpointPath);
     if (content === undefined || content.byteLength === 0) return;
-    const { base, firstSegment, firstSequence } = decodeMark(content);
+    const { base, firstSegment, firstSequence } = decodeLogCheckpoint(content);
     // A checkpoint that only drops a prefix names a segment that was read before.
     if (firstSegment <= this.#segment) return;
     this.#sequence = firstSequence;

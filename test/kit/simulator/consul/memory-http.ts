@@ -4,8 +4,8 @@ import { ServiceCounts } from '../../../../src/registry/api/registry/service-cou
 import { anonymous } from '../../../../src/registry/auth/identity.ts';
 import { must } from '../../../../src/base/assert.ts';
 import type { Clock } from '../../../../src/base/clock.ts';
-import { ConsulFront } from '../../../../src/frontends/consul/consul-front.ts';
-import type { Life, ServedMember } from '../cluster/sim-member.ts';
+import { ConsulFrontEnd } from '../../../../src/frontends/consul/consul-front-end.ts';
+import type { SimProcess, ServedMember } from '../cluster/sim-member.ts';
 import type { Links } from '../world/links.ts';
 import type { World } from '../world/world-clock.ts';
 import type { Interval } from './types.ts';
@@ -30,7 +30,7 @@ export interface Exchange {
 
 interface Server {
   readonly clock: Clock;
-  readonly front: () => ConsulFront;
+  readonly front: () => ConsulFrontEnd;
   /** One function for each open connection. */
   readonly resets: Set<() => void>;
 }
@@ -38,7 +38,7 @@ interface Server {
 /** All clients count as one node, as behind a load balancer, so that they compete for the same registrations. */
 const remoteAddress = '192.0.2.1';
 
-/** Carries requests over the simulated links to the real `ConsulFront` of each member. */
+/** Carries requests over the simulated links to the real `ConsulFrontEnd` of each member. */
 export class MemoryHttp {
   readonly #world: World;
   readonly #links: Links;
@@ -49,9 +49,9 @@ export class MemoryHttp {
     this.#links = links;
   }
 
-  serve(life: Life, services: ServedMember): void {
+  serve(life: SimProcess, services: ServedMember): void {
     // As in a real member, the first request creates the front end.
-    let front: ConsulFront | undefined;
+    let front: ConsulFrontEnd | undefined;
     this.#servers.set(life.member, {
       clock: life.clock,
       front: () => (front ??= frontOf(life, services)),
@@ -103,9 +103,9 @@ export class MemoryHttp {
   }
 }
 
-function frontOf(life: Life, services: ServedMember): ConsulFront {
+function frontOf(life: SimProcess, services: ServedMember): ConsulFrontEnd {
   const parts = { access: services.access.rules, clock: life.clock, replica: must(life.replica, 'the replica') };
-  return new ConsulFront({
+  return new ConsulFrontEnd({
     ...services,
     ...parts,
     counts: new ServiceCounts(parts),
@@ -115,7 +115,7 @@ function frontOf(life: Life, services: ServedMember): ConsulFront {
   });
 }
 
-async function responseOf(front: ConsulFront, request: HttpRequest, socket: EventEmitter): Promise<HttpResponse> {
+async function responseOf(front: ConsulFrontEnd, request: HttpRequest, socket: EventEmitter): Promise<HttpResponse> {
   const { method, url } = request;
   // A real stream uses `process.nextTick`, which the simulator does not control.
   const message = { method, url, headers: {}, socket, iterator: () => [Buffer.from(request.body)] };

@@ -3,7 +3,7 @@ import type { RaftCore } from '../../../../src/core/raft/raft-core.ts';
 import type { MemberId, Message } from '../../../../src/core/raft/types.ts';
 import { Host } from './host.ts';
 import type { Input, Output } from './host.ts';
-import { judge, localBreach, noGhost } from './invariants.ts';
+import { judge, localViolation, noGhost } from './invariants.ts';
 import type { Ghost } from './invariants.ts';
 import { viewOf } from './view.ts';
 import type { View } from './view.ts';
@@ -83,7 +83,7 @@ export class Cluster {
     const after = viewOf(host);
     this.views[at] = after;
     this.wire.push(...output.messages);
-    const local = localBreach(before, after, output);
+    const local = localViolation(before, after, output);
     if (local !== undefined) return { output, breach: `${id}: ${local}` };
     const { ghost, breach } = judge(this.ghost, { before, after, output, views: this.views });
     this.ghost = ghost;

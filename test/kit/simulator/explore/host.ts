@@ -18,7 +18,7 @@ import { noMembership, votersOnly } from '../../../../src/core/raft/membership.t
 import type { Membership } from '../../../../src/core/raft/membership.ts';
 import type { MembershipChange } from '../../../../src/core/raft/membership-plan.ts';
 import { recordOf } from '../../twins/memberships.ts';
-import { copyOf } from './glass-core.ts';
+import { copyOf } from './inspectable-core.ts';
 
 /** An input to one member. The host's other work follows immediately. */
 export type Input =

@@ -8,7 +8,7 @@ import type { Run, View } from './view.ts';
  * only appends (I2) and counts replicas only for entries of its term (I9), and nothing is sent that a crash could undo
  * (I8).
  */
-export function localBreach(before: View, after: View, output: Output): string | undefined {
+export function localViolation(before: View, after: View, output: Output): string | undefined {
   return (
     diskBreach(before, after) ??
     (before.boot === after.boot ? processBreach(before, after) : undefined) ??
@@ -121,13 +121,13 @@ export interface Change {
   readonly views: readonly View[];
 }
 
-export interface Judgement {
+export interface InvariantResult {
   readonly ghost: Ghost;
   readonly breach?: string;
 }
 
 /** Checks the cluster-wide invariants and updates the ghost state. */
-export function judge(ghost: Ghost, change: Change): Judgement {
+export function judge(ghost: Ghost, change: Change): InvariantResult {
   const { before, after, output, views } = change;
   let next = ghost;
   if (after.role === 'leader' && (before.role !== 'leader' || before.term !== after.term)) {
@@ -152,7 +152,7 @@ export function judge(ghost: Ghost, change: Change): Judgement {
 }
 
 /** One leader a term (I1), and it holds all that was committed in earlier terms (I4). */
-function judgeElection(ghost: Ghost, { id, term, log, hasVote, membership }: View): Judgement {
+function judgeElection(ghost: Ghost, { id, term, log, hasVote, membership }: View): InvariantResult {
   if (!hasVote) return { ghost, breach: `C3: ${id} leads term ${term} and has no vote among ${membership}` };
   const known = ghost.leaders.get(term);
   if (known !== undefined && known !== id) return { ghost, breach: `I1: ${known} and ${id} both led term ${term}` };
@@ -168,7 +168,7 @@ function judgeElection(ghost: Ghost, { id, term, log, hasVote, membership }: Vie
 }
 
 /** Each index that any member has considered committed has one entry (I5). */
-function judgeCommit(ghost: Ghost, { id, term, log, commit, voters }: View): Judgement {
+function judgeCommit(ghost: Ghost, { id, term, log, commit, voters }: View): InvariantResult {
   const { commits } = ghost;
   const shared = Math.min(commit, commits.length);
   const own = hashAt(log, shared);
@@ -242,7 +242,7 @@ function acknowledgedBreach(after: View, views: readonly View[]): string | undef
 }
 
 /** A confirmed read sees all that was committed anywhere before it was asked for. */
-function judgeReads(ghost: Ghost, { before, after, output }: Change): Judgement {
+function judgeReads(ghost: Ghost, { before, after, output }: Change): InvariantResult {
   const reads = new Map(ghost.reads);
   if (before.boot !== after.boot) {
     for (const key of reads.keys()) if (key.startsWith(`${after.id}/`)) reads.delete(key);

@@ -2,10 +2,10 @@ import { RaftCore } from '../../../../src/core/raft/raft-core.ts';
 import { noBudget, readBudget } from './budget.ts';
 import type { Budget } from './budget.ts';
 import { messageKey } from './cluster.ts';
-import { loadGlass } from './glass-core.ts';
-import { followPlans, followText, plansOf, shrink } from './path.ts';
-import { ScriptBreach } from './script.ts';
-import type { Followed } from './path.ts';
+import { loadInspectableCore } from './inspectable-core.ts';
+import { replayPlans, replayText, plansOf, shrink } from './path.ts';
+import { ScriptViolation } from './script.ts';
+import type { ReplayResult } from './path.ts';
 import { Search } from './search.ts';
 import type { SearchResult } from './search.ts';
 import { setUp, situations } from './situations.ts';
@@ -30,10 +30,10 @@ export interface JobResult {
   /** What else was counted, in words. */
   readonly notes: string;
   readonly ms: number;
-  readonly breach?: FoundBreach;
+  readonly breach?: FoundViolation;
 }
 
-export interface FoundBreach {
+export interface FoundViolation {
   readonly what: string;
   /** Replays it (`--replay`). */
   readonly text: string;
@@ -67,8 +67,8 @@ export async function runJob(job: Job, host: JobHost): Promise<JobResult> {
   try {
     return job.kind === 'walk' ? runWalk(job, host, startMs) : await runSearch(job, host, startMs);
   } catch (error) {
-    if (!(error instanceof ScriptBreach)) throw error;
-    const { story } = followText(RaftCore, error.text);
+    if (!(error instanceof ScriptViolation)) throw error;
+    const { story } = replayText(RaftCore, error.text);
     const { name, kind } = job;
     const breach = { what: error.what, text: error.text, story };
     const ms = host.nowMs() - startMs;
@@ -80,7 +80,7 @@ async function runSearch(job: Exclude<Job, { kind: 'walk' }>, host: JobHost, sta
   const situation = job.kind === 'complete' ? startOf(job) : situationNamed(job.name);
   const budget =
     job.kind === 'situation' && job.budget !== undefined ? readBudget(job.budget, noBudget) : situation.budget;
-  const glass = await loadGlass();
+  const glass = await loadInspectableCore();
   const script = setUp(glass.Core, situation);
   const every = paced(host);
   const search = new Search(script.cluster, {
@@ -132,7 +132,7 @@ function comparePaths(
   let compared = 0;
   for (let state = result.states - 1; state >= 0; state -= stride) {
     const path = search.pathOf(state);
-    const { cluster, story, breach, text } = followPlans(RaftCore, situation.members, plansOf(path), words);
+    const { cluster, story, breach, text } = replayPlans(RaftCore, situation.members, plansOf(path), words);
     const real = JSON.stringify([cluster.views, cluster.wire.map(messageKey).sort()]);
     const end = search.endOf(path);
     if (breach !== undefined || real !== JSON.stringify([end.views, end.wire])) {
@@ -143,12 +143,12 @@ function comparePaths(
   return compared;
 }
 
-function searchBreach(found: NonNullable<SearchResult['breach']>, situation: Situation, words: string): FoundBreach {
-  const followed = followPlans(RaftCore, situation.members, plansOf(found.path), words);
+function searchBreach(found: NonNullable<SearchResult['breach']>, situation: Situation, words: string): FoundViolation {
+  const followed = replayPlans(RaftCore, situation.members, plansOf(found.path), words);
   return breachOf(found.what, followed);
 }
 
-function breachOf(what: string, followed: Followed): FoundBreach {
+function breachOf(what: string, followed: ReplayResult): FoundViolation {
   const confirmed = followed.breach ?? `${what} (and the untouched core does not do that: a fault of the explorer)`;
   return { what: confirmed, text: followed.text, story: followed.story };
 }
@@ -176,8 +176,8 @@ function runWalk(job: Extract<Job, { kind: 'walk' }>, host: JobHost, startMs: nu
   };
 }
 
-function walkBreach(breach: NonNullable<WalkResult['breach']>): FoundBreach {
-  const whole = followPlans(RaftCore, breach.members, breach.plans);
+function walkBreach(breach: NonNullable<WalkResult['breach']>): FoundViolation {
+  const whole = replayPlans(RaftCore, breach.members, breach.plans);
   return breachOf(breach.what, whole.breach === undefined ? whole : shrink(RaftCore, breach.members, whole));
 }
 

@@ -2,9 +2,9 @@ import { createHash } from 'node:crypto';
 import { must, unreachable } from '../../../../src/base/assert.ts';
 import type { MemberId, Message } from '../../../../src/core/raft/types.ts';
 import { coreStopped, messageKey } from './cluster.ts';
-import { fingerprintOf } from './glass-core.ts';
+import { fingerprintOf } from './inspectable-core.ts';
 import type { Host, Input, Output } from './host.ts';
-import { localBreach } from './invariants.ts';
+import { localViolation } from './invariants.ts';
 import { viewOf } from './view.ts';
 import type { View } from './view.ts';
 
@@ -201,7 +201,7 @@ export class Locals {
     }
     const to = this.numberOf(host);
     const sent = output.messages.map((message) => this.messageNumberOf(message));
-    const breach = localBreach(this.view(local), this.view(to), output);
+    const breach = localViolation(this.view(local), this.view(to), output);
     return { to, sent, output, ...(breach === undefined ? {} : { breach: `${host.id}: ${breach}` }) };
   }
 }

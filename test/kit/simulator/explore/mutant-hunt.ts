@@ -98,7 +98,7 @@ export function mutantText(name: string): string {
 async function huntOne(name: string, timeMs: number): Promise<string> {
   const copy = new RepositoryCopy();
   try {
-    plant(name, copy.directory);
+    applyMutant(name, copy.directory);
     const args = ['--import', 'tsx', 'scripts/test/explore.ts', '--hunt', '--minutes', String(timeMs / 60_000)];
     const limits = { directory: copy.directory, limitMs: timeMs + graceMs };
     const { standardOutput, standardError } = await boundedRun([process.execPath, ...args], limits);
@@ -110,7 +110,7 @@ async function huntOne(name: string, timeMs: number): Promise<string> {
 }
 
 /** Throws when the patch does not apply exactly. */
-export function plant(name: string, directory: string): void {
+export function applyMutant(name: string, directory: string): void {
   const patched = spawnSync('patch', ['-p1', '--fuzz=0', '--no-backup-if-mismatch', '-s'], {
     cwd: directory,
     input: mutantText(name),

@@ -11,7 +11,7 @@ export type Plan =
   | { readonly move: Extract<Move, { kind: 'at' }> }
   | { readonly key: string; readonly way: 'd' | 'r' | 'l' };
 
-export interface Followed {
+export interface ReplayResult {
   /** Members and words, the text that replays it. */
   readonly text: string;
   readonly story: readonly string[];
@@ -22,7 +22,7 @@ export interface Followed {
 }
 
 /** Replays a member count and moves in the format of path-text.ts on the given core. Stops at the first violation. */
-export function followText(Core: typeof RaftCore, text: string): Followed {
+export function replayText(Core: typeof RaftCore, text: string): ReplayResult {
   const [count, ...words] = text.trim().split(/\s+/);
   const follower = new Follower(Core, Number(count));
   for (const word of words) {
@@ -33,7 +33,7 @@ export function followText(Core: typeof RaftCore, text: string): Followed {
 }
 
 /** Replays `before` and then the plans, skipping those that no longer apply. */
-export function followPlans(Core: typeof RaftCore, members: number, plans: readonly Plan[], before = ''): Followed {
+export function replayPlans(Core: typeof RaftCore, members: number, plans: readonly Plan[], before = ''): ReplayResult {
   const follower = new Follower(Core, members);
   for (const word of before.split(' ')) if (word !== '') follower.make(readMove(follower.cluster, word));
   for (const plan of plans) {
@@ -64,14 +64,14 @@ export function planOf(move: Move): Plan {
  * Shrinks a failing path while it still violates the same invariant. Removes halves, then smaller parts, for at most
  * `attemptsMax` attempts.
  */
-export function shrink(Core: typeof RaftCore, members: number, failing: Followed, attemptsMax = 800): Followed {
+export function shrink(Core: typeof RaftCore, members: number, failing: ReplayResult, attemptsMax = 800): ReplayResult {
   const invariant = invariantOf(failing.breach);
   let best = failing;
   let attempts = 0;
   for (let part = Math.ceil(best.made.length / 2); part >= 1; part = part === 1 ? 0 : Math.ceil(part / 2)) {
     for (let from = 0; from < best.made.length && attempts < attemptsMax; attempts++) {
       const fewer = [...best.made.slice(0, from), ...best.made.slice(from + part)];
-      const tried = followPlans(Core, members, fewer);
+      const tried = replayPlans(Core, members, fewer);
       if (
         tried.breach !== undefined &&
         invariantOf(tried.breach) === invariant &&
@@ -123,7 +123,7 @@ class Follower {
     return plan.way === 'l' ? { kind: 'lose', message } : { kind: 'deliver', message, keeps: plan.way === 'r' };
   }
 
-  result(): Followed {
+  result(): ReplayResult {
     const text = `${this.cluster.ids.length} ${this.#words.join(' ')}`;
     const found = this.breach === undefined ? {} : { breach: this.breach };
     return { text, story: this.#story, made: this.#made, cluster: this.cluster, ...found };

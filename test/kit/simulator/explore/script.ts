@@ -12,7 +12,7 @@ type Filter = (message: Message) => boolean;
 const settleMovesMax = 2_000;
 
 /** An invariant was violated while a situation was being set up. */
-export class ScriptBreach extends Error {
+export class ScriptViolation extends Error {
   override readonly name = 'ScriptBreach';
   readonly what: string;
   /** Replays it. */
@@ -146,7 +146,7 @@ export class Script {
   #make(move: Move): void {
     this.#words.push(moveWord(this.cluster, move));
     const { breach } = this.cluster.make(move);
-    if (breach !== undefined) throw new ScriptBreach(breach, `${this.cluster.ids.length} ${this.words}`);
+    if (breach !== undefined) throw new ScriptViolation(breach, `${this.cluster.ids.length} ${this.words}`);
   }
 }
 

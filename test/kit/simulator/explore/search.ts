@@ -4,7 +4,7 @@ import { leftOf, packed, spent } from './budget.ts';
 import type { Budget, BudgetName } from './budget.ts';
 import { messageKey } from './cluster.ts';
 import type { Cluster } from './cluster.ts';
-import { elapsedTicksOf } from './glass-core.ts';
+import { elapsedTicksOf } from './inspectable-core.ts';
 import { changeMenu, electionTicks } from './host.ts';
 import type { Input } from './host.ts';
 import { ghostKey, judge } from './invariants.ts';
@@ -34,10 +34,10 @@ export interface SearchResult {
   /** The number of single-member states, and of core runs needed to compute their transitions. */
   readonly localStates: number;
   readonly coreRuns: number;
-  readonly breach?: Breach;
+  readonly breach?: Violation;
 }
 
-export interface Breach {
+export interface Violation {
   readonly what: string;
   /** The moves from the start of the search. The last one causes the violation. */
   readonly path: readonly PathMove[];
@@ -81,7 +81,7 @@ export class Search {
   #at = 0;
   #transitions = 0;
   #depth = 0;
-  #breach: Breach | undefined;
+  #breach: Violation | undefined;
 
   /** @param start A cluster of inspectable cores. Its hosts are copied. */
   constructor(start: Cluster, options: SearchOptions) {

@@ -1,7 +1,7 @@
 import type { Directory } from '../cluster/machine-disk.ts';
 import type { SimMember } from '../cluster/sim-cluster.ts';
 import { mayLose } from './disk-faults.ts';
-import { type BegunFault, both, type FaultContext, type FaultKind } from './fault-kinds.ts';
+import { type StartedFault, both, type FaultContext, type FaultKind } from './fault-kinds.ts';
 
 /** Runs a member on another directory for a while, and then on its own again. */
 function onOther(
@@ -10,7 +10,7 @@ function onOther(
   other: Directory | undefined,
   forMs: number,
   text: string,
-): BegunFault {
+): StartedFault {
   const { cluster } = context;
   cluster.kill(member, false, false);
   const own = member.disk.replace(other);
@@ -66,7 +66,7 @@ const emptiedAmongLagging: FaultKind = {
     const heal = context.cut(both(lagIds, [leader.id, member.id]));
     const lagMs = context.between(50, 3_000);
     const awayMs = context.electionTimeouts(1, 3);
-    let emptying: BegunFault | undefined;
+    let emptying: StartedFault | undefined;
     const turn = world.setTimer(lagMs, () => {
       heal();
       if (member.life === undefined || !mayLose(context, member)) {

@@ -1,6 +1,6 @@
 import type { Directory } from '../cluster/machine-disk.ts';
 import type { SimMember } from '../cluster/sim-cluster.ts';
-import type { BegunFault, FaultContext, FaultKind } from './fault-kinds.ts';
+import type { StartedFault, FaultContext, FaultKind } from './fault-kinds.ts';
 
 const slowDisk: FaultKind = {
   name: 'slow-disk',
@@ -30,7 +30,7 @@ const paths = [
 
 /** One disk operation fails. The member exits and restarts on the remaining data. */
 function fails(name: string, weight: number, step: 'write' | 'sync', fault: 'EIO' | 'ENOSPC' | 'short') {
-  const begin = (context: FaultContext): BegunFault | undefined => {
+  const begin = (context: FaultContext): StartedFault | undefined => {
     const member = context.victim(context.cluster.running);
     if (member === undefined) return undefined;
     const [what, path] = context.pick(paths);
@@ -48,7 +48,7 @@ function fails(name: string, weight: number, step: 'write' | 'sync', fault: 'EIO
 
 /** Failures inside LevelDB: a full disk or a failed sync. */
 function stateFails(name: string, weight: number, fault: 'disk-full' | 'sync') {
-  const begin = (context: FaultContext): BegunFault | undefined => {
+  const begin = (context: FaultContext): StartedFault | undefined => {
     const member = context.victim(context.cluster.running);
     if (member === undefined) return undefined;
     member.suffered.add('io');
@@ -100,7 +100,7 @@ function damages(
   weight: number,
   damage: (context: FaultContext, member: SimMember) => Promise<string | undefined>,
 ) {
-  const begin = (context: FaultContext): BegunFault | undefined => {
+  const begin = (context: FaultContext): StartedFault | undefined => {
     const { cluster } = context;
     const member = context.victim(cluster.running);
     if (member === undefined || !mayLose(context, member)) return undefined;

@@ -108,7 +108,7 @@ export class FaultContext {
   }
 }
 
-export interface BegunFault {
+export interface StartedFault {
   /** What happened, for the story. */
   readonly text: string;
   /** The fault's duration. Absent for an instantaneous fault. */
@@ -124,5 +124,5 @@ export interface FaultKind {
   readonly area: 'process' | 'network' | 'disk' | 'directory' | 'clock' | 'membership';
   readonly weight: number;
   /** Returns undefined if the fault does not apply now. */
-  begin(context: FaultContext): BegunFault | undefined;
+  begin(context: FaultContext): StartedFault | undefined;
 }

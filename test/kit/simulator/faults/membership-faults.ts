@@ -1,6 +1,6 @@
 import type { SimMember } from '../cluster/sim-cluster.ts';
-import { Operator } from '../operators/orders.ts';
-import type { BegunFault, FaultContext, FaultKind } from './fault-kinds.ts';
+import { Operator } from '../operators/operator.ts';
+import type { StartedFault, FaultContext, FaultKind } from './fault-kinds.ts';
 
 /** The caller details that a front end would supply. */
 const cause = { actor: 'anonymous', origin: 'operator:1', reason: 'as the run has it' };
@@ -18,7 +18,7 @@ function orderMs(context: FaultContext): number {
 }
 
 /** Runs an operator's task, which is abandoned at its deadline. */
-function begun(context: FaultContext, text: string, work: (operator: Operator) => Promise<unknown>): BegunFault {
+function begun(context: FaultContext, text: string, work: (operator: Operator) => Promise<unknown>): StartedFault {
   const forMs = orderMs(context);
   const operator = new Operator(context, forMs);
   return {

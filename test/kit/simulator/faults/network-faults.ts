@@ -1,8 +1,8 @@
-import { type BegunFault, both, type Direction, type FaultContext, type FaultKind } from './fault-kinds.ts';
+import { type StartedFault, both, type Direction, type FaultContext, type FaultKind } from './fault-kinds.ts';
 
 /** Cuts directions; the cut is lifted as a whole, whatever else cuts them. */
 function cuts(name: string, weight: number, msMost: number, which: (context: FaultContext) => readonly Direction[]) {
-  const begin = (context: FaultContext): BegunFault | undefined => {
+  const begin = (context: FaultContext): StartedFault | undefined => {
     const pairs = which(context);
     if (pairs.length === 0) return undefined;
     const mend = context.cut(pairs);
@@ -77,7 +77,7 @@ const clientsAreMute = (context: FaultContext): Direction[] => {
 
 /** Adds latency and jitter. */
 function slows(name: string, weight: number, slowMost: number, jitterMost: number) {
-  const begin = (context: FaultContext): BegunFault => {
+  const begin = (context: FaultContext): StartedFault => {
     const { links, ids } = context.cluster;
     const from = context.chance(2) ? leaderOrAny(context) : context.pick(ids);
     const isClient = context.chance(4) && context.clientHosts.length > 0;
@@ -141,7 +141,7 @@ const flapping: FaultKind = {
 
 /** A batch that was sent once arrives again: on a stream of its own, or on the one that is open now. */
 function replays(name: string, how: 'open' | 'later') {
-  const begin = (context: FaultContext): BegunFault | undefined => {
+  const begin = (context: FaultContext): StartedFault | undefined => {
     const { network } = context.cluster;
     const count = 1 + context.below(4);
     let done = 0;

@@ -1,9 +1,9 @@
 import { crashPoints } from '../cluster/crash-points.ts';
 import type { Side, SimMember } from '../cluster/sim-cluster.ts';
-import type { BegunFault, FaultContext, FaultKind } from './fault-kinds.ts';
+import type { StartedFault, FaultContext, FaultKind } from './fault-kinds.ts';
 
 function ends(name: string, weight: number, power: boolean, whom: (context: FaultContext) => readonly SimMember[]) {
-  const begin = (context: FaultContext): BegunFault | undefined => {
+  const begin = (context: FaultContext): StartedFault | undefined => {
     const members = whom(context);
     if (members.length === 0) return undefined;
     for (const member of members) context.cluster.kill(member, power);
@@ -23,7 +23,7 @@ const most = (context: FaultContext): readonly SimMember[] => context.sample(con
 const all = ({ cluster }: FaultContext): readonly SimMember[] => cluster.running;
 
 function pauses(name: string, weight: number, whom: (context: FaultContext) => readonly SimMember[], side?: Side) {
-  const begin = (context: FaultContext): BegunFault | undefined => {
+  const begin = (context: FaultContext): StartedFault | undefined => {
     const { cluster } = context;
     const members = whom(context).filter((member) => member.life?.isAwake === true);
     if (members.length === 0) return undefined;

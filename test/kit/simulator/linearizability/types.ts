@@ -124,7 +124,7 @@ export type RegisterCondition =
   /** Automatic, through a session; 0: no incarnation of its own. */
   | { readonly kind: 'restore'; readonly ownIncarnation: number };
 
-export type InstanceRefusal = 'ALREADY_REGISTERED' | 'SUPERSEDED' | 'UNKNOWN_INSTANCE';
+export type InstanceRejection = 'ALREADY_REGISTERED' | 'SUPERSEDED' | 'UNKNOWN_INSTANCE';
 
 export type InstanceOutput =
   /** `replaced` is left out where it is not known. */
@@ -134,7 +134,7 @@ export type InstanceOutput =
   | { readonly kind: 'updated'; readonly changed: boolean }
   | { readonly kind: 'deregistered'; readonly existed: boolean }
   /** `incarnation`: the current one, if the response has it. 0: absent. */
-  | { readonly kind: 'refused'; readonly reason: InstanceRefusal; readonly incarnation?: number }
+  | { readonly kind: 'refused'; readonly reason: InstanceRejection; readonly incarnation?: number }
   | { readonly kind: 'absent' }
   | { readonly kind: 'found'; readonly incarnation: number; readonly content: number };
 

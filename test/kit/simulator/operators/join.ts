@@ -1,16 +1,16 @@
 import { RollcallError } from '../../../../src/base/errors.ts';
 import type { RecordedMembership } from '../../../../src/core/replica/membership/cluster-admin.ts';
 import type { SimCluster, SimMember } from '../cluster/sim-cluster.ts';
-import type { Life } from '../cluster/sim-member.ts';
-import { inTime, isFinal } from './orders.ts';
+import type { SimProcess } from '../cluster/sim-member.ts';
+import { withTimeout, isFinal } from './operator.ts';
 
 const againMs = 300;
 
 /** Simulates `serve --join`: sends join requests to any reachable member until one succeeds. */
-export async function askToJoin(
+export async function requestJoin(
   cluster: SimCluster,
   member: SimMember,
-  life: Life,
+  life: SimProcess,
   peerAddress: string,
 ): Promise<RecordedMembership> {
   const order = { kind: 'add', peerAddress, autoPromote: member.joins === 'voter' } as const;
@@ -19,7 +19,7 @@ export async function askToJoin(
     let taken: RecordedMembership | undefined;
     try {
       const admin = cluster.anyServing(member.id)?.life?.replica?.admin;
-      taken = admin === undefined ? undefined : await inTime(cluster.world, admin.changeMembership(order, false));
+      taken = admin === undefined ? undefined : await withTimeout(cluster.world, admin.changeMembership(order, false));
     } catch (error) {
       if (!(error instanceof RollcallError)) throw error;
       failure = error;

@@ -1,12 +1,12 @@
 import type { SimMember } from '../cluster/sim-cluster.ts';
-import type { Life } from '../cluster/sim-member.ts';
+import type { SimProcess } from '../cluster/sim-member.ts';
 import type { Observer, RunView, SimEvent } from '../types.ts';
 
 /** The hash comparison interval, plus the time for the responses and for notifying the diverged member. */
 const fenceMsMax = 5_500;
 
 type FencedMember = Pick<SimMember, 'id' | 'suffered'> & {
-  readonly life: Pick<Life, 'life' | 'isOdd' | 'isAwake'> | undefined;
+  readonly life: Pick<SimProcess, 'life' | 'isOdd' | 'isAwake'> | undefined;
 };
 
 /** The part of a cluster that this checker reads. */

@@ -1,5 +1,5 @@
 import type { SimMember } from '../cluster/sim-cluster.ts';
-import type { Life, ServedMember } from '../cluster/sim-member.ts';
+import type { SimProcess, ServedMember } from '../cluster/sim-member.ts';
 import { MemoryHttp } from '../consul/memory-http.ts';
 import { MemoryWire } from '../wire/memory-wire.ts';
 import type { ServingProcess } from '../wire/serving-process.ts';
@@ -21,7 +21,7 @@ export class FrontEnds {
   }
 
   /** Starts the front end of a process that is ready to serve. */
-  serve(member: SimMember, life: Life, services: ServedMember): void {
+  serve(member: SimMember, life: SimProcess, services: ServedMember): void {
     const { registry, cluster, traffic, config, locks } = services;
     const onFatal = (error: unknown): void => life.fatal(error);
     this.http.serve(life, services);

@@ -3,7 +3,7 @@ import { RollcallClient } from '../../../../src/client/client.ts';
 import { ClientError } from '../../../../src/client/client-error.ts';
 import type { Lock } from '../../../../src/client/locks/lock-types.ts';
 import { replicaTimes } from '../../../../src/core/replica/times.ts';
-import { stateMachineBounds } from '../../../../src/core/state-machine/types.ts';
+import { stateMachineLimits } from '../../../../src/core/state-machine/types.ts';
 import { KnownMemberships } from '../checkers/known-memberships.ts';
 import { SimCluster } from '../cluster/sim-cluster.ts';
 import type { SimEvent } from '../types.ts';
@@ -124,7 +124,7 @@ export class LockRun {
         newFollowerEntriesMax: 5_000,
         flushIntervalMs: 200,
         watchBacklogBytesMax: 64 * 1024,
-        bounds: stateMachineBounds,
+        bounds: stateMachineLimits,
         twoThreads: false,
       },
       world: this.world,

@@ -1,7 +1,7 @@
 import type { Random } from '../../../../src/base/random.ts';
 import { replicaTimes } from '../../../../src/core/replica/times.ts';
-import { stateMachineBounds } from '../../../../src/core/state-machine/types.ts';
-import { drawBounds } from '../../doubles/drawn-bounds.ts';
+import { stateMachineLimits } from '../../../../src/core/state-machine/types.ts';
+import { randomLimits } from '../../doubles/random-limits.ts';
 import type { MemberSetup } from '../cluster/sim-member.ts';
 import { allFaults } from '../faults/all-faults.ts';
 import { consulFaults } from '../faults/consul-faults.ts';
@@ -139,7 +139,7 @@ export function planRun(seed: number, profile: ProfileName, random: Random): Run
   const share = (usual: number): number => (swarm ? below(7) : usual);
   const { work } = shape;
   // One seed in four uses the production limits.
-  const bounds = random.below('small bounds', 4) === 0 ? stateMachineBounds : drawBounds(random, eventsMin);
+  const bounds = random.below('small bounds', 4) === 0 ? stateMachineLimits : randomLimits(random, eventsMin);
   return {
     seed,
     profile,

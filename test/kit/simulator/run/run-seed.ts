@@ -1,7 +1,7 @@
 import { SeededRandom } from '../../../../src/base/random.ts';
 import type { Observer, RunView } from '../types.ts';
 import { type ProfileName, planRun } from './profiles.ts';
-import { type Breach, type RunReport, Simulation } from './simulation.ts';
+import { type Violation, type RunReport, Simulation } from './simulation.ts';
 
 /** Identifies a run: its seed, its profile, and the omitted faults and actions. */
 export interface SeedRun {
@@ -15,7 +15,7 @@ export interface SeedRun {
 export interface SeedReport {
   readonly seed: number;
   readonly profile: ProfileName;
-  readonly breach: Breach | undefined;
+  readonly breach: Violation | undefined;
   readonly virtualMs: number;
   readonly wallMs: number;
   readonly steps: number;

@@ -1,7 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import type { SeedReport, SeedRun } from './run-seed.ts';
 
-export type WorkerAnswer =
+export type WorkerMessage =
   | { readonly kind: 'report'; readonly report: SeedReport }
   | { readonly kind: 'ready' }
   /** The CPU time that the run has used. */
@@ -22,7 +22,7 @@ export interface SeedPoolOptions {
 }
 
 /** The environment variable that marks a worker process. */
-export const workerMark = 'ROLLCALL_SIMULATE_WORKER';
+export const workerEnvName = 'ROLLCALL_SIMULATE_WORKER';
 
 /** Far more than any seed needs. Virtual timeouts cannot end a loop in which no virtual time passes. */
 export const seedMsMaxDefault = 3 * 60_000;
@@ -99,7 +99,7 @@ export class SeedPool {
         expectWord();
         child.send(current);
       };
-      child.on('message', (answer: WorkerAnswer) => {
+      child.on('message', (answer: WorkerMessage) => {
         if (this.#stopped || overdue !== '') return;
         if (answer.kind === 'busy') {
           if (answer.cpuMs > seedMsMax) end(`has not ended in ${seedMsMax} ms of processor time`);
@@ -126,7 +126,7 @@ export class SeedPool {
     const execArgv = [...process.execArgv, '--max-semi-space-size=32'];
     const child = fork(this.#options.script, [], {
       execArgv,
-      env: { ...process.env, [workerMark]: '1' },
+      env: { ...process.env, [workerEnvName]: '1' },
       stdio: ['ignore', 2, 2, 'ipc'],
     });
     this.#children.add(child);
@@ -155,9 +155,9 @@ function lostReport({ run: { seed, profile }, how }: LostRun): SeedReport {
 
 /** The worker's loop: responds to each run with its report until the parent disconnects. */
 export function serveSeeds(run: (run: SeedRun) => Promise<SeedReport>): void {
-  const tell = (answer: WorkerAnswer): void => void process.send?.(answer);
+  const tell = (answer: WorkerMessage): void => void process.send?.(answer);
   process.on('message', (message: SeedRun) => {
-    const stopTelling = tellWork((cpuMs) => tell({ kind: 'busy', cpuMs }));
+    const stopTelling = reportCpuTime((cpuMs) => tell({ kind: 'busy', cpuMs }));
     run(message).then(
       (report) => {
         stopTelling();
@@ -177,7 +177,7 @@ export function serveSeeds(run: (run: SeedRun) => Promise<SeedReport>): void {
 }
 
 /** Reports the CPU time used since the call, once per `everyMs` of it. Returns a function that stops the reports. */
-export function tellWork(tell: (cpuMs: number) => void, everyMs = busyEveryMs): () => void {
+export function reportCpuTime(tell: (cpuMs: number) => void, everyMs = busyEveryMs): () => void {
   const before = process.cpuUsage();
   let toldMs = 0;
   const timer = setInterval(() => {

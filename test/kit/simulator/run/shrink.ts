@@ -67,6 +67,6 @@ async function reduce(
   return outside(kept);
 }
 
-export function samePromise(report: SeedReport, checker: string): boolean {
+export function sameViolation(report: SeedReport, checker: string): boolean {
   return report.breach?.checker === checker;
 }

@@ -5,11 +5,11 @@ import { allCheckers, type CheckerOptions } from '../checkers/all.ts';
 import { KnownMemberships } from '../checkers/known-memberships.ts';
 import { Memberships } from '../checkers/memberships.ts';
 import { RaftDisks } from '../checkers/raft-disks.ts';
-import { quietMs } from '../checkers/verdicts.ts';
-import { defaultResetBounds, type ResetBounds } from '../checkers/watches.ts';
+import { quietMs } from '../checkers/health-checks.ts';
+import { defaultResetLimits, type ResetLimits } from '../checkers/watches.ts';
 import { Workload } from '../clients/workload.ts';
 import { type SimMember, SimCluster } from '../cluster/sim-cluster.ts';
-import type { Life, ServedMember } from '../cluster/sim-member.ts';
+import type { SimProcess, ServedMember } from '../cluster/sim-member.ts';
 import { ConsulWorkload } from '../consul/workload.ts';
 import { FaultPlan, faultTimes } from '../faults/fault-plan.ts';
 import type { Observer, RunView, SimEvent } from '../types.ts';
@@ -23,7 +23,7 @@ import { RunRecorder } from './recorder.ts';
 import { Situations } from './situations.ts';
 import { Trace } from './trace.ts';
 
-export interface Breach {
+export interface Violation {
   readonly checker: string;
   readonly text: string;
   readonly atMs: number;
@@ -31,7 +31,7 @@ export interface Breach {
 
 export interface RunReport {
   readonly plan: RunPlan;
-  readonly breach: Breach | undefined;
+  readonly breach: Violation | undefined;
   readonly virtualMs: number;
   readonly steps: number;
   readonly events: number;
@@ -83,7 +83,7 @@ export class Simulation {
   readonly #situations: Situations;
   readonly #observers: readonly Observer[];
   readonly #random: SeededRandom;
-  #breach: Breach | undefined;
+  #breach: Violation | undefined;
   #steps = 0;
 
   constructor(options: SimulationOptions) {
@@ -364,7 +364,7 @@ export class Simulation {
     for (const observer of this.#observers) observer.see(event);
   }
 
-  #serving(member: SimMember, life: Life, services: ServedMember): void {
+  #serving(member: SimMember, life: SimProcess, services: ServedMember): void {
     this.#frontEnds.serve(member, life, services);
   }
 
@@ -421,10 +421,10 @@ export class Simulation {
 }
 
 /** Below these a watch must go on without a reset. */
-function resetBoundsOf({ setup }: RunPlan): ResetBounds {
+function resetBoundsOf({ setup }: RunPlan): ResetLimits {
   const { watchBacklogBytesMax, bounds } = setup;
   const revisionEventsMin = Math.floor(watchBacklogBytesMax / eventBytesMax);
-  return { ...defaultResetBounds, revisionEventsMin, historyRevisionsMin: bounds.historyRevisionsMax };
+  return { ...defaultResetLimits, revisionEventsMin, historyRevisionsMin: bounds.historyRevisionsMax };
 }
 
 /** Whether an older build exited because the others had raised the feature level. It is then upgraded. */

@@ -1,5 +1,5 @@
 import { isMembershipEntry, membershipText, readMembershipEntry } from '../checkers/membership-entry.ts';
-import { settingsText } from '../checkers/printed.ts';
+import { settingsText } from '../checkers/call-text.ts';
 import { callText } from '../consul/history.ts';
 import type { Action, Observer, Operation, Outcome, SimEvent, WatchStep } from '../types.ts';
 

@@ -231,16 +231,16 @@ export class MemoryRig implements Rig {
 }
 
 /** What the client saw of a stream, in order. */
-export function heard(stream: ByteStream): string[] {
+export function recordEvents(stream: ByteStream): string[] {
   const log: string[] = [];
   stream.on('data', (bytes) => log.push(`got ${String(bytes.subarray(0, 20))}`));
-  stream.on('error', (error) => log.push(`error ${told(error)}`));
+  stream.on('error', (error) => log.push(`error ${errorSummary(error)}`));
   stream.on('status', ({ code }) => log.push(`status ${code}`));
   return log;
 }
 
 /** The parts of an error that a client depends on. */
-export function told(error: ServiceError): string {
+export function errorSummary(error: ServiceError): string {
   const [details] = error.metadata.get('grpc-status-details-bin');
   const bytes = Buffer.isBuffer(details) ? details.toString('hex') : 'none';
   return `${status[error.code]} ${error.details} (${error.message}) ${bytes}`;

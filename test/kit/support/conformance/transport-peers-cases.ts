@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { RefusalReason } from '../../../../src/core/transport/peer-refusal.ts';
+import type { PeerRejectionReason } from '../../../../src/core/transport/peer-rejection.ts';
 import type { PeerAddress } from '../../../../src/core/transport/types.ts';
 import { type Bench, settle } from '../transport/bench.ts';
 import { identityOf, type Member, peerOf } from '../transport/member.ts';
@@ -15,7 +15,7 @@ export function peersCases(bench: Bench, isCertified: boolean): void {
   edgeCases(bench);
 }
 
-function refusedAs(member: Member, reason: RefusalReason): number {
+function refusedAs(member: Member, reason: PeerRejectionReason): number {
   return member.transport.refusals().get(reason) ?? 0;
 }
 

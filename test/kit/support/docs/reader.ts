@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync,
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { freePorts, freeRow } from '../../processes/free-ports.ts';
+import { freePorts, freePortRange } from '../../processes/free-ports.ts';
 import { launcher, waitFor } from '../../processes/process-cluster.ts';
 import { root } from '../../project/project.ts';
 import { expectGrpcurl } from './grpcurl.ts';
@@ -39,7 +39,7 @@ export class Reader {
     for (const [i, port] of (await freePorts(named.length)).entries()) reader.#ports.set(named[i] ?? '', `${port}`);
     // `rollcall init` takes the two ports after that of the clients.
     for (const [, client] of page.matchAll(/\w=127\.0\.0\.1:(\d+)/g)) {
-      const row = await freeRow(3);
+      const row = await freePortRange(3);
       for (const i of [0, 1, 2]) reader.#ports.set(`${Number(client) + i}`, `${row + i}`);
     }
     mkdirSync(join(reader.#directory, folder), { recursive: true });

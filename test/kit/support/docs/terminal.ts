@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { endsWithUs, waitFor } from '../../processes/process-cluster.ts';
+import { killOnExit, waitFor } from '../../processes/process-cluster.ts';
 
 /** For one step on a machine that runs other tests as well; each takes less than a second on a quiet one. */
 const stepMs = 40_000;
@@ -26,7 +26,7 @@ export class TerminalCommand {
       stdio: ['ignore', 'pipe', 'ignore'],
       detached: true,
     });
-    endsWithUs(this.#child);
+    killOnExit(this.#child);
     this.#child.stdout?.on('data', (text: Buffer) => (this.output += text.toString()));
     this.#ended = once(this.#child, 'close').then(([code]) => (this.#exitCode = code as number | null));
   }

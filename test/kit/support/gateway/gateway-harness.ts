@@ -8,7 +8,7 @@ import { SeededRandom } from '../../../../src/base/random.ts';
 import { SystemClock } from '../../../../src/base/system-clock.ts';
 import { KnownCallers, RateLimit } from '../../../../src/gateway/known-callers.ts';
 import type { CertificateFiles } from '../../../../src/gateway/listener/certificate-files.ts';
-import { openDoor } from '../../../../src/gateway/listener/door.ts';
+import { multiplexProtocols } from '../../../../src/gateway/listener/protocol-multiplexer.ts';
 import type { CallReport } from '../../../../src/gateway/telemetry/call-record.ts';
 import { GatewayServer } from '../../../../src/gateway/listener/gateway-server.ts';
 import { GrpcCalls } from '../../../../src/gateway/grpc/grpc-calls.ts';
@@ -92,7 +92,7 @@ export class TestGateway {
     const http1 = (this.server = server.server);
     const onGrpc = (...call: Parameters<GrpcProxy['answer']>): void => void grpc.answer(...call);
     const http2 = createHttp2Server({ clock: clock ?? system, http1, onGrpc });
-    openDoor({ http1, http2, clock: clock ?? system, certificate });
+    multiplexProtocols({ http1, http2, clock: clock ?? system, certificate });
   }
 
   stop(): void {

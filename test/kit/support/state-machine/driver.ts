@@ -9,11 +9,11 @@ import {
   type InstanceName,
   type Lifetime,
   type SessionOperation,
-  type StateMachineBounds,
-  stateMachineBounds,
+  type StateMachineLimits,
+  stateMachineLimits,
 } from '../../../../src/core/state-machine/types.ts';
 import { assertEqual, must } from '../../../../src/base/assert.ts';
-import { reloadFlat } from './flat-load.ts';
+import { reloadFromCache } from './cache-load.ts';
 
 export interface Stamp {
   readonly term?: number;
@@ -23,14 +23,14 @@ export interface Stamp {
 
 /** A state with its applied entries and flushed records. */
 export class Driver {
-  readonly bounds: StateMachineBounds;
+  readonly bounds: StateMachineLimits;
   readonly state: RegistryState;
   readonly entries: AppliedEntry[] = [];
   readonly store = new Map<string, Uint8Array>();
   #term = 1;
 
-  constructor(bounds: Partial<StateMachineBounds> = {}) {
-    this.bounds = { ...stateMachineBounds, ...bounds };
+  constructor(bounds: Partial<StateMachineLimits> = {}) {
+    this.bounds = { ...stateMachineLimits, ...bounds };
     this.state = new RegistryState(this.bounds);
   }
 
@@ -126,14 +126,14 @@ export function start(id: string, spec: string = `spec of ${id}`): SessionOperat
 export function reload(
   contents: ReadonlyMap<string, Uint8Array>,
   position: { readonly index: number; readonly term: number; readonly revision: number },
-  bounds: StateMachineBounds = stateMachineBounds,
+  bounds: StateMachineLimits = stateMachineLimits,
   way?: 'packed' | 'by-key',
 ): { readonly state: RegistryState; readonly stateHash: string } {
   if (way === undefined) {
     const byKey = reload(contents, position, bounds, 'by-key');
     const packed = reload(contents, position, bounds, 'packed');
     assertEqual(packed.stateHash, byKey.stateHash, 'hash of a packed load');
-    const flat = reloadFlat(packed.state, contents, bounds);
+    const flat = reloadFromCache(packed.state, contents, bounds);
     assertEqual(flat.storedBytes, byKey.state.storedBytes, 'bytes of a flat load');
     assertEqual(flat.historyFloor, byKey.state.historyFloor, 'floor of a flat load');
     return packed;

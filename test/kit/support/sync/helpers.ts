@@ -5,7 +5,7 @@ import { text } from 'node:stream/consumers';
 import { onTestFinished } from 'vitest';
 import { SystemClock } from '../../../../src/base/system-clock.ts';
 import { givenRegistry, type RegistryConfig } from '../../../../src/sync/config.ts';
-import { isUnusable, type News, type Source } from '../../../../src/sync/connector.ts';
+import { isUnusable, type SourceUpdate, type Source } from '../../../../src/sync/connector.ts';
 import { ServiceNames } from '../../../../src/sync/names.ts';
 import { type Remote, RemoteHttp } from '../../../../src/sync/registries/remote-http.ts';
 
@@ -48,20 +48,20 @@ export async function serve(answer: (heard: Heard, response: ServerResponse) => 
 }
 
 /** Follows a source until the test ends. The function resolves to the next list or non-empty update. */
-export function follow(source: Source): () => Promise<News> {
+export function follow(source: Source): () => Promise<SourceUpdate> {
   const end = new AbortController();
   onTestFinished(() => end.abort());
   const stream = source.follow(end.signal)[Symbol.asyncIterator]();
   return async () => {
     for (;;) {
-      const { value } = (await stream.next()) as { value: News };
+      const { value } = (await stream.next()) as { value: SourceUpdate };
       if (value.kind !== 'events' || value.services.size > 0) return value;
     }
   };
 }
 
 /** The kind, and a line for each instance. */
-export function linesOf({ kind, services }: News): readonly string[] {
+export function linesOf({ kind, services }: SourceUpdate): readonly string[] {
   const lines = [...services].flatMap(([service, all]) =>
     all.length === 0
       ? `${service} is empty`

@@ -1,11 +1,11 @@
 import { memberUri } from '../../../../src/base/security/certificate-names.ts';
-import { issue, newAuthority } from '../../../../src/cli/serve/authority.ts';
+import { issue, createCa } from '../../../../src/cli/serve/certificate-authority.ts';
 import type { TlsMaterial, TlsOptions, TlsSource } from '../../../../src/daemon/net/tls.ts';
 
 /** TLS options for these members, all from one certificate authority. */
 export async function tlsFor(names: readonly string[], allowsPlaintext = false): Promise<(name: string) => TlsOptions> {
   const nowMs = Date.now();
-  const authority = await newAuthority('members', nowMs);
+  const authority = await createCa('members', nowMs);
   const materials = new Map<string, TlsMaterial>();
   for (const name of names) {
     const { certificate, key } = await issue(authority, { name, uri: memberUri(name), hosts: [], nowMs });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { Client, credentials } from '@grpc/grpc-js';
 import { freePorts } from '../../../kit/processes/free-ports.ts';
-import { endsWithUs, sleep } from '../../../kit/processes/process-cluster.ts';
+import { killOnExit, sleep } from '../../../kit/processes/process-cluster.ts';
 import { root } from '../../../kit/project/project.ts';
 import type { CallerName } from './backends.ts';
 
@@ -117,7 +117,7 @@ export class Callers {
     const env = { PATH: process.env['PATH'], ...variables };
     const child = spawn(file, args, { cwd: this.#directory, env, stdio: ['ignore', 'pipe', 'pipe'] });
     child.stderr.on('data', (bytes: Buffer) => (this.log += bytes.toString()));
-    endsWithUs(child);
+    killOnExit(child);
     this.#children.push(child);
     return child;
   }

@@ -8,7 +8,7 @@ import { type MemberPlan, ProcessCluster, waitFor } from '../../../kit/processes
 import { stepMs } from '../example-cluster.ts';
 import { Backends } from './backends.ts';
 import { callerNames, Callers } from './callers.ts';
-import { FrontDoor } from './front-door.ts';
+import { MemberProxy } from './member-proxy.ts';
 
 export interface MeshSettings {
   readonly members: readonly MemberPlan[];
@@ -19,7 +19,7 @@ export interface MeshSettings {
 /** Real members, the examples as callers, and servers for them to call. All of it ends with the test. */
 export class Mesh {
   readonly backends = new Backends();
-  readonly door = new FrontDoor();
+  readonly door = new MemberProxy();
   readonly directory = mkdtempSync(join(tmpdir(), 'rollcall-mesh-'));
   cluster!: ProcessCluster;
   client!: RollcallClient;

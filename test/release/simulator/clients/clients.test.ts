@@ -6,7 +6,7 @@ import { Simulation } from '../../../kit/simulator/run/simulation.ts';
 import type { SimEvent } from '../../../kit/simulator/types.ts';
 import { Draw, seedFor } from '../../../kit/simulator/clients/draw.ts';
 import { instanceOf, KeySpace } from '../../../kit/simulator/clients/keys.ts';
-import { isStreamFault, rejected } from '../../../kit/simulator/clients/outcomes.ts';
+import { isStreamFault, errorOutcome } from '../../../kit/simulator/clients/outcomes.ts';
 import type { WorkloadMix } from '../../../kit/simulator/clients/workload.ts';
 
 const seconds = 15;
@@ -141,17 +141,17 @@ describe('an outcome', () => {
     new ClientError('UNAVAILABLE', reason, '', { mayHaveApplied });
 
   it('is unknown exactly if a write may have been applied', () => {
-    expect(rejected(error('SUPERSEDED', false), true).kind).toBe('refused');
-    expect(rejected(error('SUPERSEDED', true), true).kind).toBe('unknown');
-    expect(rejected(error('NOT_PROPOSED', false), true).kind).toBe('failed');
-    expect(rejected(error('TIMEOUT', true), true).kind).toBe('unknown');
-    expect(rejected(error('TIMEOUT', true), false).kind).toBe('failed');
+    expect(errorOutcome(error('SUPERSEDED', false), true).kind).toBe('refused');
+    expect(errorOutcome(error('SUPERSEDED', true), true).kind).toBe('unknown');
+    expect(errorOutcome(error('NOT_PROPOSED', false), true).kind).toBe('failed');
+    expect(errorOutcome(error('TIMEOUT', true), true).kind).toBe('unknown');
+    expect(errorOutcome(error('TIMEOUT', true), false).kind).toBe('failed');
   });
 
   it('is not recorded for an unexpected error, which is rethrown', () => {
     const internal = new ClientError('INTERNAL', 'INTERNAL', '');
-    expect(() => rejected(internal, true)).toThrow(internal);
-    expect(() => rejected(new Error('other'), true)).toThrow('other');
+    expect(() => errorOutcome(internal, true)).toThrow(internal);
+    expect(() => errorOutcome(new Error('other'), true)).toThrow('other');
   });
 });
 

@@ -2,11 +2,11 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { RaftCore } from '../../../../src/core/raft/raft-core.ts';
 import { noBudget } from '../../../kit/simulator/explore/budget.ts';
 import { Cluster } from '../../../kit/simulator/explore/cluster.ts';
-import { loadGlass } from '../../../kit/simulator/explore/glass-core.ts';
-import type { Glass } from '../../../kit/simulator/explore/glass-core.ts';
+import { loadInspectableCore } from '../../../kit/simulator/explore/inspectable-core.ts';
+import type { InspectableCore } from '../../../kit/simulator/explore/inspectable-core.ts';
 import { runJob } from '../../../kit/simulator/explore/jobs.ts';
 import type { Job, JobHost } from '../../../kit/simulator/explore/jobs.ts';
-import { followPlans, followText, shrink } from '../../../kit/simulator/explore/path.ts';
+import { replayPlans, replayText, shrink } from '../../../kit/simulator/explore/path.ts';
 import { Search } from '../../../kit/simulator/explore/search.ts';
 import { setUp, situations } from '../../../kit/simulator/explore/situations.ts';
 import { Walk } from '../../../kit/simulator/explore/walk.ts';
@@ -35,10 +35,10 @@ function hasty(Core: typeof RaftCore): typeof RaftCore {
 }
 
 describe('the explorer', () => {
-  let glass: Glass;
+  let glass: InspectableCore;
 
   beforeAll(async () => {
-    glass = await loadGlass();
+    glass = await loadInspectableCore();
   });
 
   it('explores an election exhaustively without a violation', async () => {
@@ -82,15 +82,15 @@ describe('the explorer', () => {
     const Hasty = hasty(RaftCore);
     const found = new Walk(Hasty, { seed: 3, steps: 20_000 }).run().breach;
     if (found === undefined) throw new Error('not found');
-    const whole = followPlans(Hasty, found.members, found.plans);
+    const whole = replayPlans(Hasty, found.members, found.plans);
     expect(whole.breach).toBe(found.what);
     const least = shrink(Hasty, found.members, whole);
     expect(least.made.length).toBeLessThan(10);
-    const replayed = followText(Hasty, least.text);
+    const replayed = replayText(Hasty, least.text);
     expect(replayed.breach).toBe(least.breach);
     expect(replayed.story).toEqual(least.story);
     // The fault is that of the host above and not of the core.
-    expect(followText(RaftCore, least.text).breach).toBeUndefined();
+    expect(replayText(RaftCore, least.text).breach).toBeUndefined();
   });
 
   it('runs a copy of a core independently of the original', () => {

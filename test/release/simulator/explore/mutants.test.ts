@@ -2,7 +2,7 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { mutantNames, mutantText, plant } from '../../../kit/simulator/explore/mutant-hunt.ts';
+import { mutantNames, mutantText, applyMutant } from '../../../kit/simulator/explore/mutant-hunt.ts';
 
 // Detecting them takes minutes (`scripts/test/explore.ts --mutants all`). These tests check only that they apply.
 describe('mutants of the Raft core', () => {
@@ -25,8 +25,8 @@ describe('mutants of the Raft core', () => {
 
   it.each(mutantNames())('%s has a description and applies', (name) => {
     expect(mutantText(name)).toMatch(/^[A-Z].*\.\n/s);
-    expect(() => plant(name, directory)).not.toThrow();
+    expect(() => applyMutant(name, directory)).not.toThrow();
     // A second application fails, which shows that the first changed something.
-    expect(() => plant(name, directory)).toThrow('does not apply');
+    expect(() => applyMutant(name, directory)).toThrow('does not apply');
   });
 });

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { SeedReport, SeedRun } from '../../../kit/simulator/run/run-seed.ts';
-import { SeedPool, tellWork } from '../../../kit/simulator/run/seed-pool.ts';
+import { SeedPool, reportCpuTime } from '../../../kit/simulator/run/seed-pool.ts';
 
 /**
  * A fake worker: exits on seed 2, is killed on 3, stalls on 4, spins on 5, is slow as on a busy machine on 6, and
@@ -78,7 +78,7 @@ describe('the pool of workers', () => {
 
   it('gets CPU reports from a busy worker, but not from an idle one', async () => {
     const told: number[] = [];
-    const stop = tellWork((cpuMs) => told.push(cpuMs), 50);
+    const stop = reportCpuTime((cpuMs) => told.push(cpuMs), 50);
     await vi.waitFor(() => {
       for (const endMs = performance.now() + 10; performance.now() < endMs; );
       expect(told.length).toBeGreaterThan(1);

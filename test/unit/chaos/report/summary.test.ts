@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Pace } from '../../../kit/chaos/run/pace.ts';
+import { ThroughputTracker } from '../../../kit/chaos/run/throughput-tracker.ts';
 import type { RunResult } from '../../../kit/chaos/run/types.ts';
 import { htmlReport } from '../../../kit/chaos/report/html-report.ts';
 import { summarize } from '../../../kit/chaos/report/summary.ts';
@@ -78,7 +78,7 @@ describe('the summary of runs', () => {
 
 describe('throughput tracking', () => {
   it('finds the longest time without an acknowledged write', () => {
-    const pace = new Pace();
+    const pace = new ThroughputTracker();
     const operation = { number: 1, client: 'x', startMs: 0, endMs: 1 };
     const action = { kind: 'deregister', key: 'k', incarnation: 0 } as const;
     const outcome = { kind: 'ok', revision: 1, member: 'a' } as const;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { WaitedInVain } from '../../../kit/processes/process-cluster.ts';
+import { WaitTimeoutError } from '../../../kit/processes/process-cluster.ts';
 import { allFaults } from '../../../kit/chaos/faults/all-faults.ts';
 import { type CampaignOptions, runCampaign } from '../../../kit/chaos/run/campaign.ts';
 
@@ -35,7 +35,7 @@ describe('a campaign', () => {
   });
 
   it('reports a bootstrap timeout as a violation', async () => {
-    const [result] = await campaign(new WaitedInVain('no leader'), { onResult: () => true }).results;
+    const [result] = await campaign(new WaitTimeoutError('no leader'), { onResult: () => true }).results;
     expect(result).toMatchObject({ voidBecause: '', violations: [{ checker: 'formation', text: 'no leader' }] });
   });
 

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { parseShowOptions } from '../../../../scripts/demo/options.ts';
+import { parseDemoOptions } from '../../../../scripts/demo/options.ts';
 
 describe('parseShowOptions', () => {
   it('knows its options', () => {
-    expect(parseShowOptions([])).toEqual({ once: false, directory: undefined, help: false });
-    expect(parseShowOptions(['--once', '--directory', 'x'])).toEqual({ once: true, directory: 'x', help: false });
-    expect(parseShowOptions(['-h']).help).toBe(true);
+    expect(parseDemoOptions([])).toEqual({ once: false, directory: undefined, help: false });
+    expect(parseDemoOptions(['--once', '--directory', 'x'])).toEqual({ once: true, directory: 'x', help: false });
+    expect(parseDemoOptions(['-h']).help).toBe(true);
   });
 
   it.each([
@@ -14,6 +14,6 @@ describe('parseShowOptions', () => {
     [['--directory'], '--directory'],
     [['--directory='], '--directory needs'],
   ])('rejects %j', (args, named) => {
-    expect(() => parseShowOptions(args)).toThrow(named);
+    expect(() => parseDemoOptions(args)).toThrow(named);
   });
 });

@@ -9,7 +9,7 @@ import {
   specOf,
   Story,
   updateBody,
-  expectBreach,
+  expectViolation,
   expectClean,
 } from '../../../kit/simulator/checkers/story-kit.ts';
 
@@ -60,7 +60,7 @@ describe('the checker of acknowledged writes', () => {
     lost.return(lost.invoke(registerAction(1)), { kind: 'ok', revision: 1, member: 'a', incarnation: 1 });
     expectClean(lost);
     lost.end();
-    expectBreach(lost, 'acknowledged', 'acknowledged at revision 1, the log ends at index 0 revision 0');
+    expectViolation(lost, 'acknowledged', 'acknowledged at revision 1, the log ends at index 0 revision 0');
   });
 
   it('detects a mismatch once the log catches up', () => {
@@ -69,7 +69,7 @@ describe('the checker of acknowledged writes', () => {
     const operation = story.invoke(registerAction(1));
     story.return(operation, { kind: 'ok', revision: 1, member: 'a', incarnation: 1 });
     story.apply(registerBody(registerAction(2)));
-    expectBreach(story, 'acknowledged', 'acknowledged at revision 1, which has value 2');
+    expectViolation(story, 'acknowledged', 'acknowledged at revision 1, which has value 2');
   });
 
   const registers: readonly (readonly [string, Partial<Ok>, string])[] = [
@@ -83,79 +83,79 @@ describe('the checker of acknowledged writes', () => {
     story.register(1, { key: other });
     const action = registerAction(2);
     call(story, action, registerBody(action), { incarnation: 2, replaced: false, leaseId: 0, ...fields });
-    expectBreach(story, 'acknowledged', 'register default/api/one value 2', text);
+    expectViolation(story, 'acknowledged', 'register default/api/one value 2', text);
   });
 
   it('detects a registration with a missing or wrong effect', () => {
     const story = new Story();
     story.invoke(registerAction(2));
     call(story, registerAction(1), registerBody(registerAction(2)), { incarnation: 1 });
-    expectBreach(story, 'acknowledged', 'acknowledged at revision 1, which has value 2');
+    expectViolation(story, 'acknowledged', 'acknowledged at revision 1, which has value 2');
     const leased = new Story();
     const body = registerBody(registerAction(1, { lifetime: 'new', ttlMs: 5_000 }));
     call(leased, registerAction(1), body, { incarnation: 1 });
-    expectBreach(leased, 'acknowledged', 'is persistent, the log has value 1 incarnation 1 at 1 lease 1');
+    expectViolation(leased, 'acknowledged', 'is persistent, the log has value 1 incarnation 1 at 1 lease 1');
   });
 
   it('detects an update that is lost, hits another incarnation, or changes nothing', () => {
     const lost = new Story();
     lost.register(1);
     call(lost, { kind: 'update', key, value: 2, incarnation: 1 }, undefined, { changed: false });
-    expectBreach(lost, 'acknowledged', 'to value 2: acknowledged at revision 1, which has value 1');
+    expectViolation(lost, 'acknowledged', 'to value 2: acknowledged at revision 1, which has value 1');
     const late = new Story();
     late.register(1);
     late.register(2);
     call(late, { kind: 'update', key, value: 3, incarnation: 1 }, updateBody(3, 2), { changed: true });
-    expectBreach(late, 'values', 'meant was incarnation 1');
+    expectViolation(late, 'values', 'meant was incarnation 1');
     expect(late.breaches[1]?.text).toContain('acknowledged for incarnation 1, the log has value 3 incarnation 2');
     const same = new Story();
     same.register(1);
     const again = same.invoke({ kind: 'update', key, value: 1, incarnation: 1 });
     same.register(5, { key: other });
     same.return(again, { kind: 'ok', revision: 2, member: 'a', changed: true });
-    expectBreach(same, 'acknowledged', 'acknowledged as changed at revision 2');
+    expectViolation(same, 'acknowledged', 'acknowledged as changed at revision 2');
   });
 
   it('detects a removal that keeps its target, removes another instance, or removes nothing', () => {
     const left = new Story();
     left.register(1);
     call(left, { kind: 'deregister', key, incarnation: 0 }, undefined, { existed: false });
-    expectBreach(left, 'acknowledged', 'acknowledged at revision 1, where the log has value 1');
+    expectViolation(left, 'acknowledged', 'acknowledged at revision 1, where the log has value 1');
     const nothing = new Story();
     nothing.register(1, { key: other });
     const removal = nothing.invoke({ kind: 'deregister', key, incarnation: 0 });
     nothing.register(2, { key: other });
     nothing.return(removal, { kind: 'ok', revision: 2, member: 'a', existed: true });
-    expectBreach(nothing, 'acknowledged', 'existed at revision 2, which removes nothing');
+    expectViolation(nothing, 'acknowledged', 'existed at revision 2, which removes nothing');
     const another = new Story();
     another.register(1);
     another.register(2);
     another.invoke({ kind: 'deregister', key, incarnation: 0 });
     const body: CommandBody = { kind: 'deregister', name: nameOf(key), incarnation: 0 };
     call(another, { kind: 'deregister', key, incarnation: 1 }, body, { existed: true });
-    expectBreach(another, 'acknowledged', 'removed at revision 3 what was value 2 incarnation 2');
+    expectViolation(another, 'acknowledged', 'removed at revision 3 what was value 2 incarnation 2');
   });
 
   it('detects a partial batch, and a lease that is granted twice, of the wrong kind, or not ended', () => {
     const half = new Story();
     call(half, { kind: 'batch', keys: [key, other], values: [1, 2] }, batch(key), {});
-    expectBreach(half, 'acknowledged', 'where default/api/two is nothing');
+    expectViolation(half, 'acknowledged', 'where default/api/two is nothing');
     const twice = new Story();
     call(twice, { kind: 'grant', ttlMs: 5_000 }, { kind: 'grant-lease', ttlMs: 5_000 }, { leaseId: 1 });
     call(twice, { kind: 'grant', ttlMs: 5_000 }, undefined, { leaseId: 1 });
-    expectBreach(twice, 'acknowledged', 'answered with lease 1, which was given to operation 1');
+    expectViolation(twice, 'acknowledged', 'answered with lease 1, which was given to operation 1');
     const kind = new Story();
     call(kind, { kind: 'grant', ttlMs: 5_000 }, { kind: 'open-session', ttlMs: 5_000 }, { leaseId: 1 });
-    expectBreach(kind, 'acknowledged', 'answered with lease 1, which is a session');
+    expectViolation(kind, 'acknowledged', 'answered with lease 1, which is a session');
     const never = new Story();
     call(never, { kind: 'grant', ttlMs: 5_000 }, undefined, { leaseId: 1 });
     never.end();
-    expectBreach(never, 'acknowledged', 'grant of 5000 ms: acknowledged at revision 0');
+    expectViolation(never, 'acknowledged', 'grant of 5000 ms: acknowledged at revision 0');
     const alive = new Story();
     call(alive, { kind: 'grant', ttlMs: 5_000 }, { kind: 'grant-lease', ttlMs: 5_000 }, { leaseId: 1 });
     call(alive, { kind: 'revoke', leaseId: 1 }, undefined, { existed: true });
     alive.end();
-    expectBreach(alive, 'acknowledged', 'revoke lease 1: acknowledged');
+    expectViolation(alive, 'acknowledged', 'revoke lease 1: acknowledged');
   });
 
   it('detects a session response with the wrong incarnation', () => {
@@ -175,9 +175,9 @@ describe('the checker of acknowledged writes', () => {
     const again = story.invoke(registerAction(2, { lifetime: 'session', leaseId: 1 }));
     story.register(3, { key: other });
     story.return(again, { kind: 'ok', revision: 2, member: 'a', incarnation: 1 });
-    expectBreach(story, 'acknowledged', 'acknowledged as incarnation 1, which is value 1');
+    expectViolation(story, 'acknowledged', 'acknowledged as incarnation 1, which is value 1');
     const future = new Story();
     call(future, action, undefined, { incarnation: 3 });
-    expectBreach(future, 'acknowledged', 'answered with incarnation 3 at revision 0');
+    expectViolation(future, 'acknowledged', 'answered with incarnation 3 at revision 0');
   });
 });

@@ -5,7 +5,7 @@ import {
   registerAction,
   registerBody,
   Story,
-  expectBreach,
+  expectViolation,
   expectClean,
 } from '../../../kit/simulator/checkers/story-kit.ts';
 
@@ -57,7 +57,7 @@ describe('the lease checker', () => {
     const early = leased();
     early.wait(leastMs - 101);
     early.apply(expire());
-    expectBreach(early, 'leases', 'lease 1 ended at 5999', 'it was safe to 6000 by operation 1');
+    expectViolation(early, 'leases', 'lease 1 ended at 5999', 'it was safe to 6000 by operation 1');
     const just = leased();
     just.wait(leastMs - 100);
     just.apply(expire());
@@ -71,26 +71,26 @@ describe('the lease checker', () => {
     grant.ok(granted, { leaseId: 1 });
     grant.wait(leastMs - 1);
     grant.apply(expire());
-    expectBreach(grant, 'leases', 'lease 1 ended at 5999', 'grant of 5500 ms');
+    expectViolation(grant, 'leases', 'lease 1 ended at 5999', 'grant of 5500 ms');
     const session = new Story();
     const opened = session.invoke({ kind: 'open-session', ttlMs });
     session.apply({ kind: 'open-session', ttlMs });
     session.ok(opened, { leaseId: 1 });
     session.wait(leastMs - 1);
     session.apply(expire());
-    expectBreach(session, 'leases', 'lease 1 ended at 5999', 'open-session of 5500 ms');
+    expectViolation(session, 'leases', 'lease 1 ended at 5999', 'open-session of 5500 ms');
     const renewed = leased();
     renewed.wait(3_000);
     renew(renewed, true);
     renewed.wait(leastMs - 101);
     renewed.apply(expire());
-    expectBreach(renewed, 'leases', 'lease 1 ended at 9099', 'it was safe to 9100 by operation 2', 'renew lease 1');
+    expectViolation(renewed, 'leases', 'lease 1 ended at 9099', 'it was safe to 9100 by operation 2', 'renew lease 1');
     const attached = leased();
     attached.wait(3_000);
     attached.register(2, { lifetime: 'lease', leaseId: 1, key: 'default/api/two' });
     attached.wait(leastMs - 1);
     attached.apply(expire(1, 2));
-    expectBreach(attached, 'leases', 'lease 1 ended at 9099', 'register default/api/two value 2 lease');
+    expectViolation(attached, 'leases', 'lease 1 ended at 9099', 'register default/api/two value 2 lease');
   });
 
   it('detects an acknowledged renewal of a lease that ended before or during the call', () => {
@@ -101,18 +101,23 @@ describe('the lease checker', () => {
     meanwhile.apply(expire());
     expectClean(meanwhile);
     meanwhile.ok(operation, { existed: true });
-    expectBreach(meanwhile, 'leases', 'lease 1 ended at 6200 by expire-lease', 'it was safe to 11100 by operation 2');
+    expectViolation(
+      meanwhile,
+      'leases',
+      'lease 1 ended at 6200 by expire-lease',
+      'it was safe to 11100 by operation 2',
+    );
     const before = leased();
     before.wait(leastMs);
     before.apply(expire());
     before.wait(1);
     renew(before, true);
-    expectBreach(before, 'leases', 'lease 1 ended at 6100 by expire-lease, which is before it was acknowledged');
+    expectViolation(before, 'leases', 'lease 1 ended at 6100 by expire-lease, which is before it was acknowledged');
     const emptied = leased();
     emptied.register(2);
     emptied.wait(1);
     renew(emptied, true);
-    expectBreach(emptied, 'leases', 'lease 1 ended at 1100 by emptied, which is before');
+    expectViolation(emptied, 'leases', 'lease 1 ended at 1100 by emptied, which is before');
   });
 
   it('counts background renewals, whenever they are recorded', () => {
@@ -121,14 +126,14 @@ describe('the lease checker', () => {
     told.tell({ kind: 'kept', client: 'x', leaseId: 1, sinceMs: 3_000 });
     told.wait(3_899);
     told.apply(expire());
-    expectBreach(told, 'leases', 'lease 1 ended at 7999', 'safe to 8000 by a sign of life of x, sent at 3000');
+    expectViolation(told, 'leases', 'lease 1 ended at 7999', 'safe to 8000 by a sign of life of x, sent at 3000');
     const late = leased();
     late.wait(6_000);
     late.apply(expire());
     late.tell({ kind: 'kept', client: 'x', leaseId: 1, sinceMs: 2_099 });
     expectClean(late);
     late.tell({ kind: 'kept', client: 'x', leaseId: 1, sinceMs: 2_101 });
-    expectBreach(late, 'leases', 'lease 1 ended at 7100', 'safe to 7101');
+    expectViolation(late, 'leases', 'lease 1 ended at 7100', 'safe to 7101');
   });
 
   it('does not count a renewal that failed or found nothing', () => {
@@ -163,7 +168,7 @@ describe('the lease checker', () => {
     });
     const events = removed.events.map((event) => ({ ...event, cause: 'lease-expired' }) as never);
     gone.applyOn({ ...removed, events }, 'a');
-    expectBreach(gone, 'leases', 'as lease-expired, its lease has not ended');
+    expectViolation(gone, 'leases', 'as lease-expired, its lease has not ended');
   });
 
   it('detects instances that remain on an ended lease or are added to it', () => {
@@ -172,7 +177,7 @@ describe('the lease checker', () => {
     const applied = holds.entry(expire());
     const results = [{ kind: 'lease-ended', revision: 1, existed: true, instances: 1, remaining: 0 }] as const;
     holds.applyOn({ ...applied, revision: 1, results, events: [] }, 'a');
-    expectBreach(holds, 'leases', 'lease 1 ended at revision 1 and holds default/api/one');
+    expectViolation(holds, 'leases', 'lease 1 ended at revision 1 and holds default/api/one');
     const put = new Story();
     const granted = put.invoke({ kind: 'grant', ttlMs });
     put.apply({ kind: 'grant-lease', ttlMs });
@@ -187,7 +192,7 @@ describe('the lease checker', () => {
     put.applyOn({ ...revoke, index: 2, revision: 0, events: [], results: empty }, 'a');
     put.applyOn({ ...attached, index: 3 }, 'a');
     put.applyOn({ ...ended, index: 4 }, 'a');
-    expectBreach(put, 'leases', 'revision 1 puts default/api/one', 'its lease ended at revision 0');
+    expectViolation(put, 'leases', 'revision 1 puts default/api/one', 'its lease ended at revision 0');
   });
 
   // Settled at 3,100: (5,500 + 3,000) / 0.9 later it is late.
@@ -202,7 +207,7 @@ describe('the lease checker', () => {
     expectClean(story);
     story.wait(510);
     look(story);
-    expectBreach(story, 'leases', 'lease 1 of 5500 ms, renewed last at 1100, holds default/api/one');
+    expectViolation(story, 'leases', 'lease 1 of 5500 ms, renewed last at 1100, holds default/api/one');
   });
 
   it('allows one extra TTL for each leader change', () => {
@@ -216,7 +221,7 @@ describe('the lease checker', () => {
     expectClean(story);
     story.wait(ttlMs / 0.9);
     look(story);
-    expectBreach(story, 'leases', 'holds default/api/one');
+    expectViolation(story, 'leases', 'holds default/api/one');
   });
 
   it('does not report a late expiry if the lease may have been renewed', () => {
@@ -229,7 +234,7 @@ describe('the lease checker', () => {
     expectClean(renewed);
     renewed.wait(lateMs);
     look(renewed);
-    expectBreach(renewed, 'leases', 'holds default/api/one');
+    expectViolation(renewed, 'leases', 'holds default/api/one');
     const silent = leased();
     liveness(silent);
     silent.wait(100_000);

@@ -5,7 +5,7 @@ import type { AppendRequest, Entry, Message } from '../../../../src/core/raft/ty
 import type { SimEvent } from '../../../kit/simulator/types.ts';
 import { KnownMemberships } from '../../../kit/simulator/checkers/known-memberships.ts';
 import { isMembershipEntry, readMembershipEntry } from '../../../kit/simulator/checkers/membership-entry.ts';
-import { apart, Memberships } from '../../../kit/simulator/checkers/memberships.ts';
+import { disjointQuorum, Memberships } from '../../../kit/simulator/checkers/memberships.ts';
 
 const record = (id: string) => ({ id, directoryId: id.charCodeAt(0).toString(16).repeat(16), peerAddress: `${id}:1` });
 const learner = (id: string) => ({ ...record(id), autoPromote: true });
@@ -152,7 +152,7 @@ describe('the membership checker', () => {
     const other = new Told();
     other.append(1, 1, plain(1, 1), change(2, 1, membership('abcd', 'abd')));
     expect(other.breaches[0]).toContain('others voted before');
-    const meets = apart(
+    const meets = disjointQuorum(
       { voters: ['a', 'b', 'c'], outgoing: [], learners: [], learnersNext: [], removed: [] },
       { voters: ['c', 'd', 'e'], outgoing: ['a', 'b', 'c'], learners: [], learnersNext: [], removed: [] },
     );

@@ -3,7 +3,7 @@ import {
   registerAction,
   registerBody,
   Story,
-  expectBreach,
+  expectViolation,
   expectClean,
 } from '../../../kit/simulator/checkers/story-kit.ts';
 
@@ -30,20 +30,20 @@ describe('the progress checker', () => {
     const operation = late.invoke({ kind: 'grant', ttlMs: 1_000 });
     late.wait(30_001);
     late.return(operation, { kind: 'unknown', reason: 'DEADLINE' });
-    expectBreach(late, 'progress', 'grant of 1000 ms: no answer in 30001 ms, all is well since 1000');
+    expectViolation(late, 'progress', 'grant of 1000 ms: no answer in 30001 ms, all is well since 1000');
     const never = new Story();
     never.invoke({ kind: 'grant', ttlMs: 1_000 });
     never.tell({ kind: 'phase', phase: 'liveness' });
     never.wait(30_001);
     never.tell({ kind: 'note', text: '' });
-    expectBreach(never, 'progress', 'no answer in 30001 ms');
+    expectViolation(never, 'progress', 'no answer in 30001 ms');
   });
 
   it('detects calls still open at the end, except those of dead clients', () => {
     const open = new Story();
     open.invoke({ kind: 'grant', ttlMs: 1_000 });
     open.end();
-    expectBreach(open, 'progress', 'operation 1', 'is open at the end');
+    expectViolation(open, 'progress', 'operation 1', 'is open at the end');
     const left = new Story();
     left.invoke({ kind: 'grant', ttlMs: 1_000 });
     left.tell({ kind: 'client-gone', client: 'x' });
@@ -55,10 +55,10 @@ describe('the progress checker', () => {
     const behind = new Story();
     behind.applyOn(behind.entry(), 'a', 'b');
     behind.end();
-    expectBreach(behind, 'progress', 'c ends at index 0', 'the log at 1');
+    expectViolation(behind, 'progress', 'c ends at index 0', 'the log at 1');
     const none = new Story();
     for (const member of ['a', 'b', 'c']) none.tell({ kind: 'down', member, life: 1, how: 'ended', reason: 'x' });
     none.end();
-    expectBreach(none, 'progress', 'no member is running');
+    expectViolation(none, 'progress', 'no member is running');
   });
 });

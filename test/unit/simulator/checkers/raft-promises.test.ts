@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Entry, Message } from '../../../../src/core/raft/types.ts';
 import type { SimEvent } from '../../../kit/simulator/types.ts';
-import { Story, expectBreach } from '../../../kit/simulator/checkers/story-kit.ts';
+import { Story, expectViolation } from '../../../kit/simulator/checkers/story-kit.ts';
 
 type Recovered = Extract<SimEvent, { kind: 'recovered' }>;
 
@@ -59,39 +59,39 @@ describe('the Raft durability checker', () => {
     const two = new Story();
     two.sent(vote('a', 1));
     two.sent(vote('c', 1));
-    expectBreach(two, 'raft-promises', 'b votes for c in term 1, it gave a its vote');
+    expectViolation(two, 'raft-promises', 'b votes for c in term 1, it gave a its vote');
     const own = new Story();
     own.sent(vote('a', 1));
     own.sent(ask('b', 1));
-    expectBreach(own, 'raft-promises', 'b votes for b in term 1, it gave a');
+    expectViolation(own, 'raft-promises', 'b votes for b in term 1, it gave a');
     const lives = new Story();
     restart(lives, { vote: 'a' });
     lives.sent(vote('c', 1));
-    expectBreach(lives, 'raft-promises', 'b votes for c in term 1, it gave a');
+    expectViolation(lives, 'raft-promises', 'b votes for c in term 1, it gave a');
     const forgotten = new Story();
     forgotten.sent(vote('a', 1));
     restart(forgotten, { vote: '' });
-    expectBreach(forgotten, 'raft-promises', 'b (life 2) finds its vote of term 1 for "", it gave it a');
+    expectViolation(forgotten, 'raft-promises', 'b (life 2) finds its vote of term 1 for "", it gave it a');
   });
 
   it('detects a decreasing term or boot number', () => {
     const disk = new Story();
     disk.sent(accept(3, 0));
     restart(disk, { term: 2 });
-    expectBreach(disk, 'raft-promises', 'b (life 2) finds term 2, it has spoken in term 3');
+    expectViolation(disk, 'raft-promises', 'b (life 2) finds term 2, it has spoken in term 3');
     const life = new Story();
     life.sent(accept(3, 0));
     life.sent(accept(2, 0));
-    expectBreach(life, 'raft-promises', 'b tells a term 2 in a append-reply behind term 3');
+    expectViolation(life, 'raft-promises', 'b tells a term 2 in a append-reply behind term 3');
     const boot = new Story();
     boot.sent(accept(1, 0));
     restart(boot);
     boot.sent(accept(1, 0));
-    expectBreach(boot, 'raft-promises', 'b speaks with boot 1 in life 2, in life 1 it had 1');
+    expectViolation(boot, 'raft-promises', 'b speaks with boot 1 in life 2, in life 1 it had 1');
     const found = new Story();
     found.sent({ ...accept(1, 0), fromBoot: 4 });
     restart(found, { boot: 3 });
-    expectBreach(found, 'raft-promises', 'finds boot 3, it has spoken with boot 4');
+    expectViolation(found, 'raft-promises', 'finds boot 3, it has spoken with boot 4');
   });
 
   it('detects a log that has lost or changed entries accepted in this term', () => {
@@ -99,12 +99,12 @@ describe('the Raft durability checker', () => {
     short.sent(append('a', 1, [entry(1, 1), entry(2, 1)]));
     short.sent(accept(1, 2));
     restart(short, { entries: [entry(1, 1)] });
-    expectBreach(short, 'raft-promises', 'finds a log that ends at 1, it accepted up to 2 in term 1');
+    expectViolation(short, 'raft-promises', 'finds a log that ends at 1, it accepted up to 2 in term 1');
     const other = new Story();
     other.sent(append('a', 2, [entry(1, 2)]));
     other.sent(accept(2, 1));
     restart(other, { term: 2, entries: [entry(1, 1)] });
-    expectBreach(other, 'raft-promises', 'finds entry 1 of term 1 with hash 1-1, it accepted up to 1 in term 2');
+    expectViolation(other, 'raft-promises', 'finds entry 1 of term 1 with hash 1-1, it accepted up to 1 in term 2');
   });
 
   it('lets a later term overwrite only uncommitted entries', () => {
@@ -119,12 +119,12 @@ describe('the Raft durability checker', () => {
     expect(story([], []).breaches).toEqual([]);
     expect(story([entry(1, 1)], [entry(1, 1)]).breaches).toEqual([]);
     expect(story([entry(1, 1), entry(2, 2)], [entry(1, 1), entry(2, 1)]).breaches).toEqual([]);
-    expectBreach(
+    expectViolation(
       story([entry(1, 1)], []),
       'raft-promises',
       'ends at 0, it accepted up to 2 in term 1, 1 must be there',
     );
-    expectBreach(story([entry(1, 1)], [entry(1, 2)]), 'raft-promises', 'finds entry 1 of term 2 with hash 1-2');
+    expectViolation(story([entry(1, 1)], [entry(1, 2)]), 'raft-promises', 'finds entry 1 of term 2 with hash 1-2');
   });
 
   it('detects a read index below the commit index at the time of the request', () => {
@@ -135,6 +135,6 @@ describe('the Raft durability checker', () => {
     story.tell({ kind: 'read-confirmed', member: 'b', askedMs: 1_001, index: 1 });
     expect(story.breaches).toEqual([]);
     story.tell({ kind: 'read-confirmed', member: 'b', askedMs: 1_002, index: 1 });
-    expectBreach(story, 'raft-promises', 'a read of b asked at 1002 is confirmed at 1, 2 was committed before');
+    expectViolation(story, 'raft-promises', 'a read of b asked at 1002 is confirmed at 1, 2 was committed before');
   });
 });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../../src/base/assert.ts';
 import type { Action, Operation, Outcome } from '../../../kit/simulator/types.ts';
-import { key, Story, expectBreach, expectClean } from '../../../kit/simulator/checkers/story-kit.ts';
+import { key, Story, expectViolation, expectClean } from '../../../kit/simulator/checkers/story-kit.ts';
 
 const other = 'default/api/two';
 type Discover = Extract<Action, { kind: 'discover' }>;
@@ -47,7 +47,7 @@ describe('the read checker', () => {
   it('detects a linearizable response that is older than an earlier response or watch batch', () => {
     const story = told();
     answer(story, ask(story), { revision: 1, instances: [must(story.seen(), 'one')] });
-    expectBreach(story, 'reads', 'answered revision 1, when it was asked 2 was known already');
+    expectViolation(story, 'reads', 'answered revision 1, when it was asked 2 was known already');
     const watched = new Story();
     watched.register(1);
     watched.tell({
@@ -59,7 +59,7 @@ describe('the read checker', () => {
     });
     watched.step({ kind: 'snapshot', events: [watched.put()] });
     answer(watched, ask(watched), { revision: 0, instances: [] });
-    expectBreach(watched, 'reads', 'answered revision 0, when it was asked 1 was known already');
+    expectViolation(watched, 'reads', 'answered revision 0, when it was asked 1 was known already');
   });
 
   it('allows a response to miss a concurrent write', () => {
@@ -74,7 +74,7 @@ describe('the read checker', () => {
   it('detects a response below the minimum revision', () => {
     const story = told();
     answer(story, ask(story, { consistency: 'stale', minRevision: 3 }));
-    expectBreach(story, 'reads', 'answered revision 2, asked for at least 3');
+    expectViolation(story, 'reads', 'answered revision 2, asked for at least 3');
   });
 
   it('detects a response that is older than its stated age, by the slowest clock', () => {
@@ -88,9 +88,9 @@ describe('the read checker', () => {
       answer(story, ask(story, { consistency: 'stale' }), { revision: 1, instances, ageMs });
       return story;
     };
-    expectBreach(old(809), 'reads', 'answered revision 1 of age 809 ms, 2 was known before');
+    expectViolation(old(809), 'reads', 'answered revision 1 of age 809 ms, 2 was known before');
     expectClean(old(810));
-    expectBreach(old(-1), 'reads', 'an age of -1 ms');
+    expectViolation(old(-1), 'reads', 'an age of -1 ms');
   });
 
   it('detects non-monotonic reads by one client from one process', () => {
@@ -101,7 +101,7 @@ describe('the read checker', () => {
     answer(story, ask(story, stale), { ageMs: 9e15, member: 'c', revision: 1, instances: one });
     expectClean(story);
     answer(story, ask(story, stale), { ageMs: 9e15, member: 'b', revision: 1, instances: one });
-    expectBreach(story, 'reads', 'b answered revision 1, this client had 2 from it before');
+    expectViolation(story, 'reads', 'b answered revision 1, this client had 2 from it before');
     const restarted = told();
     answer(restarted, ask(restarted, stale), { ageMs: 9e15, member: 'b' });
     restarted.tell({ kind: 'started', member: 'b', life: 2 });
@@ -129,7 +129,7 @@ describe('the read checker', () => {
   it.each(contents)('detects a response that %s', (_what, fields, text) => {
     const story = told();
     answer(story, ask(story), fields(story));
-    expectBreach(story, 'reads', text);
+    expectViolation(story, 'reads', text);
   });
 
   it('detects a filtered response with an outdated instance, and a response with a future revision', () => {
@@ -137,12 +137,12 @@ describe('the read checker', () => {
     const before = must(story.seen(), 'one');
     story.register(3);
     answer(story, ask(story, { filtered: true }), { instances: [before] });
-    expectBreach(story, 'reads', 'was value 3 incarnation 3 at 3 lease 0, answered was value 1');
+    expectViolation(story, 'reads', 'was value 3 incarnation 3 at 3 lease 0, answered was value 1');
     const future = told();
     answer(future, ask(future), { revision: 7 });
     expectClean(future);
     future.end();
-    expectBreach(future, 'reads', 'answered revision 7, the log ends at 2');
+    expectViolation(future, 'reads', 'answered revision 7, the log ends at 2');
   });
 
   it('checks a response once the log reaches its revision', () => {
@@ -157,6 +157,6 @@ describe('the read checker', () => {
     answer(story, operation, { instances: [must(story.seen(), 'one'), { ...must(story.seen(), 'one'), key: other }] });
     expectClean(story);
     story.applyOn(applied, 'a');
-    expectBreach(story, 'reads', 'default/api/two was nothing');
+    expectViolation(story, 'reads', 'default/api/two was nothing');
   });
 });

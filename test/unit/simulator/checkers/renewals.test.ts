@@ -1,5 +1,5 @@
 import { describe, it } from 'vitest';
-import { expectBreach, expectClean, Story } from '../../../kit/simulator/checkers/story-kit.ts';
+import { expectViolation, expectClean, Story } from '../../../kit/simulator/checkers/story-kit.ts';
 
 const ttlMs = 60_000;
 
@@ -32,7 +32,12 @@ describe('the renewal checker', () => {
     const story = deposed();
     story.wait(1);
     renew(story, 'a');
-    expectBreach(story, 'renewals', 'a, leader of term 1, acknowledges a renewal of lease 1 sent at 1101', 'at 1100');
+    expectViolation(
+      story,
+      'renewals',
+      'a, leader of term 1, acknowledges a renewal of lease 1 sent at 1101',
+      'at 1100',
+    );
   });
 
   it('accepts a renewal sent before the new term, since its quorum round may have finished', () => {

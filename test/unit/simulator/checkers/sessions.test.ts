@@ -6,7 +6,7 @@ import {
   registerAction,
   specOf,
   Story,
-  expectBreach,
+  expectViolation,
   expectClean,
 } from '../../../kit/simulator/checkers/story-kit.ts';
 
@@ -78,7 +78,7 @@ describe('the session checker', () => {
     story.register(2, {}, [], 'y');
     story.deregister();
     forged(story, mine, 2, restore(1, 0), start(1));
-    expectBreach(story, 'sessions', 'session 1 takes default/api/one back by itself, it lost it at 2');
+    expectViolation(story, 'sessions', 'session 1 takes default/api/one back by itself, it lost it at 2');
   });
 
   it('detects a session that restores a deregistered instance', () => {
@@ -88,7 +88,7 @@ describe('the session checker', () => {
     write(story, mine, 1, start(1));
     story.deregister();
     forged(story, mine, 2, restore(1, 0), start(1));
-    expectBreach(story, 'sessions', 'takes default/api/one back by itself, it lost it at 2');
+    expectViolation(story, 'sessions', 'takes default/api/one back by itself, it lost it at 2');
   });
 
   it('detects a restore that replaces the instance of another process, or the wrong incarnation', () => {
@@ -97,13 +97,13 @@ describe('the session checker', () => {
     another.register(2, {}, [], 'y');
     sends(another, 1);
     forged(another, mine, 1, restore(1, 1), start(1));
-    expectBreach(another, 'sessions', 'session 1 of x takes default/api/one back by itself', 'of y');
+    expectViolation(another, 'sessions', 'session 1 of x takes default/api/one back by itself', 'of y');
     const older = new Story();
     const session = open(older);
     older.register(2);
     sends(older, 1);
     forged(older, session, 1, restore(1, 9), start(1));
-    expectBreach(older, 'sessions', 'as incarnation 9 over value 2 incarnation 1');
+    expectViolation(older, 'sessions', 'as incarnation 9 over value 2 incarnation 1');
   });
 
   it('detects a session that updates or removes an instance that it does not hold', () => {
@@ -130,7 +130,7 @@ describe('the session checker', () => {
       operations: [update(0)],
     } as const;
     story.applyOn({ ...applied, data: new Story().entry(forgery).data }, 'a');
-    expectBreach(story, 'sessions', 'session 2 has update of default/api/one work on value 1');
+    expectViolation(story, 'sessions', 'session 2 has update of default/api/one work on value 1');
     const late = new Story();
     const session = open(late);
     sends(late, 1);
@@ -139,7 +139,7 @@ describe('the session checker', () => {
     write(late, session, 2, start(2));
     late.invoke({ kind: 'update', key, value: 3, incarnation: 1 });
     forged(late, session, 3, update(1), update(2));
-    expectBreach(late, 'sessions', 'means incarnation 1 of default/api/one, changed is value 2 incarnation 2');
+    expectViolation(late, 'sessions', 'means incarnation 1 of default/api/one, changed is value 2 incarnation 2');
   });
 
   it('detects a start that leaves an instance on another lease, and a change that its write does not name', () => {
@@ -149,12 +149,12 @@ describe('the session checker', () => {
     const body = { kind: 'write-session', attachment: 1, sequence: 1, operations: [start(1)] } as const;
     const applied = story.entry({ ...body, sessionId: mine });
     story.applyOn({ ...applied, data: new Story().entry({ ...body, sessionId: theirs }).data }, 'a');
-    expectBreach(story, 'sessions', 'session 2 registers default/api/one as value 1');
+    expectViolation(story, 'sessions', 'session 2 registers default/api/one as value 1');
     const unnamed = new Story();
     const session = open(unnamed);
     sends(unnamed, 1);
     const elsewhere: SessionOperation = { ...start(1), name: nameOf('default/api/two') } as SessionOperation;
     forged(unnamed, session, 1, elsewhere, start(1));
-    expectBreach(unnamed, 'sessions', 'its write does not name it');
+    expectViolation(unnamed, 'sessions', 'its write does not name it');
   });
 });

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { encodeConfigCommand } from '../../../../src/core/state-machine/tables/config-table.ts';
-import { type CommandBody, type CommandResult, stateMachineBounds } from '../../../../src/core/state-machine/types.ts';
+import { type CommandBody, type CommandResult, stateMachineLimits } from '../../../../src/core/state-machine/types.ts';
 import type { Action, SettingOperation, SettingsChange } from '../../../kit/simulator/types.ts';
-import { Horizon } from '../../../kit/simulator/checkers/horizon.ts';
+import { SeenRevisions } from '../../../kit/simulator/checkers/seen-revisions.ts';
 import { SettingCalls } from '../../../kit/simulator/checkers/setting-calls.ts';
 import { TableStory } from '../../../kit/simulator/checkers/table-story.ts';
 
@@ -32,7 +32,9 @@ function bodyOf({ compare, otherwise, then }: SettingsChange): CommandBody {
 
 /** The checker's verdict on `run`, after four acknowledged changes of `k`. */
 function verdict(run: (story: TableStory, make: (change: Change, versions: number[]) => void) => void): string {
-  const story = new TableStory((view, ledger) => new SettingCalls(view, ledger, new Horizon(view), stateMachineBounds));
+  const story = new TableStory(
+    (view, ledger) => new SettingCalls(view, ledger, new SeenRevisions(view), stateMachineLimits),
+  );
   const make = (change: Change, versions: number[]): void => {
     story.apply(bodyOf(change), change.mark);
     story.call(change, { versions });

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { stateMachineBounds as bounds } from '../../../../src/core/state-machine/types.ts';
+import { stateMachineLimits as bounds } from '../../../../src/core/state-machine/types.ts';
 import type { Action, Operation, Outcome, SettingsStep, SimEvent } from '../../../kit/simulator/types.ts';
 import { SettingWatches } from '../../../kit/simulator/checkers/setting-watches.ts';
 

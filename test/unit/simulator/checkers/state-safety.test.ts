@@ -11,7 +11,7 @@ import {
   specOf,
   Story,
   updateBody,
-  expectBreach,
+  expectViolation,
 } from '../../../kit/simulator/checkers/story-kit.ts';
 
 describe('the state machine safety checker', () => {
@@ -44,7 +44,7 @@ describe('the state machine safety checker', () => {
     const applied = story.entry(registerBody(registerAction(1)));
     story.applyOn(applied, 'a');
     story.applyOn({ ...applied, ...change }, 'b');
-    expectBreach(story, 'state-safety', 'b (life 1) applied', ...texts);
+    expectViolation(story, 'state-safety', 'b (life 1) applied', ...texts);
   });
 
   it('detects a skipped, repeated or unknown entry', () => {
@@ -57,10 +57,10 @@ describe('the state machine safety checker', () => {
     const left = entries();
     left.story.applyOn(left.first, 'a');
     left.story.applyOn(left.second, 'a', 'b');
-    expectBreach(left.story, 'state-safety', 'b (life 1) applied 2 behind 0');
+    expectViolation(left.story, 'state-safety', 'b (life 1) applied 2 behind 0');
     const repeated = entries();
     repeated.story.applyOn(repeated.first, 'a', 'b', 'a');
-    expectBreach(repeated.story, 'state-safety', 'a (life 1) applied 1 behind 1');
+    expectViolation(repeated.story, 'state-safety', 'a (life 1) applied 1 behind 1');
   });
 
   it('detects a revision that decreases, repeats, is skipped, or contradicts the events', () => {
@@ -68,24 +68,24 @@ describe('the state machine safety checker', () => {
     fallen.register(1);
     const empty = fallen.entry();
     fallen.applyOn({ ...empty, revision: 0 }, 'a');
-    expectBreach(fallen, 'state-safety', 'fell from revision 1 to 0');
+    expectViolation(fallen, 'state-safety', 'fell from revision 1 to 0');
     const wrong = new Story();
     wrong.invoke(registerAction(1));
     wrong.applyOn({ ...wrong.entry(registerBody(registerAction(1))), revision: 2 }, 'a');
-    expectBreach(wrong, 'state-safety', 'revision 0 became 2, its events reach 1');
+    expectViolation(wrong, 'state-safety', 'revision 0 became 2, its events reach 1');
     const skipped = new Story();
     skipped.invoke(registerAction(1));
     const applied = skipped.entry(registerBody(registerAction(1)));
     const events = applied.events.map((event) => ({ ...event, revision: 2 }));
     const results = applied.results.map((result) => ({ ...result, revision: 2 }));
     skipped.applyOn({ ...applied, revision: 2, events, results }, 'a');
-    expectBreach(skipped, 'state-safety', 'an event of revision 2 stands behind revision 0');
+    expectViolation(skipped, 'state-safety', 'an event of revision 2 stands behind revision 0');
     const reused = new Story();
     reused.register(1);
     const next = reused.entry(registerBody(registerAction(2)));
     const before = next.events.map((event) => ({ ...event, revision: 1 }));
     reused.applyOn({ ...next, revision: 1, events: before }, 'a');
-    expectBreach(reused, 'state-safety', 'an event of revision 1 stands behind revision 1');
+    expectViolation(reused, 'state-safety', 'an event of revision 1 stands behind revision 1');
   });
 
   it('detects events that a replay does not confirm', () => {
@@ -95,7 +95,7 @@ describe('the state machine safety checker', () => {
     const applied = story.entry(registerBody(registerAction(2)));
     const [event] = applied.events;
     story.applyOn({ ...applied, events: [{ ...must(event, 'event'), before: undefined } as never] }, 'a');
-    expectBreach(story, 'state-safety', 'was nothing before, it was value 1');
+    expectViolation(story, 'state-safety', 'was nothing before, it was value 1');
     const changed = new Story();
     const first = changed.register(1);
     changed.invoke({ kind: 'update', key, value: 2, incarnation: 1 });
@@ -105,16 +105,16 @@ describe('the state machine safety checker', () => {
     expect([first.outcome?.kind, put?.kind, other?.kind]).toEqual(['ok', 'put', 'put']);
     const view = other?.kind === 'put' ? other.view : new Uint8Array(0);
     changed.applyOn({ ...update, events: [{ ...must(put, 'put'), view } as never] }, 'a');
-    expectBreach(changed, 'state-safety', 'revision 2 puts default/api/one as of 3');
+    expectViolation(changed, 'state-safety', 'revision 2 puts default/api/one as of 3');
   });
 
   it('detects results that do not match the commands, and malformed bytes', () => {
     const story = new Story();
     story.applyOn({ ...story.entry({ kind: 'grant-lease', ttlMs: 1_000 }), results: [] }, 'a');
-    expectBreach(story, 'state-safety', '1 commands and 0 results');
+    expectViolation(story, 'state-safety', '1 commands and 0 results');
     const broken = new Story();
     broken.applyOn({ ...broken.entry(), data: new Uint8Array([1, 2]) }, 'a');
-    expectBreach(broken, 'state-safety', 'holds no commands');
+    expectViolation(broken, 'state-safety', 'holds no commands');
   });
 
   it('detects a loaded state with a wrong hash or revision, an unapplied index, or an older index', () => {
@@ -124,17 +124,17 @@ describe('the state machine safety checker', () => {
       story.start('b', index, revision, hash === '' ? story.apply().hash : hash);
       return story;
     };
-    expectBreach(load(1, 1, 'ff'), 'state-safety', 'loaded hash ff at 1, applied was');
-    expectBreach(load(7, 1, 'ff'), 'state-safety', 'loaded index 7, nobody has applied more than 1');
+    expectViolation(load(1, 1, 'ff'), 'state-safety', 'loaded hash ff at 1, applied was');
+    expectViolation(load(7, 1, 'ff'), 'state-safety', 'loaded index 7, nobody has applied more than 1');
     const revision = new Story();
     revision.register(1);
     const { hash } = revision.register(2) && revision.apply();
     revision.start('b', 3, 1, hash);
-    expectBreach(revision, 'state-safety', 'loaded revision 1 at 3, applied was 2');
+    expectViolation(revision, 'state-safety', 'loaded revision 1 at 3, applied was 2');
     const back = new Story();
     back.register(1);
     back.tell({ kind: 'loaded', member: 'a', life: 1, index: 0, revision: 0, hash: 'ff' });
-    expectBreach(back, 'state-safety', 'a (life 1) loaded index 0, it had applied 1');
+    expectViolation(back, 'state-safety', 'a (life 1) loaded index 0, it had applied 1');
   });
 });
 

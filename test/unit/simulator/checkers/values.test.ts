@@ -8,7 +8,7 @@ import {
   specOf,
   Story,
   updateBody,
-  expectBreach,
+  expectViolation,
   expectClean,
 } from '../../../kit/simulator/checkers/story-kit.ts';
 
@@ -36,11 +36,11 @@ describe('the value checker', () => {
   it('detects a value that nobody sent, or that was sent for another instance', () => {
     const nobody = new Story();
     nobody.apply(registerBody(registerAction(1)));
-    expectBreach(nobody, 'values', 'puts default/api/one value 1', 'nobody has sent it');
+    expectViolation(nobody, 'values', 'puts default/api/one value 1', 'nobody has sent it');
     const another = new Story();
     another.invoke(registerAction(1, { key: other }));
     another.apply(registerBody(registerAction(1)));
-    expectBreach(another, 'values', 'it was sent by operation 1', 'register default/api/two');
+    expectViolation(another, 'values', 'it was sent by operation 1', 'register default/api/two');
   });
 
   it('detects an applied write that is reported as failed, earlier or later', () => {
@@ -48,12 +48,12 @@ describe('the value checker', () => {
       const before = new Story();
       before.return(before.invoke(registerAction(1)), { kind, reason: 'NOT_PROPOSED' });
       before.apply(registerBody(registerAction(1)));
-      expectBreach(before, 'values', 'it had no effect, said the answer to operation 1', 'NOT_PROPOSED');
+      expectViolation(before, 'values', 'it had no effect, said the answer to operation 1', 'NOT_PROPOSED');
       const after = new Story();
       const operation = after.invoke(registerAction(1));
       after.apply(registerBody(registerAction(1)));
       after.return(operation, { kind, reason: 'NOT_PROPOSED' });
-      expectBreach(after, 'values', 'had no effect, revision 1 has value 1');
+      expectViolation(after, 'values', 'had no effect, revision 1 has value 1');
     }
   });
 
@@ -62,7 +62,7 @@ describe('the value checker', () => {
     story.invoke(registerAction(1));
     story.apply(registerBody(registerAction(1)));
     story.apply(registerBody(registerAction(1)));
-    expectBreach(story, 'values', 'revision 2 (index 2) puts', 'it was put at 1 already');
+    expectViolation(story, 'values', 'revision 2 (index 2) puts', 'it was put at 1 already');
     const updated = new Story();
     updated.register(1);
     updated.invoke({ kind: 'update', key, value: 2, incarnation: 1 });
@@ -70,7 +70,7 @@ describe('the value checker', () => {
     updated.invoke({ kind: 'update', key, value: 3, incarnation: 1 });
     updated.apply(updateBody(3, 1));
     updated.apply(updateBody(2, 1));
-    expectBreach(updated, 'values', 'it was put at 2 already');
+    expectViolation(updated, 'values', 'it was put at 2 already');
   });
 
   it('detects an update of an older incarnation, and registrations whose conditions did not hold', () => {
@@ -79,36 +79,36 @@ describe('the value checker', () => {
     late.register(2);
     late.invoke({ kind: 'update', key, value: 3, incarnation: 1 });
     late.apply(updateBody(3, 2));
-    expectBreach(late, 'values', 'meant was incarnation 1 by operation 3');
+    expectViolation(late, 'values', 'meant was incarnation 1 by operation 3');
     const absent = new Story();
     absent.register(1);
     absent.invoke(registerAction(2, { ifAbsent: true }));
     absent.apply(registerBody(registerAction(2)));
-    expectBreach(absent, 'values', 'over value 1', 'meant was over nothing');
+    expectViolation(absent, 'values', 'over value 1', 'meant was over nothing');
     const incarnation = new Story();
     incarnation.register(1);
     incarnation.register(2);
     incarnation.invoke(registerAction(3, { ifIncarnation: 1 }));
     incarnation.apply(registerBody(registerAction(3)));
-    expectBreach(incarnation, 'values', 'over value 2', 'meant was 1');
+    expectViolation(incarnation, 'values', 'over value 2', 'meant was 1');
   });
 
   it('detects a removal whose request is missing, failed, or was for another incarnation', () => {
     const nobody = new Story();
     nobody.register(1);
     nobody.apply(removal());
-    expectBreach(nobody, 'values', 'removes default/api/one value 1', 'nobody has asked for it');
+    expectViolation(nobody, 'values', 'removes default/api/one value 1', 'nobody has asked for it');
     const another = new Story();
     another.register(1);
     another.register(2);
     another.invoke({ kind: 'deregister', key, incarnation: 1 });
     another.apply(removal());
-    expectBreach(another, 'values', 'nobody has asked for it');
+    expectViolation(another, 'values', 'nobody has asked for it');
     const vain = new Story();
     vain.register(1);
     vain.return(vain.invoke({ kind: 'deregister', key, incarnation: 0 }), { kind: 'failed', reason: 'NO_LEADER' });
     vain.apply(removal());
-    expectBreach(vain, 'values', 'nobody has asked for it');
+    expectViolation(vain, 'values', 'nobody has asked for it');
   });
 
   it('detects a session that is closed without a request', () => {
@@ -124,20 +124,20 @@ describe('the value checker', () => {
       return story;
     };
     expectClean(told(true));
-    expectBreach(told(false), 'values', 'as deregistered: nobody has closed its session');
+    expectViolation(told(false), 'values', 'as deregistered: nobody has closed its session');
   });
 
   it('detects an unrequested revocation, and a persistent instance removed with a lease', () => {
     const revoked = new Story();
     revoked.register(1, { lifetime: 'new', ttlMs: 5_000 });
     revoked.apply({ kind: 'revoke-lease', leaseId: 1 });
-    expectBreach(revoked, 'values', 'as lease-revoked: nobody has revoked it');
+    expectViolation(revoked, 'values', 'as lease-revoked: nobody has revoked it');
     const persistent = new Story();
     persistent.register(1);
     const applied = persistent.entry(removal());
     const events = applied.events.map((event) => ({ ...event, cause: 'lease-expired' }) as never);
     persistent.applyOn({ ...applied, events }, 'a');
-    expectBreach(persistent, 'values', 'as lease-expired: it is persistent');
+    expectViolation(persistent, 'values', 'as lease-expired: it is persistent');
   });
 
   it('detects an if-absent batch that overwrites an instance', () => {
@@ -147,7 +147,7 @@ describe('the value checker', () => {
     bad.register(1);
     bad.invoke({ kind: 'batch', keys: [key], values: [2], absent: [key] });
     bad.apply(body);
-    expectBreach(bad, 'values', 'over value 1', 'meant was over nothing');
+    expectViolation(bad, 'values', 'over value 1', 'meant was over nothing');
     const good = new Story();
     good.invoke({ kind: 'batch', keys: [key], values: [2], absent: [key] });
     good.apply(body);

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { drainTableName, encodeDrainCommand } from '../../../../src/core/state-machine/tables/drain-table.ts';
 import type { CommandBody } from '../../../../src/core/state-machine/types.ts';
 import type { WatchStep } from '../../../kit/simulator/types.ts';
-import { key, Story, expectBreach, expectClean } from '../../../kit/simulator/checkers/story-kit.ts';
+import { key, Story, expectViolation, expectClean } from '../../../kit/simulator/checkers/story-kit.ts';
 
 const other = 'default/api/two';
 
@@ -83,7 +83,7 @@ describe('the watch checker', () => {
     ['was never opened', { watch: 7 }, 'was never opened'],
   ];
   it.each(firsts)('detects a first batch that %s', (_what, fields, text) => {
-    expectBreach(started(fields), 'watches', text);
+    expectViolation(started(fields), 'watches', text);
   });
 
   it('detects a snapshot with wrong content, a duplicate, or the wrong revision', () => {
@@ -92,7 +92,7 @@ describe('the watch checker', () => {
       story.register(1);
       opened(story);
       story.step({ kind: 'snapshot', events: change(story) });
-      expectBreach(story, 'watches', text);
+      expectViolation(story, 'watches', text);
     };
     check((story) => [story.put(key, { value: 9 })], 'says that default/api/one is value 9');
     check((story) => [story.put(), story.put()], 'names default/api/one twice');
@@ -147,13 +147,13 @@ describe('the watch checker', () => {
     story.register(2);
     story.register(3);
     story.step(fields(story));
-    expectBreach(story, 'watches', text);
+    expectViolation(story, 'watches', text);
   });
 
   it('detects a progress notification with events', () => {
     const story = started();
     story.step({ from: 1, to: 1, kind: 'progress', events: [story.put()] });
-    expectBreach(story, 'watches', 'is a mark of progress with 1 events');
+    expectViolation(story, 'watches', 'is a mark of progress with 1 events');
   });
 
   it('detects an instance that leaves the filter unreported, or is reported as removed', () => {
@@ -161,29 +161,29 @@ describe('the watch checker', () => {
       const story = started({ tag: 't1' });
       story.register(2);
       story.step({ tag: 't1', from: 1, events });
-      expectBreach(story, 'watches', 'the log has leaves default/api/one');
+      expectViolation(story, 'watches', 'the log has leaves default/api/one');
     }
     const untagged = started({ tag: 't1' });
     untagged.register(2, {}, ['t1']);
     untagged.step({ tag: 't1', from: 1, events: [untagged.put(key, {}, false)] });
-    expectBreach(untagged, 'watches', 'which is without the tag t1');
+    expectViolation(untagged, 'watches', 'which is without the tag t1');
   });
 
   it('detects a resume at the wrong revision, and a batch after the end', () => {
     const resumed = started();
     resumed.register(2);
     opened(resumed, 2);
-    expectBreach(resumed, 'watches', 'goes on from 2, it stood at 1');
+    expectViolation(resumed, 'watches', 'goes on from 2, it stood at 1');
     const fresh = new Story();
     fresh.register(1);
     fresh.register(2);
     opened(fresh, 1);
     fresh.step({ from: 2, to: 2, kind: 'progress' });
-    expectBreach(fresh, 'watches', 'does not go on from 1');
+    expectViolation(fresh, 'watches', 'does not go on from 1');
     const ended = started();
     ended.tell({ kind: 'watch-ended', watch: 1, reason: '' });
     ended.step({ from: 1, kind: 'progress' });
-    expectBreach(ended, 'watches', 'was told more after its end');
+    expectViolation(ended, 'watches', 'was told more after its end');
   });
 
   it('accepts a reset after a fresh start or an oversized revision, but never below the resume point', () => {
@@ -197,7 +197,7 @@ describe('the watch checker', () => {
     below.step({ from: 1, events: [below.put()] });
     opened(below, 0);
     below.step({ kind: 'snapshot', to: 1, events: [] });
-    expectBreach(below, 'watches', 'falls behind 2');
+    expectViolation(below, 'watches', 'falls behind 2');
   });
 
   it('accepts a reset from before the first instance change only if the member has loaded its state', () => {
@@ -211,8 +211,8 @@ describe('the watch checker', () => {
       return story;
     };
     expectClean(reset(1, true));
-    expectBreach(reset(1, false), 'watches', 'is a reset from 1');
-    expectBreach(reset(2, true), 'watches', 'is a reset from 2');
+    expectViolation(reset(1, false), 'watches', 'is a reset from 1');
+    expectViolation(reset(2, true), 'watches', 'is a reset from 2');
   });
 
   it('detects a stale linearizable snapshot, but accepts one that states its age', () => {
@@ -225,7 +225,7 @@ describe('the watch checker', () => {
       story.step({ kind: 'snapshot', to: 1, ageMs, events: [before] });
       return story;
     };
-    expectBreach(told(0), 'watches', 'is linearizable, 2 was known when it was opened');
+    expectViolation(told(0), 'watches', 'is linearizable, 2 was known when it was opened');
     expectClean(told(1));
   });
 
@@ -241,7 +241,7 @@ describe('the watch checker', () => {
       return story;
     };
     // By the slowest clock.
-    expectBreach(told(89), 'watches', 'says an age of 89 ms, 2 was known longer before');
+    expectViolation(told(89), 'watches', 'says an age of 89 ms, 2 was known longer before');
     expectClean(told(90));
   });
 
@@ -249,7 +249,12 @@ describe('the watch checker', () => {
     const story = started();
     story.register(2);
     story.end();
-    expectBreach(story, 'watches', 'ends at 1, it was never told of put default/api/one value 2', 'the log ends at 2');
+    expectViolation(
+      story,
+      'watches',
+      'ends at 1, it was never told of put default/api/one value 2',
+      'the log ends at 2',
+    );
     for (const event of [
       { kind: 'watch-ended', watch: 1, reason: '' },
       { kind: 'client-gone', client: 'x' },
@@ -264,7 +269,7 @@ describe('the watch checker', () => {
     opened(silent);
     silent.wait(30_001);
     silent.end();
-    expectBreach(silent, 'watches', 'watch 1 of x, opened at 1000, was never told anything');
+    expectViolation(silent, 'watches', 'watch 1 of x, opened at 1000, was never told anything');
     expect(silent.breaches).toHaveLength(1);
   });
 
@@ -279,7 +284,7 @@ describe('the watch checker', () => {
       story.end();
       return story;
     };
-    expectBreach(resumed(1), 'watches', 'watch 1 of x, opened at 1000, was never told anything');
+    expectViolation(resumed(1), 'watches', 'watch 1 of x, opened at 1000, was never told anything');
     expectClean(resumed(2));
   });
 });

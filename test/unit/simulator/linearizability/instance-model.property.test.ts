@@ -6,11 +6,11 @@ import { checkInstances } from '../../../kit/simulator/linearizability/check-ins
 import { checkLinearizable } from '../../../kit/simulator/linearizability/check-linearizable.ts';
 import { instanceModelFor } from '../../../kit/simulator/linearizability/instance-model.ts';
 import {
-  applyPlain,
-  byItself,
-  type PlainInstance,
-  plainNothing,
-} from '../../../kit/simulator/linearizability/plain-instance.ts';
+  applyReference,
+  expirySteps,
+  type ReferenceInstance,
+  emptyReference,
+} from '../../../kit/simulator/linearizability/reference-instance.ts';
 import type { InstanceInput, InstanceOperation, InstanceOutput } from '../../../kit/simulator/linearizability/types.ts';
 import { cases } from '../../../kit/project/effort.ts';
 
@@ -72,13 +72,13 @@ const history = fc.record({
 
 /** A valid history of one instance, possibly with two responses swapped. */
 function operationsOf({ calls, swapped }: typeof history extends fc.Arbitrary<infer Is> ? Is : never) {
-  let state = plainNothing;
+  let state = emptyReference;
   const operations = calls.map(
     ({ input: asked, before, after, chance, isOpen, isTelling }, index): InstanceOperation => {
       const at = index * 5;
       const times = { client: `c${index}`, key: 'x', start: at - before, input: asked };
-      const possible = byItself(state);
-      const [answer, next] = applyPlain(possible[chance] ?? state, asked, index + 1);
+      const possible = expirySteps(state);
+      const [answer, next] = applyReference(possible[chance] ?? state, asked, index + 1);
       if (!isOpen || chance % 2 === 0) state = next;
       if (isOpen) return { ...times, end: Infinity, output: undefined };
       const output = isTelling || answer.kind !== 'refused' ? answer : { kind: answer.kind, reason: answer.reason };
@@ -96,11 +96,11 @@ function operationsOf({ calls, swapped }: typeof history extends fc.Arbitrary<in
 const incarnationsMax = 7;
 
 /** All successor states, with any expiry first and any possible incarnation. */
-const successors: Successors<InstanceInput, InstanceOutput, PlainInstance> = (state, asked, output) => {
-  const next = new Map<string, PlainInstance>();
-  for (const now of byItself(state)) {
+const successors: Successors<InstanceInput, InstanceOutput, ReferenceInstance> = (state, asked, output) => {
+  const next = new Map<string, ReferenceInstance>();
+  for (const now of expirySteps(state)) {
     for (const given of incarnationsAbove(state.floor)) {
-      const [answer, after] = applyPlain(now, asked, given);
+      const [answer, after] = applyReference(now, asked, given);
       if (output === undefined || isAnswer(answer, output)) next.set(JSON.stringify(after), after);
     }
   }
@@ -126,7 +126,7 @@ describe('the instance model, compared with brute force', () => {
     fc.assert(
       fc.property(history, (drawn) => {
         const operations = operationsOf(drawn);
-        const expected = isOrderable(operations, plainNothing, successors);
+        const expected = isOrderable(operations, emptyReference, successors);
         seen[`${expected}`] += 1;
         const model = instanceModelFor(operations);
         expect(checkLinearizable(operations, model).ok).toBe(expected);

@@ -2,7 +2,7 @@ import type { ServiceError } from '@grpc/grpc-js';
 import { describe, expect, it } from 'vitest';
 import { ClientError } from '../../../../src/client/client-error.ts';
 import { ProcessClock } from '../../../kit/simulator/world/process-clock.ts';
-import { heard, MemoryRig } from '../../../kit/simulator/wire/rigs.ts';
+import { recordEvents, MemoryRig } from '../../../kit/simulator/wire/rigs.ts';
 
 const ask = '/probe.Probe/Ask';
 const talk = '/probe.Probe/Talk';
@@ -37,7 +37,7 @@ describe('the in-memory transport', () => {
     const rig = new MemoryRig();
     await connected(rig);
     const stream = rig.channel.stream(talk);
-    const log = heard(stream);
+    const log = recordEvents(stream);
     rig.cuts.add('client member');
     for (const word of ['keep', 'one', 'two']) stream.write(Buffer.from(word));
     await rig.pass(3_000);
@@ -52,7 +52,7 @@ describe('the in-memory transport', () => {
     const rig = new MemoryRig();
     await connected(rig);
     const stream = rig.channel.stream(talk);
-    const log = heard(stream);
+    const log = recordEvents(stream);
     stream.write(Buffer.from('keep'));
     await rig.pass(10);
     rig.cuts.add('client member');
@@ -70,7 +70,7 @@ describe('the in-memory transport', () => {
   it('notifies a client of a dead process as soon as the link allows', async () => {
     const rig = new MemoryRig();
     await connected(rig);
-    const log = heard(rig.channel.stream(talk));
+    const log = recordEvents(rig.channel.stream(talk));
     await rig.pass(10);
     rig.kill();
     await rig.pass(0.5);
@@ -83,7 +83,7 @@ describe('the in-memory transport', () => {
     const rig = new MemoryRig();
     await connected(rig);
     const stream = rig.channel.stream(talk);
-    const log = heard(stream);
+    const log = recordEvents(stream);
     await rig.pass(10);
     rig.cuts.add('member client');
     rig.kill();
@@ -146,7 +146,7 @@ describe('the in-memory transport', () => {
   it('shows a killed client to the member as a half-close followed by a reset', async () => {
     const rig = new MemoryRig();
     await connected(rig);
-    const log = heard(rig.channel.stream(talk));
+    const log = recordEvents(rig.channel.stream(talk));
     await rig.pass(5);
     rig.clientClock.end();
     rig.sockets.kill();
@@ -158,7 +158,7 @@ describe('the in-memory transport', () => {
   it('lets calls finish during a shutdown, and cancels the remaining ones', async () => {
     const rig = new MemoryRig();
     await connected(rig);
-    const log = heard(rig.channel.stream(talk));
+    const log = recordEvents(rig.channel.stream(talk));
     await rig.pass(5);
     let isClosed = false;
     void rig.process.close(1_000).then(() => (isClosed = true));
@@ -181,7 +181,7 @@ describe('the in-memory transport', () => {
     await connected(rig);
     const streams = Array.from({ length: 129 }, () => rig.channel.stream(talk));
     for (const stream of streams) {
-      heard(stream);
+      recordEvents(stream);
       stream.write(Buffer.from('keep'));
     }
     await rig.pass(100);

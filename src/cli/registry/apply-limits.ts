@@ -1,0 +1,14 @@
+const mib = 1024 * 1024;
+
+/** How much `rollcall apply` reads and sends at once. */
+export const applyLimits = {
+  /** Total size of all files. */
+  bytesMax: 64 * mib,
+  instancesMax: 100_000,
+  /** The server's limit per request. */
+  batchInstancesMax: 1_000,
+  /** Batch size as JSON, an upper bound on the protobuf size. Leaves headroom for the rest of the request. */
+  batchBytesMax: mib - 64 * 1024,
+  /** Problems that are printed; the rest are counted. */
+  problemsShown: 20,
+} as const;

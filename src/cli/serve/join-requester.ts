@@ -1,0 +1,96 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { backoffMs } from '../../client/connection/backoff.ts';
+import type { ClientOptions } from '../../client/client-options.ts';
+import { RollcallClient } from '../../client/client.ts';
+import { ClientError } from '../../client/client-error.ts';
+import type { ClusterMember, Membership } from '../../client/types.ts';
+import { isReason, RollcallError } from '../../base/errors.ts';
+import { SystemRandom } from '../../base/system-random.ts';
+import { failureSummary } from '../output/retry-text.ts';
+
+export interface JoinRequesterOptions {
+  /** Client addresses of members of the cluster. */
+  readonly servers: readonly string[];
+  /** Stay a learner. */
+  readonly learner: boolean;
+  /** Called with the reason for a delay, again only if the reason changes. */
+  readonly onTrouble: (text: string) => void;
+  /** Overrides the client's default options. */
+  readonly client?: Omit<ClientOptions, 'servers'> | undefined;
+}
+
+/** The timeout of one call, after which the delay is reported. */
+const tellAfterMs = 5_000;
+
+/** A membership whose every member is of a kind that this version knows. */
+export interface KnownMembership extends Membership {
+  readonly members: readonly (ClusterMember & { readonly kind: 'voter' | 'learner' | 'outgoing' })[];
+}
+
+/**
+ * Asks a running cluster to add the member that waits at an address. Asks any member that answers, and retries as long
+ * as that may help.
+ */
+export class JoinRequester {
+  readonly #options: JoinRequesterOptions;
+  readonly #client: RollcallClient;
+  readonly #ended = new AbortController();
+
+  /** @throws ClientError INVALID_FIELD for an invalid address. */
+  constructor(options: JoinRequesterOptions) {
+    this.#options = options;
+    this.#client = new RollcallClient({ callTimeoutMs: tellAfterMs, ...options.client, servers: options.servers });
+  }
+
+  /** Rejects with RollcallError if the cluster permanently rejects the member, and after `close`. */
+  async ask(peerAddress: string): Promise<KnownMembership> {
+    const { learner, onTrouble } = this.#options;
+    const random = new SystemRandom();
+    let said = '';
+    for (let failures = 0; ; failures++) {
+      try {
+        return known(await this.#client.cluster.addMember({ peerAddress, learnerOnly: learner }));
+      } catch (error) {
+        if (!(error instanceof ClientError)) throw error;
+        if (!mayPass(error) || this.#ended.signal.aborted) throw refusal(error);
+        // Strip the attempt count, so that an unchanged reason is reported only once.
+        const trouble = failureSummary(error).replace(/ \(\d+ attempts in \d+ ms\)$/, '');
+        if (trouble !== said) onTrouble(trouble);
+        said = trouble;
+        const pauseMs = backoffMs(failures, error.retryAfterMs, random);
+        await sleep(pauseMs, undefined, { signal: this.#ended.signal }).catch(() => undefined);
+      }
+    }
+  }
+
+  /** Ends the current `ask`. */
+  close(): void {
+    this.#ended.abort();
+    this.#client.close();
+  }
+}
+
+/** A kind that only newer versions know counts as a learner here. */
+function known(membership: Membership): KnownMembership {
+  const members = membership.members.map((member) => {
+    const { kind } = member;
+    return { ...member, kind: kind === 'unknown' ? ('learner' as const) : kind };
+  });
+  return { ...membership, members };
+}
+
+/**
+ * Whether the error is transient. An unreachable new member may have only just started listening. A leader that
+ * recently heard from this member's predecessor accepts the new one once the old one falls silent.
+ */
+function mayPass({ retryable, facts }: ClientError): boolean {
+  return retryable || facts['problem'] === 'unreachable' || facts['problem'] === 'former-answers';
+}
+
+function refusal(error: ClientError): RollcallError {
+  const reason = isReason(error.reason) ? error.reason : 'INTERNAL';
+  // A peer port, or another program, does not know this call.
+  const stranger = error.code === 'UNIMPLEMENTED' || error.reason === 'UNRECOGNISED';
+  const hint = stranger ? '; name the client addresses of members, such as 127.0.0.1:7410' : '';
+  return new RollcallError(reason, `${error.message}${hint}`, { facts: error.facts, cause: error });
+}

@@ -1,0 +1,119 @@
+import { RollcallError } from '../../base/errors.ts';
+import { commandWeightMax, weightOf } from './entry-weight.ts';
+import { drainTableName } from '../state-machine/tables/drain-table.ts';
+import { policyTableName } from '../state-machine/tables/policy-table.ts';
+import type { Registry } from '../state-machine/interfaces.ts';
+import type { FullMember } from './serving/full-disk.ts';
+import { type Command, type CommandBody, type InstanceName, mayGrantLease, mayGrow } from '../state-machine/types.ts';
+
+/** Limits of a cluster, since small data on disk may need much memory. */
+export const growthLimits = {
+  leasesMax: 10_000_000,
+  /** Services with instances. Each takes 4 KB of memory. */
+  servicesMax: 1_000_000,
+} as const;
+
+/** The error for calls before the member serves. */
+export function forming(waitingFor: string): RollcallError {
+  const what = waitingFor === '' ? 'the member is starting' : `the member is starting; it waits for ${waitingFor}`;
+  return new RollcallError('NOT_SERVING', what, { retryAfterMs: 500 });
+}
+
+/** The error for calls during shutdown. */
+export function stopping(): RollcallError {
+  return new RollcallError('NOT_SERVING', 'the member is stopping; ask another', { retryAfterMs: 100 });
+}
+
+/** The error for calls after the cluster has removed the member. */
+export function removed(): RollcallError {
+  return new RollcallError('NOT_SERVING', 'this member was removed from its cluster; ask another', {
+    retryAfterMs: 50,
+  });
+}
+
+/** The error for calls while the member recovers lost data. */
+export function restoring(waitingFor: string): RollcallError {
+  const message = `this member waits for ${waitingFor}; ask another member`;
+  return new RollcallError('NOT_SERVING', message, { retryAfterMs: 500 });
+}
+
+/** The error for calls to a fenced member. */
+export function fenced(): RollcallError {
+  return new RollcallError('MEMBER_FENCED', 'the state of this member differs from the majority; use another member', {
+    retryAfterMs: 1_000,
+  });
+}
+
+/**
+ * Throws if a leader must not propose the command. Otherwise returns its weight.
+ *
+ * @param bytesMax The largest size of the state.
+ */
+export function admit(command: Command, state: Registry, bytesMax: number): number {
+  checkGrowthLimits(command, state, bytesMax);
+  const weight = weightOf(state, command);
+  if (weight <= commandWeightMax) return weight;
+  // All members would be blocked while they apply the command.
+  const message = 'the change moves too many bytes of values and their versions at once: split it into several';
+  throw new RollcallError('INVALID_FIELD', message);
+}
+
+/**
+ * Throws if the command would add to a state that is already full. Without these limits, all members would run out of
+ * memory at the same entry. Only the leader checks them, since `apply` must have the same result on every member.
+ */
+export function checkGrowthLimits(command: Command, state: Registry, bytesMax: number): void {
+  if (!mayGrow(command)) return;
+  const { body } = command;
+  const { leases, services } = state.counts();
+  const { leasesMax, servicesMax } = growthLimits;
+  if (leases >= leasesMax && mayGrantLease(command)) {
+    throw full(`there are ${leasesMax} leases, the maximum; revoke those that are not needed, or let them end`);
+  }
+  if (services >= servicesMax && registered(command).some((name) => !state.isKnown(name.namespace, name.service))) {
+    throw full(`there are ${servicesMax} services, the maximum; deregister the instances of some first`);
+  }
+  const { storedBytes } = state;
+  if (storedBytes < bytesMax) return;
+  if (body.kind === 'change-table' && onlyRemoves(body, state)) return;
+  throw full(
+    `the registry holds ${storedBytes} bytes, and storage.stateBytesMax is ${bytesMax}; deregister instances ` +
+      'or delete keys that are not needed, or raise the limit on every member',
+  );
+}
+
+/** Throws if the command needs space on disks that are nearly full. */
+export function rejectOnFullDisk(command: Command, state: Registry, members: readonly FullMember[]): void {
+  const { body } = command;
+  if (!mayGrow(command)) return;
+  // Drains and routes are allowed: they are few, and steer traffic away from failures.
+  const isOfTraffic = body.kind === 'change-table' && [drainTableName, policyTableName].includes(body.table);
+  if (isOfTraffic || (body.kind === 'change-table' && onlyRemoves(body, state))) return;
+  const each = members.map(({ memberId, freeBytes }) => `${memberId} has ${Math.floor(freeBytes / 1024 / 1024)} MiB`);
+  throw full(
+    `too few members have free space on their disks: ${each.join(', ')}; free space there, or enlarge the disks. ` +
+      'Until then, the cluster accepts only writes that need no space, such as deregistrations',
+  );
+}
+
+function registered({ body }: Command): readonly InstanceName[] {
+  if (body.kind === 'register' || body.kind === 'register-chosen') return [body.name];
+  if (body.kind === 'batch-register') return body.items.map(({ name }) => name);
+  if (body.kind === 'change-instances') return body.items.flatMap(({ kind, name }) => (kind === 'put' ? name : []));
+  return body.kind === 'write-session' ? body.operations.map(({ name }) => name) : [];
+}
+
+function onlyRemoves({ table, command }: Extract<CommandBody, { kind: 'change-table' }>, state: Registry): boolean {
+  return state.table(table).onlyRemoves(command);
+}
+
+function full(message: string): RollcallError {
+  return new RollcallError('OVERLOADED', message, { retryAfterMs: 5_000 });
+}
+
+/** The error for writes while no majority agrees on the state. */
+export function split(): RollcallError {
+  return new RollcallError('MEMBER_FENCED', 'no majority of members agrees on the state; writes are stopped', {
+    retryAfterMs: 5_000,
+  });
+}

@@ -1,0 +1,234 @@
+import type { IncomingMessage } from 'node:http';
+import { needFeature } from '../../registry/api/caught-up.ts';
+import { checkedNamespace } from '../../base/limits/field-checks.ts';
+import { leaderLost, retried } from '../../registry/api/retried-writes.ts';
+import type { Caller } from '../../registry/api/types.ts';
+import { checkCredential } from '../../registry/auth/current-credential.ts';
+import { RollcallError } from '../../base/errors.ts';
+import { quotaKeyOf } from '../../base/limits/shared-quota.ts';
+import { type Page, textType } from '../../daemon/http/routes.ts';
+import { Agent } from './agent.ts';
+import {
+  type ConsulResponse,
+  type PathHandler,
+  type ConsulRequest,
+  checkDatacenter,
+  ServerError,
+  isRead,
+  requireMethod,
+  NotFound,
+  Unsupported,
+  unsupported,
+  WrongMethod,
+} from './request.ts';
+import { TooLarge } from './body.ts';
+import { CatalogPaths } from './catalog-paths.ts';
+import { CatalogWrites } from './registrations/catalog-writes.ts';
+import { consulToken } from './consul-token.ts';
+import { KeyChanges } from './kv/key-changes.ts';
+import { KeyPaths, type KeysOptions } from './kv/key-paths.ts';
+import { Members, type MembersOptions } from './members.ts';
+import { BadRequest, Parameters } from './parameters.ts';
+import { RegistrationWriter } from './registrations/registration-writer.ts';
+import { Registrations, type RegistrationsOptions } from './registrations/registrations.ts';
+import { remotePaths } from './remote-reads.ts';
+import { encodedBody } from './responses/response-body.ts';
+import { consulResponseLimits, type ResponseResources, ResponseWork } from './responses/response-work.ts';
+import { ServiceReads, type ServiceReadsOptions } from './service-reads.ts';
+import { SessionPaths } from './kv/session-paths.ts';
+import { TimeSlices } from '../../base/time-slices.ts';
+import { Transactions } from './kv/transactions.ts';
+import { BlockingQueries, type BlockingQueriesOptions } from './blocking-queries.ts';
+
+export interface ConsulOptions
+  extends Omit<MembersOptions, 'registered'>,
+    RegistrationsOptions,
+    Omit<ServiceReadsOptions, 'members' | 'registered'>,
+    BlockingQueriesOptions,
+    Pick<KeysOptions, 'keys'> {
+  /** Defaults to the value in `consulResponseLimits`. */
+  readonly retainedBytesMax?: number;
+  readonly replica: KeysOptions['replica'];
+  /** @param token If undefined, the `Authorization` header is used. */
+  readonly callerOf: (request: IncomingMessage, token: string | undefined) => Promise<Caller>;
+}
+
+/** Consul's HTTP API: routes each request to its handler, and encodes the response. */
+export class ConsulFrontEnd {
+  readonly #options: ConsulOptions;
+  /** By the first segment of the path. */
+  readonly #areas: ReadonlyMap<string, PathHandler>;
+  readonly #resources: ResponseResources;
+  #hasStarted = false;
+
+  constructor(options: ConsulOptions) {
+    this.#options = options;
+    const waiting = new BlockingQueries(options);
+    const { clock, quotas, replica, retainedBytesMax = consulResponseLimits.retainedBytesMax } = options;
+    this.#resources = {
+      memory: quotas.create('consul_response_bytes', retainedBytesMax),
+      slices: new TimeSlices(clock),
+    };
+    const changes = new KeyChanges(replica);
+    const writer = new RegistrationWriter(options);
+    const registrations = new Registrations(options, writer);
+    const { registered } = writer;
+    const members = new Members({ ...options, registered });
+    const services = new ServiceReads({ ...options, members, registered }, waiting);
+    const catalog = new CatalogPaths({
+      members,
+      registered,
+      services,
+      waiting,
+      writes: new CatalogWrites(members, writer),
+    });
+    this.#areas = new Map<string, PathHandler>([
+      ['agent', new Agent({ members, registrations, services })],
+      ['catalog', catalog],
+      ['health', { answer: (asked, path) => healthResponse(asked, path, services, catalog) }],
+      ['kv', new KeyPaths(options, waiting, changes)],
+      ['session', new SessionPaths({ ...options, changes, members, writer }, waiting)],
+      ['status', members],
+      ['txn', new Transactions(options, waiting)],
+    ]);
+  }
+
+  async answer(request: IncomingMessage): Promise<Page> {
+    let work: ResponseWork | undefined;
+    let hasLeft = false;
+    const leave = (): void => {
+      hasLeft = true;
+      work?.end();
+    };
+    // The connection may have further requests.
+    const forget = (): unknown => request.socket.off('close', leave);
+    request.socket.once('close', leave);
+    try {
+      const asked = await this.#askedIn(request);
+      ({ work } = asked);
+      work.onEnd(forget);
+      if (hasLeft) work.end();
+      const page = await this.#page(asked);
+      if (typeof page.body === 'string' || page.body instanceof Uint8Array) work.end();
+      return page;
+    } catch (error) {
+      forget();
+      work?.end();
+      // The client has disconnected, so the error does not matter.
+      const page = hasLeft ? { status: 500, contentType: textType, body: '' } : errorPage(error);
+      if (page === undefined) throw error;
+      return page;
+    }
+  }
+
+  async #askedIn(request: IncomingMessage): Promise<ConsulRequest> {
+    const parameters = new Parameters(request);
+    // Status requests and stale reads must not wait.
+    if (!this.#hasStarted && !parameters.path.startsWith('status/') && !parameters.isStale) await this.#untilStarted();
+    const caller = await this.#options.callerOf(request, consulToken(request));
+    const datacenter = parameters.text('dc').toLowerCase() || this.#options.datacenter;
+    if (!this.#options.clusters.isRemote(datacenter)) checkDatacenter(datacenter, this.#options.datacenter);
+    else if (!remotePaths.test(parameters.path)) throw unsupported(`/v1/${parameters.path} of another datacenter`);
+    // Consul Enterprise has namespaces too.
+    const namespace = checkedNamespace('ns', parameters.text('ns'));
+    const work = new ResponseWork(this.#resources, quotaKeyOf(caller));
+    return { parameters, caller, datacenter, namespace, request, signal: work.signal, work };
+  }
+
+  /** Programs that start with the cluster may call only once. If it does not start, the request itself reports why. */
+  async #untilStarted(): Promise<void> {
+    const { clock, replica } = this.#options;
+    const check = async (): Promise<void> => {
+      replica.assertServing();
+      await needFeature(replica, '', 'key-sessions');
+      this.#hasStarted = true;
+    };
+    await retried(check, clock, [...leaderLost, 'NOT_SERVING']).catch(() => undefined);
+  }
+
+  async #page(asked: ConsulRequest): Promise<Page> {
+    const { caller, parameters, request } = asked;
+    const [area = '', ...rest] = parameters.path.split('/');
+    const answer = await this.#areas.get(area)?.answer(asked, decodeURIComponent(rest.join('/')));
+    if (answer === undefined && !this.#areas.has(area) && !otherAreas.has(area)) {
+      throw new NotFound(`Consul has no path /v1/${parameters.path}`);
+    }
+    if (answer === undefined) throw unsupported(`${request.method} /v1/${parameters.path}`);
+    const authorize = (): void => checkCredential(this.#options.access, caller);
+    // A write that was applied must not be reported as forbidden.
+    if (isRead(asked)) authorize();
+    const headers = this.#headers(answer, parameters);
+    return { status: answer.status ?? 200, headers, ...(await encodedBody(answer, asked, authorize)) };
+  }
+
+  #headers({ index }: ConsulResponse, parameters: Parameters): Readonly<Record<string, string>> {
+    const { replica } = this.#options;
+    const { clusterId, leader } = replica.status();
+    return {
+      // Lets a sync detect that it would copy from its own cluster.
+      'X-Rollcall-Cluster': clusterId,
+      ...(index === undefined ? {} : { 'X-Consul-Index': String(index) }),
+      'X-Consul-KnownLeader': String(leader !== ''),
+      'X-Consul-LastContact': String(parameters.has('stale') ? Math.min(Math.round(replica.ageMs()), 2 ** 31) : 0),
+      'X-Consul-Effective-Consistency': parameters.has('stale') ? 'stale' : 'leader',
+      // The member's applied state serves as the cache.
+      ...(parameters.has('cached') ? { 'X-Cache': 'HIT', Age: String(Math.floor(replica.ageMs() / 1_000)) } : {}),
+    };
+  }
+}
+
+/** Parts of Consul's API that Rollcall does not implement. */
+const otherAreas: ReadonlySet<string> = new Set([
+  'acl',
+  'config',
+  'connect',
+  'coordinate',
+  'discovery-chain',
+  'event',
+  'exported-services',
+  'internal',
+  'operator',
+  'peering',
+  'peerings',
+  'query',
+  'snapshot',
+]);
+
+/** Serves `health/`. */
+async function healthResponse(asked: ConsulRequest, path: string, services: ServiceReads, catalog: CatalogPaths) {
+  const [kind, name] = partsOf(path);
+  if (kind === undefined) throw new BadRequest('Missing name: it is the last part of the path');
+  requireMethod('GET', asked);
+  if (kind === 'service') return services.instances(asked, name, (entry) => entry);
+  if (kind === 'state') return services.checks(asked, name);
+  if (kind === 'checks')
+    return services.instances(asked, name, ({ Checks: checks }) => checks.filter((check) => check.ServiceID !== ''));
+  if (kind === 'node') return catalog.checksOnNode(asked, name);
+  return kind === 'connect' || kind === 'ingress' ? catalog.none(asked) : undefined;
+}
+
+/** Splits `KIND/NAME`, where the name may contain slashes. The kind is undefined if the name is missing. */
+function partsOf(path: string): readonly [kind: string | undefined, name: string] {
+  const at = path.indexOf('/');
+  return at < 0 || at === path.length - 1 ? [undefined, ''] : [path.slice(0, at), path.slice(at + 1)];
+}
+
+const statuses: Readonly<Partial<Record<RollcallError['code'], number>>> = {
+  PERMISSION_DENIED: 403,
+  UNAUTHENTICATED: 403,
+  RESOURCE_EXHAUSTED: 429,
+  INVALID_ARGUMENT: 400,
+};
+
+/** Consul's clients expect plain text, and retry after a 500. Returns undefined for an internal error. */
+function errorPage(error: unknown): Page | undefined {
+  const page = (status: number, text: string): Page => ({ status, contentType: textType, body: text });
+  if (error instanceof BadRequest || error instanceof URIError) return page(400, error.message);
+  if (error instanceof NotFound) return page(404, error.message);
+  if (error instanceof WrongMethod) return { ...page(405, error.message), headers: { Allow: error.allowed } };
+  if (error instanceof ServerError) return page(500, error.message);
+  if (error instanceof TooLarge) return page(413, error.message);
+  if (error instanceof Unsupported) return page(501, error.message);
+  if (!(error instanceof RollcallError)) return undefined;
+  return page(statuses[error.code] ?? 500, error.message);
+}

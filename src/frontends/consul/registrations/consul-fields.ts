@@ -1,0 +1,178 @@
+import { nodeService } from '../../../base/instances/placed-id.ts';
+import { aliasMarker } from '../../../registry/api/alias-marker.ts';
+import { WireReader } from '../../../base/encoding/wire-reader.ts';
+import type { rollcall } from '../../../gen/rollcall.js';
+
+export type Instance = rollcall.v1.InstanceView.$Properties;
+
+export type Status = 'passing' | 'warning' | 'critical';
+
+/** A check as its owner has registered it. */
+export interface StoredCheck {
+  readonly id: string;
+  readonly name: string;
+  readonly notes?: string;
+  /** Such as `ttl`; '': nobody runs it, and its owner changes the status. */
+  readonly type: string;
+  /** The id of another service on its node, whose status it has. */
+  readonly alias?: string;
+  /** The identity that must be allowed to read that service; from feature level 9 on. */
+  readonly aliasOwner?: string;
+  /** The status that the owner reports. Undefined if the members run the check. */
+  readonly status?: Status;
+  readonly output?: string;
+  readonly interval?: string;
+  readonly timeout?: string;
+}
+
+/** Where an instance runs, as Consul's clients see it: a machine with an agent, or one that the catalog names. */
+export interface StoredNode {
+  readonly name: string;
+  readonly address: string;
+  readonly id?: string;
+  readonly meta?: Readonly<Record<string, string>>;
+  readonly tagged?: Readonly<Record<string, string>>;
+}
+
+/**
+ * The content of `InstanceSpec.consul`: the parts of a Consul registration that the other fields cannot express.
+ * Default values are omitted.
+ */
+export interface ConsulFields {
+  readonly id: string;
+  readonly node: StoredNode;
+  /** The instance is the record of a node, and holds the node's own checks. */
+  readonly isNode?: true;
+  /** Registered through an agent, which would notice if the machine died. */
+  readonly agent?: true;
+  /** The service name in its original case. */
+  readonly name?: string;
+  /** The original tags, if one is too long for Rollcall or a duplicate. */
+  readonly tags?: readonly string[];
+  /** The service has no address of its own, and uses its node's. */
+  readonly isAtNode?: true;
+  readonly tagged?: Readonly<Record<string, { readonly Address: string; readonly Port: number }>>;
+  readonly warningWeight?: number;
+  readonly override?: true;
+  readonly kind?: string;
+  readonly socketPath?: string;
+  /** Service mesh fields, which are returned unchanged. */
+  readonly others?: Readonly<Record<string, unknown>>;
+  /** The reason, while the service is in maintenance. */
+  readonly maintenance?: string | undefined;
+  /** The reason, while its node is in maintenance. */
+  readonly nodeMaintenance?: string | undefined;
+  readonly checks: readonly StoredCheck[];
+}
+
+const specField = 1;
+const writtenField = 13;
+const writtenTag = writtenField * 8 + 2;
+
+/** Whether the view has a `consul` field. Must be fast, since it runs for every registration. */
+export function hasConsulFields(view: Uint8Array): boolean {
+  if (!view.includes(writtenTag)) return false;
+  const whole = new WireReader(view);
+  while (whole.next()) {
+    if (whole.field !== specField) {
+      whole.skip();
+      continue;
+    }
+    const spec = whole.message();
+    while (spec.next()) {
+      if (spec.field === writtenField) return true;
+      spec.skip();
+    }
+    return false;
+  }
+  return false;
+}
+
+/** Returns undefined if the field is empty or invalid. */
+export function consulFieldsOf({ spec }: Instance): ConsulFields | undefined {
+  const text = spec?.consul ?? '';
+  if (text === '') return undefined;
+  try {
+    const value = JSON.parse(text) as unknown;
+    if (!isWhole(value)) return undefined;
+    // Permissions cover `spec.service`, so the field must not claim to be another service or a node.
+    const isOwnName = value.name === undefined || value.name.toLowerCase() === spec?.service;
+    const isOwnKind = value.isNode !== true || spec?.service === nodeService;
+    const hidesAlias = value.checks.some(({ alias }) => alias !== undefined) && !text.includes(aliasMarker);
+    return isOwnName && isOwnKind && !hidesAlias ? value : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Encoding a deeper value could overflow the stack. */
+export const nestingMax = 64;
+
+export function isShallow(value: unknown, levels: number = nestingMax): boolean {
+  if (typeof value !== 'object' || value === null) return true;
+  return levels > 0 && Object.values(value).every((each) => isShallow(each, levels - 1));
+}
+
+type Test = (value: unknown) => boolean;
+const isText: Test = (value) => typeof value === 'string';
+const isNumber: Test = (value) => typeof value === 'number';
+const isTrue: Test = (value) => value === true;
+const listOf =
+  (test: Test): Test =>
+  (value) =>
+    Array.isArray(value) && value.every(test);
+const mapOf =
+  (test: Test): Test =>
+  (value) =>
+    isObject(value) && Object.values(value).every(test);
+
+/** Tests for an object that has only these fields, each valid. */
+function fields(needed: Readonly<Record<string, Test>>, further: Readonly<Record<string, Test>> = {}): Test {
+  const tests = new Map(Object.entries({ ...further, ...needed }));
+  return (value) =>
+    isObject(value) &&
+    Object.keys(needed).every((name) => Object.hasOwn(value, name)) &&
+    Object.entries(value).every(([name, each]) => tests.get(name)?.(each) === true);
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
+
+const isStatus: Test = (value) => value === 'passing' || value === 'warning' || value === 'critical';
+const isCheck = fields(
+  { id: isText, name: isText, type: isText },
+  {
+    notes: isText,
+    alias: isText,
+    aliasOwner: isText,
+    status: isStatus,
+    output: isText,
+    interval: isText,
+    timeout: isText,
+  },
+);
+const isNode = fields({ name: isText, address: isText }, { id: isText, meta: mapOf(isText), tagged: mapOf(isText) });
+const hasShape = fields(
+  { id: isText, node: isNode, checks: listOf(isCheck) },
+  {
+    isNode: isTrue,
+    agent: isTrue,
+    name: isText,
+    tags: listOf(isText),
+    isAtNode: isTrue,
+    tagged: mapOf(fields({ Address: isText, Port: isNumber })),
+    warningWeight: isNumber,
+    override: isTrue,
+    kind: isText,
+    socketPath: isText,
+    others: fields({}, { Proxy: isShallow, Connect: isShallow, Locality: isShallow, Ports: isShallow }),
+    maintenance: isText,
+    nodeMaintenance: isText,
+  },
+);
+
+/** Any client can set this field, so a malformed one must not break other clients' reads. */
+function isWhole(value: unknown): value is ConsulFields {
+  return hasShape(value);
+}

@@ -1,0 +1,65 @@
+import { type IncomingMessage, request as sendPlainly } from 'node:http';
+import { request as sendSecurely } from 'node:https';
+import type { Clock } from '../../base/clock.ts';
+import type { ResolvedEndpoint } from '../../client/types.ts';
+import { answerHeadBytesMax } from '../../client/resolve/forgiving-socket.ts';
+import { whenConnected } from '../connected.ts';
+import { type Forwarded, type Headers, headersFor } from '../headers.ts';
+
+/** An instance's response, whose body may still be streaming. */
+export interface StreamingResponse {
+  readonly status: number;
+  readonly type: string;
+  readonly body: AsyncIterable<Buffer>;
+}
+
+/** Sends the request to one instance. Rejects if there is no response. */
+export type Send = (endpoint: ResolvedEndpoint) => Promise<StreamingResponse>;
+
+/** Prepares an abortable request with this body. Rejects with Problem if no instance could accept it. */
+export type Prepare = (body: Buffer, signal: AbortSignal) => Promise<Send>;
+
+/** An incoming request that fans out to many instances. */
+export interface SharedCall extends Forwarded {
+  readonly request: IncomingMessage;
+  readonly path: string;
+}
+
+export function overHttp(call: SharedCall, clock: Clock): Prepare {
+  const { path, request } = call;
+  const { method = 'GET' } = request;
+  const send = (endpoint: ResolvedEndpoint, body: Buffer, signal: AbortSignal): Promise<StreamingResponse> => {
+    const { address: host, port, protocol } = endpoint;
+    const headers = headersWith(body, headersFor(request, endpoint, call));
+    // Use a new connection: an idle one may be closing, and this request cannot be retried elsewhere.
+    const own = { setHost: false, agent: false, maxHeaderSize: answerHeadBytesMax } as const;
+    const options = { ...own, host, port, method, path, headers, signal };
+    return new Promise((resolve, reject) => {
+      const upstream = protocol === 'https' ? sendSecurely(options) : sendPlainly(options);
+      whenConnected(upstream, clock, () => upstream.end(body));
+      upstream.on('error', reject);
+      upstream.once('response', (answer) => {
+        // The reader of the body gets this error as well.
+        answer.on('error', () => undefined);
+        const { headers: own, statusCode: status = 0 } = answer;
+        resolve({ status, type: own['content-type'] ?? '', body: bodyOf(answer) });
+      });
+    });
+  };
+  return (body, signal) => Promise.resolve((endpoint) => send(endpoint, body, signal));
+}
+
+async function* bodyOf(answer: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void, undefined> {
+  try {
+    yield* answer;
+  } catch (error) {
+    throw new Error(`its response was interrupted: ${(error as Error).message}`, { cause: error });
+  }
+}
+
+function headersWith(body: Buffer, headers: Headers): Headers {
+  // The responses are embedded in one JSON document.
+  headers['accept-encoding'] = 'identity';
+  if (body.length > 0) headers['content-length'] = `${body.length}`;
+  return headers;
+}

@@ -1,0 +1,81 @@
+import type { Clock } from '../base/clock.ts';
+import type { RollcallClient } from '../client/client.ts';
+import type { RegistryConfig } from './config.ts';
+import type { Source, Target } from './connector.ts';
+import type { Kind } from './kinds.ts';
+import type { SyncDirection } from './mirror.ts';
+import { ServiceNames } from './names.ts';
+import { ConsulSource } from './registries/consul-source.ts';
+import { ConsulTarget } from './registries/consul-target.ts';
+import { EtcdSource } from './registries/etcd-source.ts';
+import { eurekaSource } from './registries/eureka-source.ts';
+import { KubernetesSource } from './registries/kubernetes-source.ts';
+import { KubernetesTarget } from './registries/kubernetes-target.ts';
+import { nacosSource } from './registries/nacos-source.ts';
+import { type Remote, RemoteHttp } from './registries/remote-http.ts';
+import { RollcallSource } from './registries/rollcall-source.ts';
+import { RollcallTarget } from './registries/rollcall-target.ts';
+import { curatorLayout, dubboLayout } from './registries/zookeeper-layouts.ts';
+import { ZooKeeperSource } from './registries/zookeeper-source.ts';
+
+const sources: Readonly<Record<Kind, (remote: Remote) => Source>> = {
+  consul: (remote) => new ConsulSource(remote),
+  kubernetes: (remote) => new KubernetesSource(remote),
+  eureka: eurekaSource,
+  nacos: nacosSource,
+  zookeeper: (remote) => new ZooKeeperSource(remote, curatorLayout),
+  dubbo: (remote) => new ZooKeeperSource(remote, dubboLayout),
+  etcd: (remote) => new EtcdSource(remote),
+};
+
+const targets: Readonly<Partial<Record<Kind, (remote: Remote) => Target>>> = {
+  consul: (remote) => new ConsulTarget(remote),
+  kubernetes: (remote) => new KubernetesTarget(remote),
+};
+
+export interface SyncDirectionsOptions {
+  readonly config: RegistryConfig;
+  readonly client: RollcallClient;
+  readonly clock: Clock;
+  /** The id of the cluster that the client talks to. */
+  readonly cluster: string;
+  /** Copies in Rollcall get no lease. */
+  readonly isPersistent: boolean;
+}
+
+/** Both directions between Rollcall and one registry. */
+export interface SyncDirections {
+  readonly import: SyncDirection & { readonly target: RollcallTarget };
+  /** Undefined: Rollcall cannot write there. */
+  readonly export: SyncDirection | undefined;
+  close(): Promise<void>;
+}
+
+/** Creates the sources and targets without connecting. */
+export function syncDirectionsOf({
+  client,
+  clock,
+  cluster,
+  config,
+  isPersistent,
+}: SyncDirectionsOptions): SyncDirections {
+  const http = new RemoteHttp(config);
+  const names = new ServiceNames(config, 'import');
+  const remote = { clock, cluster, config, http, names };
+  const target = targets[config.kind]?.(remote);
+  return {
+    import: {
+      direction: 'import',
+      names,
+      source: sources[config.kind](remote),
+      target: new RollcallTarget(client, config, isPersistent),
+    },
+    export: target && {
+      direction: 'export',
+      names: new ServiceNames(config, 'export'),
+      source: new RollcallSource(client, config.namespace, cluster),
+      target,
+    },
+    close: () => http.close(),
+  };
+}

@@ -1,0 +1,92 @@
+// Startup on a full disk: the member waits, reports that, and serves once there is space.
+import { spawn, spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import { awaitStartupSpace } from '../../../src/server/startup-space.ts';
+import { turns } from '../../kit/doubles/log-fixture.ts';
+import { killOnExit, launcher, planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { MemoryDisk } from '../../kit/twins/memory-disk.ts';
+
+const mib = 1_024 * 1_024;
+const settled = 200;
+
+it('releases the reserve, then waits for disk space and reports that once', async () => {
+  let capacityBytes = 200 * mib;
+  const disk = new MemoryDisk({ capacityBytes: () => capacityBytes });
+  await disk.createZeroFilled('reserve', 16 * mib);
+  await disk.createZeroFilled('other', 20 * mib);
+  const clock = new ManualClock();
+  const waits: object[] = [];
+  const start = async (isOver = false): Promise<string> => {
+    const onWait = (facts: object): Promise<void> => Promise.resolve(void waits.push(facts));
+    await awaitStartupSpace({ disk, clock, onWait, isOver: () => isOver });
+    return 'started';
+  };
+  // With the reserve there is enough.
+  capacityBytes = 37 * mib;
+  expect([await start(), await disk.exists('reserve'), waits]).toEqual(['started', false, []]);
+  capacityBytes = 21 * mib;
+  let outcome = 'waits';
+  const started = start().then((text) => (outcome = text));
+  for (let tries = 0; tries < 3; tries++) {
+    await turns(settled);
+    clock.advance(1_000);
+  }
+  await turns(settled);
+  expect([outcome, waits]).toEqual(['waits', [{ freeBytes: mib, neededBytes: 8 * mib }]]);
+  capacityBytes = 30 * mib;
+  clock.advance(1_000);
+  expect(await started).toBe('started');
+  capacityBytes = 21 * mib;
+  expect(await start(true)).toBe('started');
+});
+
+/** A small full disk, visible only to the member. Space is freed once the file `$1` exists. */
+const onFullDisk = `
+  mount -t tmpfs -o size=64m tmpfs "$2"
+  head -c 64m /dev/zero > "$2/ballast" 2>&-
+  (until [ -e "$1" ]; do sleep 0.1; done; rm "$2/ballast") &
+  shift 2
+  exec "$@"`;
+const canMount = spawnSync('unshare', ['-Urm', 'mount', '-t', 'tmpfs', 'tmpfs', tmpdir()]).status === 0;
+
+it('keeps a member alive until there is disk space', async (context) => {
+  if (!canMount) context.skip('needs a mount namespace of its own: unshare -Urm');
+  const directory = mkdtempSync(join(tmpdir(), 'rollcall-start-room-'));
+  const members = await planMembers(1);
+  const { id, http } = must(members[0], 'plan');
+  const cluster = new ProcessCluster({ directory, members });
+  const [room, data] = [join(directory, 'room'), cluster.dataDirectoryOf(id)];
+  mkdirSync(data);
+  const serve = [process.execPath, launcher, 'serve', '--config', join(directory, `${id}.yaml`)];
+  const child = spawn('unshare', ['-Urm', 'sh', '-c', onFullDisk, 'sh', room, data, ...serve], { stdio: 'ignore' });
+  killOnExit(child);
+  const ask = async (path: string): Promise<readonly [number, string] | undefined> => {
+    const answer = await fetch(`http://127.0.0.1:${http}${path}`).catch(() => undefined);
+    return answer && [answer.status, await answer.text()];
+  };
+  try {
+    const [status, body] = await waitFor('an answer', 50_000, () => ask('/healthz'));
+    const message = `waits for room on the disk of ${data}: free space there, or enlarge it`;
+    expect([status, JSON.parse(body)]).toMatchObject([503, { reason: 'starting', message, member: id }]);
+    expect((await ask('/livez'))?.[0]).toBe(200);
+    expect((await ask('/readyz'))?.[0]).toBe(503);
+    expect((await ask('/metrics'))?.[1]).toMatch(/^rollcall_disk_free_bytes 0$/m);
+    writeFileSync(room, '');
+    await waitFor('a member that serves', 50_000, async () =>
+      (await ask('/healthz'))?.[0] === 200 ? true : undefined,
+    );
+  } finally {
+    // Also ends the script that waits for this file.
+    writeFileSync(room, '');
+    child.kill('SIGTERM');
+    await waitFor('the end of the member', 20_000, async () => (child.exitCode === null ? undefined : true));
+    await cluster.stop();
+    rmSync(directory, { recursive: true, force: true });
+  }
+  expect(child.exitCode).toBe(0);
+});
