@@ -11,28 +11,27 @@ import type {
   Lifetime,
   RejectionProblem,
   RejectionReason,
+  RemovalCause,
   SessionChange,
   SessionOperation,
   SessionOutcome,
   StateMachineLimits,
 } from '../../../src/core/state-machine/types.ts';
-import type {
-  ReferenceChange,
-  ReferenceInstance,
-  ReferenceLease,
-  ReferenceRequest,
-  ReferenceSession,
-  End,
-} from './reference-encodings.ts';
 import { fittingOf, judged, leaseRejected, rejectedBy, specRevisionOf } from './reference-checks.ts';
 import {
   causeOf,
+  type End,
   historyRecord,
   identityBytes,
   identityText,
   keyOf,
   ownerOf,
   plain,
+  type ReferenceChange,
+  type ReferenceInstance,
+  type ReferenceLease,
+  type ReferenceRequest,
+  type ReferenceSession,
   sha256,
   viewOf,
 } from './reference-encodings.ts';
@@ -133,14 +132,12 @@ export class ReferenceRegistry {
     return result;
   }
 
-  #run(command: Command): CommandResult {
-    const { body, reason } = command;
+  #run({ body, reason }: Command): CommandResult {
     switch (body.kind) {
       case 'register':
       case 'register-chosen':
         return this.#register(body);
       case 'set-status':
-        throw new Error('the specs of these runs are plain texts, without a status');
       case 'change-table':
       case 'mark-drained':
       case 'change-instances':
@@ -451,20 +448,11 @@ export class ReferenceRegistry {
     const old = this.find(instance.name);
     this.instances = [...this.instances.filter((other) => other !== old), instance];
     const before = old === undefined ? undefined : plain(viewOf(old));
-    this.#happened({
-      kind: 'put',
-      revision: this.revision,
-      name: instance.name,
-      view: plain(viewOf(instance)),
-      before,
-    });
+    const view = plain(viewOf(instance));
+    this.#happened({ kind: 'put', revision: this.revision, name: instance.name, view, before });
   }
 
-  #remove(
-    instance: ReferenceInstance,
-    cause: 'deregistered' | 'lease-expired' | 'lease-revoked',
-    reason: string,
-  ): void {
+  #remove(instance: ReferenceInstance, cause: RemovalCause, reason: string): void {
     this.instances = this.instances.filter((other) => other !== instance);
     const service = `${instance.name.namespace}/${instance.name.service}`;
     this.removals.set(service, this.revision);
