@@ -123,8 +123,10 @@ export class ConsulFrontEnd {
 
   async #askedIn(request: IncomingMessage): Promise<ConsulRequest> {
     const parameters = new Parameters(request);
-    // Status requests and stale reads must not wait.
-    if (!this.#hasStarted && !parameters.path.startsWith('status/') && !parameters.isStale) await this.#untilStarted();
+    // A blocking query may monitor a lock, so it must fail as early here as on a member that has started.
+    const isBlocking = Number(parameters.text('index')) > 0;
+    const mayWait = !isBlocking && !parameters.isStale && !parameters.path.startsWith('status/');
+    if (!this.#hasStarted && mayWait) await this.#untilStarted();
     const caller = await this.#options.callerOf(request, consulToken(request));
     const datacenter = parameters.text('dc').toLowerCase() || this.#options.datacenter;
     if (!this.#options.clusters.isRemote(datacenter)) checkDatacenter(datacenter, this.#options.datacenter);

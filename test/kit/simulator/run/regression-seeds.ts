@@ -25,4 +25,6 @@ export const regressionSeeds: readonly SeedRun[] = [
   { seed: 4_711, profile: 'watch' },
   { seed: 4_711, profile: 'swarm' },
   { seed: 3, profile: 'consul' },
+  // A blocking query reaches a member that starts while it is cut off.
+  { seed: 5049, profile: 'consul' },
 ];
