@@ -311,7 +311,7 @@ describe('/dispatch', () => {
       { id: 'a', status: 200 },
       { id: 'b', status: 500, body: '7' },
       { id: 'c', status: 200, body: '/wA=', encoding: 'base64' },
-      { id: 'd', error: 'socket hang up' },
+      { id: 'd', error: expect.stringContaining('the call to sent has failed (ECONNRESET)') },
       { id: 'e', error: 'its response has more than 1048576 bytes' },
     ]);
   });

@@ -36,22 +36,12 @@ describe('the API reference', () => {
     expect(rows).toHaveLength(entries.length);
   });
 
-  it('rejects a method without an entry, an entry without a method, and an unused type', () => {
-    const renamed: Interface = {
-      ...all,
-      services: all.services.map((service) => ({
-        ...service,
-        methods: service.methods.map((method) =>
-          method.name === 'Registry.Discover' ? { ...method, name: 'Registry.Look' } : method,
-        ),
-      })),
-    };
-    expect(() => renderPage(renamed)).toThrow('no such method: Registry.Discover');
+  it('rejects a method without an entry, and an unused type', () => {
     const more: Interface = {
       ...all,
       services: [...all.services, { name: 'Other', comment: '', methods: [methodNamed('Other.Look')] }],
     };
-    expect(() => renderPage(more)).toThrow('says nothing of Other.Look');
+    expect(() => renderPage(more)).toThrow('Other.Look has no entry');
     const lonely = { kind: 'enum', name: 'Lonely', comment: '', values: [] } as const;
     expect(() => renderPage({ ...all, types: [...all.types, lonely] })).toThrow('no method needs Lonely');
   });

@@ -176,7 +176,7 @@ describe('keys in .env', () => {
     ['A=`x`', /has backticks/],
     ['A', /is not an assignment/],
     ['A: 1', /is not an assignment/],
-    ['A=1\nA=2', /^2: A: A is there twice/],
+    ['A=1\nA=2', /^2: A: A appears twice/],
   ])('are rejected in %j, with an unambiguous alternative', (env, problem) => {
     expect(problems(env, 'env').join('\n')).toMatch(problem);
   });

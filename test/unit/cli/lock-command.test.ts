@@ -13,7 +13,7 @@ describe('rollcall lock', () => {
   it('names the holder while it waits, and leaves the queue if it is interrupted', async () => {
     await h.client.lock('report');
     const run = h.cli('lock', 'report', '--', 'server');
-    await run.says('waiting for report, which anonymous');
+    await run.says('waiting for report, held by anonymous');
     expect((await h.client.listLocks({})).locks).toMatchObject([{ waiting: 1 }]);
     run.signal('SIGINT');
     expect([await run.exitCode, h.children]).toEqual([130, []]);

@@ -122,7 +122,7 @@ describe('the instance model, compared with brute force', () => {
   it('agrees, even if reads reveal operations without a response', () => {
     const seen = { true: 0, false: 0 };
     // Run more cases manually. Each tries every order of up to six operations.
-    const numRuns = cases(600);
+    const numRuns = cases(1_500);
     fc.assert(
       fc.property(history, (drawn) => {
         const operations = operationsOf(drawn);
