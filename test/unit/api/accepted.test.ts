@@ -236,7 +236,7 @@ describe('the origin of a caller', () => {
     '255.255.255.255:65535',
     '[ffff:ffff:ffff:ffff:ffff:ffff:255.255.255.255]:65535',
     `[fe80::1%${'e'.repeat(15)}]:65535`,
-    // The longest path of a Unix socket on Linux, and what grpc-js says of a socket that is gone.
+    // The longest Unix socket path on Linux, and the address that grpc-js reports for a closed socket.
     `unix:${'p'.repeat(107)}`,
     'unknown',
   ])('%s fits into a command', (origin) => {

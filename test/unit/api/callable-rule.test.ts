@@ -1,5 +1,5 @@
-// Three places have the rule, since each reads instances in its own way. If they differed, a metric, a filter and
-// Resolve would give different answers about one instance.
+// The rule is implemented three times, since a metric, a filter and Resolve each read instances differently. They must
+// agree about every instance.
 import { expect, it } from 'vitest';
 import { candidateOf } from '../../../src/registry/api/traffic/candidate.ts';
 import { isCallable as isChosen } from '../../../src/base/instances/choose-instances.ts';

@@ -1,4 +1,4 @@
-// Protobuf gives a map no order, and clients in Go write another one each time: the same request has other bytes.
+// Protobuf maps are unordered, and Go clients randomize the order, so equal requests can have different bytes.
 import { describe, expect, it } from 'vitest';
 import { Admission } from '../../../src/registry/api/admission.ts';
 import { checkSpec } from '../../../src/registry/api/registry/parse-spec.ts';

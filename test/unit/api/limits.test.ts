@@ -168,7 +168,7 @@ const edges: Readonly<Record<keyof typeof apiLimits, Edge | Elsewhere>> = {
   },
   memberAddressBytesMax: {
     field: 'peer_address',
-    // The longest name of a host, and as many digits of a port as it takes.
+    // The longest host name, with enough port digits to reach the size.
     at: (bytes) => {
       const peerAddress = `${[a(63), a(63), a(63), a(61)].join('.')}:${'7401'.slice(0, bytes - 254)}`;
       return parseAddMember(v1.AddMemberRequest.encode({ peerAddress }).finish());

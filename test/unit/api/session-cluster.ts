@@ -60,7 +60,7 @@ export class TestStream implements SessionSink {
     return (await this.next('pong', (pong) => pong.pingId === pingId)).renewed;
   }
 
-  /** The reason of the end; '' for one without an error. */
+  /** The reason why the stream ended; '' if it ended without an error. */
   endReason(msMax?: number): Promise<string> {
     return this.#cluster.until('the end of the stream', () => this.ended && (this.ended.error?.reason ?? ''), msMax);
   }

@@ -126,7 +126,7 @@ describe('two processes with one id', () => {
     const { lost } = await first.next('lost');
     expect(lost).toEqual({ name: nameOf('x'), cause: 'superseded', incarnation: replaced?.incarnation });
 
-    // Neither by an update, nor by a deregistration, nor by restoring, while the other has it and after it left.
+    // Updates, deregistrations and restores are rejected, both while the other session owns it and afterwards.
     const refused = { status: 'refused', reason: 'SUPERSEDED', incarnation: replaced?.incarnation };
     expect(await first.write(2, [update('x', 'late')])).toMatchObject([refused]);
     expect(await first.write(3, [remove('x')])).toMatchObject([refused]);

@@ -18,7 +18,7 @@ async function settled(): Promise<void> {
 interface TestStream {
   readonly call: SessionCall;
   readonly answers: SessionResponse[];
-  /** The reason of the end, '' for one without an error; undefined: it goes on. */
+  /** Why the stream ended: '' without an error, undefined while it is open. */
   ended: string | undefined;
 }
 

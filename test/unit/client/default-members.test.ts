@@ -9,7 +9,7 @@ afterEach(() => vi.unstubAllEnvs());
 /** Always draws the last one. */
 const random: Random = { below: (_, bound) => bound - 1, bytes: (_, length) => new Uint8Array(length) };
 
-/** The addresses in the order in which a client of this environment asks them. */
+/** The addresses in the order in which a client with this environment tries them. */
 async function asked(servers: string): Promise<string[]> {
   vi.stubEnv('ROLLCALL_SERVER', servers);
   const addresses: string[] = [];

@@ -18,7 +18,7 @@ afterEach(() => net.stop());
 interface Renewals {
   /** Ids of each request. */
   readonly requests: number[][];
-  /** When each arrived. */
+  /** The arrival time of each request. */
   readonly times: number[];
 }
 

@@ -63,7 +63,7 @@ class JumpClock implements Clock {
     this.#jumpedMs += ms;
   }
 
-  /** Callbacks of nextTurn wait: the sockets of the turn are not read yet. */
+  /** Holds nextTurn callbacks, as if this turn's sockets had not been read yet. */
   holdTurns(): void {
     this.#heldTurns = [];
   }

@@ -12,7 +12,7 @@ const known = new Map(commands().map((command) => [command.path, command]));
 const files = repositoryPaths();
 const pages = files.filter((path) => /^(?:README|(?:docs|examples)\/.+)\.md$/.test(path));
 
-/** `listen.client`, and `listen` as well. Those of a list have no brackets. */
+/** All configuration keys and their parents, such as `listen.client` and `listen`. List keys have no brackets. */
 const keys = new Set(
   configKeys().flatMap(({ path }) => {
     const parts = path.replace('[]', '').split('.');
@@ -28,10 +28,10 @@ function codeOf(text: string): { readonly blocks: readonly string[]; readonly sp
   return { blocks, spans: [...text.replaceAll(block, '').matchAll(/`([^`\n]+)`/g)].map(([, code = '']) => code) };
 }
 
-/** What is wrong with the commands in a line of code. */
+/** Returns the problems with the commands in a line of code. */
 function commandFaults(line: string): string[] {
   const plain = line.replaceAll(/'[^']*'|"[^"]*"/g, 'TEXT').replace(/(?:^| )#.*/, '');
-  // What stands behind another program's option is its value.
+  // A word after another program's option is that option's value, not a command.
   const typed = /(?<![\w./-]|--[\w-]+ )(?:rollcall|\S*launcher\.cjs) (?=[a-z-])([^;)&>`]*)/g;
   return [...plain.matchAll(typed)].flatMap(([, args = '']) => {
     const words = (args.split(/ (?:--|\||\.\.\.)(?: |$)/)[0] ?? '').split(' ').filter((word) => word !== '');
@@ -59,7 +59,7 @@ function faultsOf(words: readonly string[]): string[] {
   return faults;
 }
 
-/** Options that stand by themselves: of any command, or of a script of this repository. */
+/** Options that may be mentioned without a command: those of any command or repository script. */
 const options = new Set([...known.values()].flatMap((command) => command.options.flatMap(({ names }) => names)));
 const scripts = files.filter((path) => /^(?:scripts|examples)\/.*\.(?:ts|sh|py|go)$/.test(path)).map(readText);
 
@@ -70,7 +70,7 @@ function optionFaults(spans: readonly string[]): string[] {
   return named.filter((name) => !options.has(name) && !isOfScript(name));
 }
 
-/** Keys by their names with a dot, and on pages for operators by those without. */
+/** Checks dotted configuration keys, and on operator pages also keys without a dot. */
 function keyFaults(page: string, spans: readonly string[]): string[] {
   const isKey = (span: string): boolean => {
     const [group = '', ...below] = span.split('.');
@@ -80,7 +80,7 @@ function keyFaults(page: string, spans: readonly string[]): string[] {
   return spans.filter((span) => /^[a-z]+(?:(?:[A-Z][a-z]*)+|\.\w+)$/.test(span) && !isKey(span));
 }
 
-/** Keys of a configuration, or a part of one, in a block. */
+/** Checks the keys in a code block that holds a full or partial configuration. */
 function configFaults(block: string): string[] {
   if (/^services:/m.test(block)) return faultsOfFile(block, gatewayConfigOf);
   if (/^registries:/m.test(block)) return faultsOfFile(block, syncConfigOf);

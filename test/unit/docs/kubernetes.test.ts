@@ -1,4 +1,5 @@
-// The objects of cluster-configs/kubernetes.yaml fit one another, and the members. release-pages.test.ts runs them.
+// Checks that the objects in cluster-configs/kubernetes.yaml are consistent with each other and with the members.
+// release-pages.test.ts runs them.
 import { describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { must } from '../../../src/base/assert.ts';

@@ -1,4 +1,4 @@
-// The values of docs/operating/limits.md are those of the code.
+// Checks that the values in docs/operating/limits.md match the code.
 import { expect, it } from 'vitest';
 import { responseLimits } from '../../../src/registry/api/response-limits.ts';
 import { featureLevels } from '../../../src/base/feature-levels.ts';
@@ -33,7 +33,7 @@ import { readText } from '../../kit/project/project.ts';
 
 const defaults = new Map(configKeys().map(({ path, defaultValue }) => [path, defaultValue]));
 
-/** What a configuration has that does not name the key. */
+/** The default value of a configuration key. */
 function set(key: string): number {
   const value = defaults.get(key);
   if (typeof value !== 'number') throw new Error(`${key} has no number as its default`);
@@ -42,7 +42,7 @@ function set(key: string): number {
 
 const count = (value: number): string => value.toLocaleString('en-US');
 
-/** In the largest unit of which it is a whole number. */
+/** Formats the value in the largest unit that divides it evenly. */
 function inUnits(value: number, units: readonly (readonly [string, number])[]): string {
   const [unit, size] = must(
     units.find(([, each]) => value % each === 0),

@@ -6,7 +6,7 @@ describe('the problems of a change in docs/reference/errors.md', () => {
     const replica = repositoryPaths().filter((path) => /^src\/core\/replica\/.*\.ts$/.test(path));
     const given = replica.map(readText).flatMap((text) => [
       ...[...text.matchAll(/\bmembershipRefused\(\s*'([\w-]+)'/g)].map(([, problem]) => problem),
-      // By the name that the core has for it.
+      // These problems use the Raft core's names.
       ...[...text.matchAll(/\bcase '([\w-]+)':\s+return membershipRefused\(\s*reason\b/g)].map(
         ([, problem]) => problem,
       ),

@@ -17,7 +17,7 @@ describe('docs/reference/errors.md', () => {
   const given = sources
     .filter((path) => !betweenMembers.includes(path))
     .flatMap((path) => constructionsIn(readText(path)).map((construction) => ({ path, ...construction })));
-  /** Refusals of the state machine come out as errors of the same reason. */
+  /** State machine rejections become errors with the same reason. */
   const refusals = [...readText('src/core/state-machine/types.ts').matchAll(/^ {2}\| '([A-Z_]+)';?$/gm)].map(
     ([, name]) => name,
   );
@@ -38,7 +38,7 @@ describe('docs/reference/errors.md', () => {
     const names = [...given.map(({ reason }) => reason), ...refusals, 'INVALID_FIELD'];
     const neverGiven = Object.keys(reasonCodes).filter((reason) => !names.includes(reason));
     const said = rows.filter(({ when }) => /^(?:Reserved|Without details, from gRPC): /.test(when));
-    // A write that the replica gave up takes its reason from the place where it did.
+    // The reason for an abandoned write is a variable, set where the replica gives up.
     const byVariable = ['NO_LEADER', 'NOT_PROPOSED', 'OUTCOME_UNKNOWN'];
     expect(neverGiven.filter((reason) => !byVariable.includes(reason))).toEqual(said.map(({ reason }) => reason));
   });
@@ -68,7 +68,7 @@ describe('documents', () => {
   /** A path below one of these folders between back quotes. */
   const named = /`((?:src|test|scripts|docs|proto|cluster-configs)\/[\w./*{},-]+)`/g;
 
-  /** `a/*.ts` and `a/{b,c}.ts` as in a shell. */
+  /** Whether the path exists. Expands `a/*.ts` and `a/{b,c}.ts` like a shell. */
   function isThere(path: string): boolean {
     const pattern = path
       .replace(/\/$/, '')
@@ -83,7 +83,7 @@ describe('documents', () => {
     expect(paths.filter((path) => !isThere(path))).toEqual([]);
   });
 
-  /** What a link within a page may lead to: its headings, as GitHub names them, and marks. */
+  /** A page's link targets: GitHub's heading anchors, and explicit anchors. */
   function anchorsOf(page: string): string[] {
     const text = readText(page).replaceAll(/^ *```.*?^ *```$/gms, '');
     const headings = [...text.matchAll(/^#+ (.+)$/gm)].map(([, title = '']) =>

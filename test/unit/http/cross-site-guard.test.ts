@@ -24,7 +24,7 @@ const answerTo = (headers: IncomingHttpHeaders, route: Pick<Route, 'byAnyName'> 
     (error: { readonly reason: string }) => error.reason,
   );
 
-// What browsers send for a page at http://NAME:7403, whose name leads to a member.
+// The headers that browsers send for a page at http://NAME:7403, where NAME resolves to a member.
 const page = { 'accept-language': 'en-US,en;q=0.9', 'user-agent': 'Mozilla/5.0' };
 const undici = { 'accept-language': '*', 'sec-fetch-mode': 'cors' };
 

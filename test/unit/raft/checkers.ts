@@ -84,7 +84,7 @@ export class Checkers implements Observer {
     throw new Error(`the snapshot of ${member.id} at ${index} says ${membershipText(membership)}`);
   }
 
-  /** On the wire: one leader a term, one vote a term and voter, nothing that is not on the sender's disk. */
+  /** Checks messages: one leader per term, one vote per term and voter, and only persisted state is sent. */
   sent(member: Member, message: Message): void {
     if (message.kind === 'append' || message.kind === 'heartbeat') {
       const known = this.#leaders.get(message.term);
@@ -106,7 +106,7 @@ export class Checkers implements Observer {
     for (const entry of newest) this.#sawPrefix(member, entry);
   }
 
-  /** State machine safety, and: what is applied is on a majority of disks. */
+  /** State machine safety. An applied entry must also be on a majority of disks. */
   applied(member: Member, entry: Entry): void {
     this.#sawPrefix(member, entry);
     const known = this.#applied.get(entry.index);
@@ -118,7 +118,7 @@ export class Checkers implements Observer {
     this.#greatestCommit = Math.max(this.#greatestCommit, entry.index);
   }
 
-  /** A read sees every entry that anybody had applied when it was asked for. */
+  /** A read must see every entry that any member had applied when it was requested. */
   confirmed(member: Member, read: ConfirmedRead): void {
     const least = this.#reads.get(readKey(read.context));
     if (least === undefined) throw new Error(`${member.id} confirmed a read that it did not ask for, or twice`);
@@ -148,7 +148,7 @@ export class Checkers implements Observer {
     this.#commitIsDurable(members);
   }
 
-  /** The newest applied entry is on the disks of a majority, so that no minority of disks lost can lose it. */
+  /** The newest applied entry must be on a majority of disks, so that it survives the loss of any minority. */
   #commitIsDurable(members: readonly Member[]): void {
     const newest = this.#applied.get(this.#greatestCommit);
     if (newest === undefined) return;

@@ -4,7 +4,7 @@ import { learnerOf, membershipOf } from '../../kit/twins/memberships.ts';
 import { Network } from './network.ts';
 import { appendFrom, coreWith, drain, emptyBase, entriesOf, fromB, fromC, makeLeader } from './single.ts';
 
-/** Leader a of voters a, b and c, just heard by all. */
+/** Voters a, b and c, who have all just heard from leader a. */
 function led(): Network {
   const net = new Network();
   net.elect('a');
@@ -179,7 +179,7 @@ describe('an active suspicion', () => {
     net.crash('a');
     net.member('b').raft.suspectLeader();
     net.settle();
-    // c has refused, since its own evidence comes later; a will never answer.
+    // c rejected the pre-vote, since its own evidence arrives later; a will never respond.
     expect(net.member('b').raft.role).toBe('pre-candidate');
     net.member('c').raft.suspectLeader(false);
     expect(net.leader).toBeUndefined();
@@ -328,7 +328,7 @@ describe('a leader that was suspected wrongly', () => {
 });
 
 describe('two members that detect a dead leader simultaneously', () => {
-  /** b and c ask each other before either has a response. */
+  /** b and c request each other's vote before either gets a response. */
   function crossing(net: Network): void {
     net.crash('a');
     net.member('b').raft.suspectLeader();

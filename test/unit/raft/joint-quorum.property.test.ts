@@ -12,7 +12,7 @@ const names = ['a', 'b', 'c', 'd', 'e', 'f'];
 const halves = fc.tuple(fc.shuffledSubarray(names, { minLength: 1 }), fc.shuffledSubarray(names));
 const numbers = fc.array(fc.nat(5), { minLength: names.length, maxLength: names.length });
 
-/** Every set of members that holds more than half of each half. */
+/** Every set of members that is a majority of both the old and the new voters. */
 function decidingSets([voters, outgoing]: readonly [readonly string[], readonly string[]]): string[][] {
   const sets: string[][] = [];
   for (let bits = 0; bits < 2 ** names.length; bits++) {

@@ -32,13 +32,13 @@ export interface Observer {
   changed?(member: Member, state: SoftState): void;
 }
 
-/** A host of one core in memory: a disk that is as slow as the test wants, and a list for a state machine. */
+/** An in-memory host for one core. The test controls its disk's speed, and its state machine is a list. */
 export class Member {
   readonly id: MemberId;
   readonly disk = new Disk();
   /** Undefined while crashed. */
   core: RaftCore | undefined;
-  /** Handed out, not yet on disk. */
+  /** Writes that the core has requested and that are not yet on disk. */
   unwritten: Persist[] = [];
   /** Data of the entries applied in this boot, empty ones left out. */
   applied: Entry[] = [];
@@ -49,7 +49,7 @@ export class Member {
   membership: Membership | undefined;
   committedMembership: Membership | undefined;
   transfersEnded: TransferEnd[] = [];
-  /** Handed out to be applied up to here, in this boot. */
+  /** The highest index that the core has delivered for applying in this boot. */
   appliedIndex = 0;
   /** Writes and reports each step at once. */
   writesAtOnce = true;
@@ -97,7 +97,7 @@ export class Member {
     this.core = new RaftCore({ ...config, random: this.#random }, initial);
   }
 
-  /** Stops at once. The first `written` of the steps in flight are on disk all the same, though never reported. */
+  /** Crashes the member. The first `written` steps in flight reach the disk, but are never reported. */
   crash(written = 0): void {
     for (const step of this.unwritten.slice(0, written)) this.disk.write(step);
     for (const observer of this.#observers) observer.wrote?.(this);

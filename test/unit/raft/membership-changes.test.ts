@@ -363,7 +363,7 @@ describe('a joint state', () => {
     const net = new Network({ members: ['a', 'b', 'c', 'd', 'e'], membership: joint });
     net.isolate('a', 'b', 'c');
     net.run(60);
-    // Three of five, and all of the old half: one of the new half is too little.
+    // Three of five votes, including all old voters, are not enough: only one is a new voter.
     expect(net.leader).toBeUndefined();
     net.heal();
     net.isolate('c', 'd', 'e');

@@ -30,7 +30,7 @@ class FixedRandom implements Random {
 }
 
 export interface NetworkOptions {
-  /** Those that are not in the membership wait with an empty disk. */
+  /** Members outside the initial membership wait with an empty disk. */
   readonly members?: readonly MemberId[];
   /** The initial membership. Default: all members are voters. */
   readonly membership?: Membership;
@@ -161,7 +161,7 @@ export class Network {
     this.settle();
   }
 
-  /** Ticks `id` until it asks for votes, which lie on the wire then. */
+  /** Ticks `id` until it sends vote requests, and leaves them undelivered. */
   campaign(id: MemberId): void {
     const core = this.member(id).raft;
     const term = core.term;

@@ -31,7 +31,7 @@ describe('Progress', () => {
     expect([progress.next, progress.paused]).toEqual([11, true]);
     expect(progress.refused(10, 3)).toBe(true);
     expect([progress.next, progress.paused]).toEqual([4, false]);
-    // A hint that is no lower still goes down by one.
+    // The index drops by one even if the hint is not lower.
     expect(progress.refused(3, 3)).toBe(true);
     expect(progress.next).toBe(3);
     expect(progress.refused(2, 0)).toBe(true);

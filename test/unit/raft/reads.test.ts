@@ -171,7 +171,7 @@ describe('a ReadIndex request from a peer', () => {
 
 describe('a subsequent read round', () => {
   let counter = 0;
-  /** Starts a round, and returns the peers that it asks. */
+  /** Starts a round, and returns the peers that it is sent to. */
   function askedBy(core: RaftCore): string[] {
     core.readIndex(read(++counter));
     return drain(core).flatMap(({ kind, to }) => (kind === 'heartbeat' ? [to] : []));

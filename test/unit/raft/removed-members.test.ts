@@ -17,7 +17,7 @@ describe('a leader that removes itself', () => {
     const net = led('a', 'b', 'c');
     net.change('a', [remove('a')]);
     net.settle();
-    // Both hold everything: the first of them is told to campaign.
+    // Both are up to date, so leadership is transferred to the first.
     expect(net.leader?.id).toBe('b');
     expect([net.member('a').raft.role, net.member('a').raft.leader]).toEqual(['follower', '']);
     net.run(4);
@@ -32,7 +32,7 @@ describe('a leader that removes itself', () => {
     // The joint membership is committed by a and b, of both halves; c gets nothing.
     net.isolate('c');
     net.settle();
-    // a and b hold the last entry; of b and c, who decide, only b does.
+    // a and b have the last entry, but the quorum is now b and c.
     expect(net.member('a').raft.status()).toMatchObject({ role: 'leader', commit: 1, lastIndex: 2 });
     net.heal();
     net.run(4);
@@ -239,7 +239,7 @@ describe('a member that others do not know yet', () => {
     net.change('a', [promote('d')]);
     net.settle();
     net.run(2);
-    // Of a, b, c and d three must vote; a and b are gone for a while, c has never heard of d.
+    // Three of a, b, c and d must vote. a and b are down for a while, and c does not know d.
     net.crash('a');
     net.heal();
     net.tick('c', 10);
@@ -323,7 +323,7 @@ describe('a voter', () => {
     net.isolate('b');
     net.change('a', [demote('c')]);
     net.settle();
-    // Of a, b and c a and c decide for the old half; of a and b only a is there.
+    // a and c are a majority of the old voters (a, b, c), but a alone is no majority of the new ones (a, b).
     expect(net.member('a').raft.status()).toMatchObject({ commit: 1, lastIndex: 2 });
     net.heal();
     net.isolate('c');

@@ -279,7 +279,7 @@ class Schedule {
     // Core and disk must agree on the base, so a snapshot must not be in flight.
     if (limit <= base.index || member.disk.base.index !== base.index) return;
     const index = base.index + 1 + this.#below(limit - base.index);
-    // One that joined may not know yet who belonged to the cluster then.
+    // A member that joined later may not know the membership at that index.
     if (member.raft.membershipAt(index) !== undefined) member.compact(index);
   }
 
@@ -361,7 +361,7 @@ class Schedule {
   }
 
   #tickAll(): void {
-    // Not in step: equal clocks would make split votes unlikely and likely at once.
+    // Skip some ticks, because clocks in lockstep would distort the rate of split votes.
     for (const member of this.#net.running) if (this.#below(10) > 0) member.raft.tick();
     this.#streamSnapshots();
     this.#net.settle();

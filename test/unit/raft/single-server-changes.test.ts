@@ -33,7 +33,7 @@ function expectOneCluster(net: Network): void {
 describe('two leaders that change the membership one after the other', () => {
   it('add and add: the first, which reached the new member alone, is undone', () => {
     const net = fourAndTwo();
-    // a makes a voter of e; only e hears of it.
+    // a promotes e; only e receives the entry.
     net.isolate('a', 'e');
     net.change('a', [promote('e')]);
     net.settle();
@@ -64,7 +64,7 @@ describe('two leaders that change the membership one after the other', () => {
     net.propose('b', 'x');
     net.settle();
     expect(net.member('b').state).toEqual(['x']);
-    // With d alone a would be two of the three voters that it believes in.
+    // a and d would be a majority of the three voters in a's membership.
     net.heal();
     net.isolate('a', 'd');
     net.run(60);

@@ -6,7 +6,7 @@ import { playTranscript } from './transcript.ts';
 const folder = join(import.meta.dirname, 'testdata');
 const rewrite = process.env['REWRITE'] === '1';
 
-/** REWRITE=1 writes what is printed now into the files; the difference is reviewed like code. */
+/** REWRITE=1 updates the files with the current output; review the diff like code. */
 describe('transcripts', () => {
   it.each(readdirSync(folder).sort())('%s', (file) => {
     const path = join(folder, file);

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { followerOf, othersOf, refusalOf, started } from './cluster-helpers.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 
-/** Cuts a member from these, both ways, or heals it. */
+/** Cuts or heals the links between a member and these peers, in both directions. */
 function apart(cluster: MemoryCluster, id: string, how: 'cut' | 'heal'): void {
   for (const other of othersOf(cluster, id)) {
     cluster.network[how](id, other);

@@ -138,7 +138,7 @@ describe('AdminOperations', () => {
   it('limits pending operations of all kinds, and rejects the next', async () => {
     const waiting = Array.from({ length: pendingOperationsMax - 1 }, () => told(promote()));
     waiting.push(told(bench.orders.transferLeadership('b')));
-    // Not one of them has got as far as the core.
+    // None of them has reached the core.
     expect(await told(promote())).toBe('OVERLOADED');
     expect(await told(bench.orders.transferLeadership('c'))).toBe('OVERLOADED');
     const answers: ExecuteOutcome[] = [];

@@ -433,7 +433,7 @@ describe('a cluster of replicas', () => {
   });
 });
 
-/** A state whose hash is wrong from a moment on: a flipped bit in memory, as the comparison would see it. */
+/** A state whose hash becomes wrong at some point, as after a bit flip in memory. */
 class FlippedState extends RegistryState {
   readonly #isFlipped: () => boolean;
   readonly #mark: string;
@@ -447,7 +447,7 @@ class FlippedState extends RegistryState {
   override stateHash(): string {
     const hash = super.stateHash();
     if (!this.#isFlipped()) return hash;
-    // Where it begins with the mark already, another digit makes it differ.
+    // If the hash already starts with the marker, use another digit so that it differs.
     return `${hash.startsWith(this.#mark) ? '0' : this.#mark}${hash.slice(1)}`;
   }
 }

@@ -15,7 +15,7 @@ it('the report of a rejected proposal may not wait', () => {
   expect(onlyAccepts({ ...accepting, proposed })).toBe(false);
 });
 
-// From the turn itself, so that a new field fails here until `onlyAccepts` knows it.
+// The fields come from the turn itself, so a new field fails here until `onlyAccepts` handles it.
 it.each(Object.entries(accepting).filter(([field]) => field !== 'proposed' && field !== 'commit'))(
   'a turn with %s may not wait',
   (field, none) => {

@@ -9,7 +9,7 @@ const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resol
 class Bench {
   readonly clock = new ManualClock();
   readonly failover: Failover;
-  /** What happened, with the time. */
+  /** The recorded events, with timestamps. */
   readonly seen: string[] = [];
   probes: ProbeResult[] = [];
   leader = 'a';

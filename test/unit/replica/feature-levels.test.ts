@@ -155,7 +155,7 @@ describe('a member too old for the feature level of the cluster', () => {
     }
     const leader = await cluster.leader();
     const lagging = followerOf(cluster, leader);
-    // It has said that it supports the level; the entry that raises it never comes to its disk.
+    // The member has reported support for the level, but never persists the entry that raises it.
     await cluster.holdLog(lagging);
     await cluster.until('the level to rise', () => (levelsOf(cluster).split(':2').length === 4 ? true : undefined));
     cluster.kill(lagging);

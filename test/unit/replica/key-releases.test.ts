@@ -33,7 +33,7 @@ it('the keys of a session are free once it has ended, even if the leader fails b
   await freed('a');
   expect(configKeyIn(table, 'default', 'b')?.hold?.leaseId).toBe(b);
 
-  // The end of the lease is applied everywhere; the leader is gone before its next command is.
+  // All members apply the revocation, but the leader is lost before its next command is applied.
   const ended = run({ kind: 'revoke-lease', leaseId: b });
   await cluster.until('the end', () => state.lease(b) === undefined || undefined);
   cluster.crash(leader);

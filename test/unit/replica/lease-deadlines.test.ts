@@ -80,7 +80,7 @@ describe('LeaseDeadlines', () => {
     const entriesMax = 5_000;
     const leases = Array.from({ length: 2 * entriesMax }, (_, i) => ({ leaseId: i + 1, ttlMs: 1_000 }));
     const set = Reflect.get(Map.prototype, 'set') as (this: AnyMap, key: unknown, value: unknown) => AnyMap;
-    // As V8 does at 2^24 entries, which would take a test too long.
+    // Simulates V8's Map limit of 2^24 entries, which would take too long to reach.
     const small = vi.spyOn(Map.prototype, 'set').mockImplementation(function (this: AnyMap, key, value) {
       if (this.size === entriesMax) throw new RangeError('Map maximum size exceeded');
       return set.call(this, key, value);

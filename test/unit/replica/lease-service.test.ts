@@ -205,7 +205,7 @@ describe('LeaseService', () => {
     const renewal = bench.leases.renew([1]);
     bench.rounds[0]?.confirm();
     await Promise.resolve();
-    // An entry of another term than the command's: the proposer no longer led.
+    // The entry's term differs from the command's, so the proposer was no longer the leader.
     bench.commitProposals(term + 1);
     expect(await renewal).toMatchObject([{ status: 'renewed' }]);
     expect(bench.state.counts().instances).toBe(1);

@@ -37,7 +37,7 @@ it('a lock passes on when the lease of its holder ends, even if the leader fails
   await run({ kind: 'revoke-lease', leaseId: c });
   await cluster.until('no ended lease to wait', () => [...waitersIn(table, lock)].length === 1 || undefined);
 
-  // The end of the lease is applied everywhere; the leader is gone before its next command is.
+  // All members apply the revocation, but the leader is lost before its next command is applied.
   const ended = run({ kind: 'revoke-lease', leaseId: b });
   await cluster.until('the end', () => state.lease(b) === undefined || undefined);
   cluster.crash(leader);

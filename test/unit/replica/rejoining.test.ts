@@ -23,7 +23,7 @@ function votersOn(cluster: MemoryCluster, id: string): string {
   }
 }
 
-/** Runs until the member votes again, under a new id, which this resolves with. */
+/** Runs until the member is a voter again, and returns its new id. */
 async function untilBack(cluster: MemoryCluster, id: string, former: string = id): Promise<string> {
   return cluster.until(
     `${id} to vote again`,

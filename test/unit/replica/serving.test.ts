@@ -158,7 +158,7 @@ describe('a serving member', () => {
     const leader = await started(cluster);
     const behind = must(othersOf(cluster, leader)[0], 'a follower');
     for (const id of othersOf(cluster, behind)) cluster.network.cut(id, behind);
-    // It holds what is committed and not flushed yet when the snapshot comes.
+    // The member has committed but unflushed changes when the snapshot arrives.
     for (let i = 0; i < 300; i++) await cluster.outcome(cluster.register(leader, `i${i}`, 2_000));
     await cluster.until('a dropped log prefix', () =>
       cluster.replica(leader).status().firstKeptIndex > 50 ? true : undefined,

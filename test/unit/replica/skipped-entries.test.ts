@@ -72,8 +72,8 @@ class FaultyCluster {
   }
 
   /**
-   * Starts each faulty member again when it ends, as a service manager does, until each has ended twice. They stay down
-   * then. Returns the entry at which all have ended, and what they say to write.
+   * Restarts each faulty member when it exits, like a service manager, until each has exited twice. They then stay
+   * down. Returns the entry at which all exited, and the setting that they suggest.
    */
   async endsAt(): Promise<{ readonly entry: EntryName; readonly setting: string }> {
     const found = new Map<string, UnappliedEntryError[]>(this.faulty.map((id) => [id, []]));

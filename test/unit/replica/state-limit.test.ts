@@ -1,4 +1,4 @@
-// All members would run out of memory at the same entry: the leader rejects what would add to a full registry.
+// The leader rejects writes that grow a full registry; otherwise all members would run out of memory at the same entry.
 import { expect, it } from 'vitest';
 import { growthLimits } from '../../../src/core/replica/rejections.ts';
 import type { Registry } from '../../../src/core/state-machine/interfaces.ts';

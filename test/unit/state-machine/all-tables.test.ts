@@ -64,7 +64,7 @@ function commandOf(step: Step | TableStep, present: Present, term: number): Comm
   return resolve({ ...step, spec, parts }, present, term);
 }
 
-/** What clients can read. */
+/** The state that is visible to clients. */
 function readsOf(state: RegistryState): unknown {
   const { revision } = state.position;
   return {

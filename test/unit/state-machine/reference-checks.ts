@@ -27,7 +27,7 @@ export function leaseRejected(dumb: ReferenceRegistry, lifetime: Lifetime): Comm
   return dumb.refused('UNKNOWN_LEASE', 'lease_id', isSession ? 'lease-of-session' : 'lease-absent');
 }
 
-/** As many of these as have room in one revision, but at least one. */
+/** Returns as many of these as fit in one revision, but at least one. */
 export function fittingOf(
   { bounds, featureLevel }: ReferenceRegistry,
   members: readonly ReferenceInstance[],

@@ -53,7 +53,7 @@ export class ReferenceRegistry {
   sessions: ReferenceSession[] = [];
   requests: ReferenceRequest[] = [];
   removals = new Map<string, number>();
-  /** Everything that ever happened, and what of it is remembered. */
+  /** All changes ever made, and the part that the history retains. */
   log: ChangeEvent[] = [];
   history: ReferenceChange[] = [];
   floor = 0;

@@ -9,7 +9,7 @@ import { SegmentedLog } from '../../../src/core/storage/log/segmented-log.ts';
 import { baseOf, entriesAfter, membership, pick } from '../../kit/doubles/log-entries.ts';
 import { turns } from '../../kit/doubles/log-fixture.ts';
 
-/** What the log should hold after a call; `start` is where it was last restarted. */
+/** The expected log contents after a call; `start` is where the log was last restarted. */
 interface Version {
   readonly start: LogBase;
   readonly entries: readonly Entry[];
@@ -147,7 +147,7 @@ export class CrashRun {
 
   #call(): void {
     const choice = this.#below('call', 20);
-    // After a failure a process does nothing but end.
+    // After a failure, a process only exits.
     if (this.#failed) return;
     if (choice === 0) this.#restart();
     else if (choice <= 3) this.#compact();
@@ -208,7 +208,7 @@ export class CrashRun {
     const { restarts } = this.counts;
     this.#log.compact(base, membership).then(
       () => {
-        // One that a restart overtook has nothing to do.
+        // Nothing to do if a restart happened in the meantime.
         if (versions !== this.#versions || restarts !== this.counts.restarts) return;
         this.#compacted = Math.max(this.#compacted, base.index);
       },

@@ -27,7 +27,7 @@ interface Unfinished {
   readonly at: number;
 }
 
-/** Data of one entry that fills a frame of so many pages. */
+/** The data size of one entry that fills a frame of this many pages. */
 function dataFor(pages: number): number {
   return pages * 4_072 - 60 - 20;
 }
@@ -59,7 +59,7 @@ async function unfinished(pages: number, place: 'same' | 'next' | 'fork'): Promi
   return { disk, acknowledged, pending, path, at: place === 'next' ? 0 : 8 * pageBytes };
 }
 
-/** Opens, checks that nothing acknowledged is gone, writes on, and opens once more after a loss of power. */
+/** Opens the log, checks that nothing acknowledged is lost, appends, and reopens it after a power loss. */
 async function checkOpens(found: Unfinished, disk: MemoryDisk, expectWhole: boolean): Promise<number | undefined> {
   const { acknowledged, pending } = found;
   const opened = await openLog(disk, { appliedIndex: 2 });
@@ -135,7 +135,7 @@ describe('an unacknowledged last frame', () => {
     await expect(openLog(disk.fork(), { appliedIndex: 90 })).rejects.toBeInstanceOf(StorageError);
     const { recovered } = await openLog(disk.fork(), { appliedIndex: 90, installedIndex: 80 });
     expect(recovered.entries.length).toBe(4);
-    // Had the log been restarted there, it would not end before.
+    // A log that was restarted at that index could not end before it.
     await expect(openLog(disk.fork(), { appliedIndex: 90, installedIndex: 4 })).rejects.toBeInstanceOf(StorageError);
   });
 

@@ -134,7 +134,7 @@ describe('a disk error', () => {
       await Promise.all(calls);
       expect(order).toEqual(['io', 'io']);
       expect(failures.map((failure) => failure.name)).toEqual(['StorageError']);
-      // The disk would take the next write, but nothing is tried any more.
+      // The disk would accept the next write, but the log no longer attempts any.
       const before = disk.count('write');
       await expect(log.append(all.slice(3, 4), 2)).rejects.toBe(failures[0]);
       await expect(log.compact(baseOf(pick(all, 1)), membership)).rejects.toBe(failures[0]);

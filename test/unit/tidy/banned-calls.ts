@@ -71,7 +71,7 @@ const frontImports: readonly ImportBan[] = [
 
 const grpcFolders: ReadonlySet<string> = new Set(['core/transport', 'client']);
 
-/** Complaints about calls and imports that a file of its folder must not contain, each with what to write instead. */
+/** Reports calls and imports that are banned in a file's folder, each with its replacement. */
 export function bannedCalls(files: readonly SourceFile[], layers: Layers): string[] {
   return files.flatMap((file) => [
     ...bansFor(file.path, layers).flatMap((ban) => violations(file, ban)),
@@ -81,7 +81,7 @@ export function bannedCalls(files: readonly SourceFile[], layers: Layers): strin
 
 function bansFor(path: string, layers: Layers): Ban[] {
   const folder = sourceFolder(path);
-  // Tests and scripts may print and wait for real time; what they may not write is the same as everywhere.
+  // Tests and scripts may print and wait in real time; the other global bans still apply.
   if (folder === undefined) return everywhere.filter(({ pattern }) => !pattern.source.includes('console'));
   const bans = [...everywhere];
   if (isSystemAccess(path)) return bans;

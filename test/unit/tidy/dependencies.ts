@@ -2,7 +2,7 @@ import { builtinModules } from 'node:module';
 import { importsOf } from '../../kit/project/project.ts';
 import type { SourceFile } from '../../kit/project/source-text.ts';
 
-/** What package.json says about packages. */
+/** The dependency sections of package.json. */
 export type Manifest = {
   readonly dependencies: Readonly<Record<string, string>>;
   readonly devDependencies: Readonly<Record<string, string>>;
@@ -59,7 +59,7 @@ export function packageOf(specifier: string): string | undefined {
   return builtinModules.includes(name) ? undefined : name;
 }
 
-/** Complaints about packages: not pinned, not declared, not used, or without a reason in the table of the docs. */
+/** Reports packages that are unpinned, undeclared, unused, or have no reason in the docs. */
 export function dependencyFaults(
   files: readonly SourceFile[],
   { dependencies, devDependencies }: Manifest,

@@ -8,9 +8,9 @@ export type Root = 'src' | 'test/kit';
 /** Which subfolder of a root may import which, as docs/ARCHITECTURE.md says. */
 export type Layers = {
   readonly root: Root;
-  /** The layer of each subfolder; 'side' for those that stand beside the layers. */
+  /** The layer of each subfolder; 'side' for folders outside the layers. */
   readonly layerOf: ReadonlyMap<string, number | 'side'>;
-  /** What a folder may import besides lower layers; for one at the side, all that it may import. */
+  /** Allowed imports besides lower layers. A side folder may import only these. */
   readonly named: ReadonlyMap<string, ReadonlySet<string>>;
 };
 
@@ -44,7 +44,7 @@ export function isSimulated(layers: Layers, folder: string): boolean {
   return folder === 'client' || (typeof layer === 'number' && layer <= 4);
 }
 
-/** Complaints about imports that go up, sideways, or out of the root. The test kit may also import from src/. */
+/** Reports imports that go up, sideways, or out of the root. The test kit may also import from src/. */
 export function layerViolations(files: readonly SourceFile[], layers: Layers): string[] {
   const { root } = layers;
   return files.flatMap((file) => {
@@ -57,7 +57,7 @@ export function layerViolations(files: readonly SourceFile[], layers: Layers): s
       if (target === undefined) return [];
       const where = `${file.path}:${line}: imports ${specifier}`;
       const to = folderIn(root, target);
-      // The package says its own version; that is data, not code.
+      // package.json is imported for the version, which is data, not code.
       if (specifier.endsWith('/package.json')) return [];
       if (root === 'test/kit' && target.startsWith('src/')) return [];
       if (to === undefined) return [`${where}, which is outside ${root}/`];

@@ -4,7 +4,7 @@ import { sourceFile } from '../../kit/project/source-text.ts';
 import { bannedWordsIn, lockfileHosts } from './words.ts';
 
 describe('bannedWordsIn', () => {
-  // Put together here, so that this file may stand in the repository that it guards.
+  // The samples are assembled at run time, so that this file passes the check itself.
   it.each([
     `// ${'TO'}DO: later`,
     `${'FIX'}ME`,

@@ -21,7 +21,7 @@ const bannedWords: readonly BannedWord[] = [
 // The licence's text is not ours, and binary or recorded data is no prose.
 const exempt = /^(?:LICENSE|test\/golden\/|test\/.*\/testdata\/)|\.(?:png|bin|svg)$/;
 
-/** Complaints about words in any file that people wrote. */
+/** Reports banned words in a handwritten file. */
 export function bannedWordsIn(path: string, text: string): string[] {
   if (exempt.test(path) || isGenerated(path)) return [];
   return bannedWords.flatMap(({ pattern, reason }) =>
@@ -29,7 +29,7 @@ export function bannedWordsIn(path: string, text: string): string[] {
   );
 }
 
-/** Complaints about a package-lock.json that knows where its packages were fetched. */
+/** Reports download URLs in package-lock.json. */
 export function lockfileHosts(text: string): string[] {
   return [...text.matchAll(/"resolved":\s*"[^"]*"/g)].map(
     (match) =>

@@ -132,7 +132,7 @@ describe('StreamEnds', () => {
 });
 
 describe('redialing', () => {
-  /** When a has dialed b, ms. */
+  /** Records the times at which a dialed b, in ms. */
   function dials(): { readonly atMs: number[]; note: (twin: MemoryTwin) => (packet: Packet) => number } {
     const atMs: number[] = [];
     const note = (twin: MemoryTwin) => (packet: Packet) => {
@@ -166,7 +166,7 @@ describe('redialing', () => {
       }
       expect(a.unreachable).toHaveLength(2);
     }
-    // Two milliseconds until it is told.
+    // The notification takes two milliseconds.
     expect(Math.max(...waits)).toBeLessThanOrEqual(5 + 2);
   });
 

@@ -164,7 +164,7 @@ describe('manual delivery', () => {
       'b open',
       'b open',
     ]);
-    // The second one of each stream is its batch: the order within it stays.
+    // Each stream's second item is its batch, since a stream preserves order.
     for (const index of [2, 2]) expect(twin.network.deliver(index)).toBe(true);
     expect(twin.network.pending.map(({ from, kind }) => `${from} ${kind}`)).toEqual(['a open', 'a open', 'a accept']);
     expect(b.isConnected(a)).toBe(false);
@@ -232,7 +232,7 @@ describe('dialing a peer that is down', () => {
     expect(new Set(waits.slice(5)).size).toBeGreaterThan(2);
     expect(a.unreachable).toEqual([{ peer: 'b', reason: 'connect refused b:77' }]);
 
-    // Right after an attempt the next one is far; the peer's own dialing shortens the wait.
+    // Right after an attempt the backoff is long, but an incoming dial from the peer shortens it.
     const before = dialedMs.length;
     await twin.until('another attempt', () => dialedMs.length > before);
     await twin.pass(5);

@@ -106,7 +106,7 @@ describe('the gate', () => {
     one.record(next);
     expect(one.check(second, 'open').kind).toBe('refuse');
     expect(one.check(second, 'later')).toEqual({ kind: 'drop', reason: 'late-boot' });
-    // A start id says something only together with its boot.
+    // A start id is meaningful only together with its boot number.
     expect(one.check({ ...next, boot: 11 }, 'open').kind).toBe('accept');
   });
 
@@ -140,7 +140,7 @@ describe('the gate', () => {
     expect(verdict({ boot: 10, startIndex: 29 })).toBe(
       'old-copy: member b, started as boot 10, has found its log up to index 29, it had acknowledged 30',
     );
-    // What it found at its start says nothing of what it has acknowledged since.
+    // The peer's index at startup says nothing about entries that it has acknowledged since.
     expect(verdict({ boot: 9, startIndex: 20 })).toBe('accept');
     expect(verdict({ boot: 10, startIndex: 29 }, 'later')).toBe('accept');
   });

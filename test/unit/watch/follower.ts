@@ -7,7 +7,7 @@ export const kinds = ['', 'snapshot', 'delta', 'reset', 'progress', 'ended'] as 
 
 /** A sink that accepts a set number of responses and records them. */
 export class TestSink implements WatchSink {
-  /** Responses that it still takes; Infinity: a fast reader. */
+  /** How many more responses the sink accepts; Infinity for a fast reader. */
   credit = Infinity;
   readonly sent: Uint8Array[] = [];
   onSend: (response: Uint8Array) => void = () => {};

@@ -32,7 +32,7 @@ export interface FollowedWatch {
 export class ModelFollower {
   readonly watch: FollowedWatch;
   readonly seen = new Map<string, number>();
-  /** What the client holds, by `service/id`. */
+  /** The client's instances, by `service/id`. */
   readonly set: Map<string, string>;
   to: number;
   ended: Response | undefined;

@@ -28,7 +28,7 @@ const tags = ['blue', 'green', 'canary'] as const;
 const zones = ['z1', 'z2'] as const;
 const watchesPerStreamMax = 6;
 const historyRevisionsMax = 120;
-/** Events of one revision that are surely less than a backlog. */
+/** A revision with this many events is certain to fit in a backlog. */
 const largeRevisionEvents = 10;
 
 const bounds = {
@@ -69,7 +69,7 @@ class Scenario {
     }
     this.#settle();
     for (const client of this.#clients) this.#close(client);
-    // No timer is left for watches that are gone, and what was kept for a while is dropped with the next turn.
+    // Closed watches leave no timers, and cached data is dropped in the next turn.
     this.clock.advance(1_000);
     strictEqual(this.clock.pendingCount, 0);
     for (const member of this.#members) {

@@ -6,7 +6,7 @@ import type { Action, Operation, Outcome } from '../../../kit/simulator/types.ts
 import { judge } from '../../../kit/chaos/verdict/judge.ts';
 import type { Recorded } from '../../../kit/chaos/verdict/run-record.ts';
 
-/** Two registrations of one key, one after the other, and what their client was told. */
+/** Two consecutive registrations of one key, and the responses that their client received. */
 class Told {
   readonly log: Applied[] = [];
   readonly events: Recorded[] = [];
