@@ -73,7 +73,7 @@ async function main(): Promise<void> {
     await cluster.leader(startMsMax);
     say(`without instances: ${await measure(cluster, client, seconds)}`);
     await register(client, count, kind, (instances.address() as AddressInfo).port);
-    // The first checks come at once.
+    // Wait out the initial burst of checks.
     await pause(startMsMax / 2);
     const before = connections;
     say(`${count} instances with ${kind}: ${await measure(cluster, client, seconds)}`);

@@ -139,7 +139,7 @@ if (chosen.has('memory') || chosen.has('restart')) {
     await round.fill(instances);
     if (chosen.has('memory')) await round.memory();
     if (!chosen.has('restart')) return;
-    // The kill comes first, so that the member finds nothing that a clean stop has left.
+    // Kill first, so that the restart cannot use files left by a clean shutdown.
     await round.restart('SIGKILL');
     await round.restart('SIGTERM');
   });

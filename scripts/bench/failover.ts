@@ -106,7 +106,7 @@ function setupOf(name: string): string {
   return values.calm ? `${load}, calm` : load;
 }
 
-/** Measures one store; what was done before a failure is kept too. */
+/** Measures one store. Saves partial results after a failure. */
 async function measure(cluster: MeasuredCluster, earlier: readonly GapResult[]): Promise<GapResult[]> {
   const plan = planRounds(counts, cluster.name, earlier);
   if (plan.length === 0) return [...earlier];

@@ -57,7 +57,7 @@ async function serves(http: string): Promise<boolean> {
   );
 }
 
-/** `rollcall dev` with an empty directory, until /healthz says 200. */
+/** Starts `rollcall dev` with an empty directory and measures the time until /healthz returns 200. */
 async function start({ launcher: program }: Build): Promise<Running> {
   const startMs = performance.now();
   const command = commandOf(program, ['--output', 'json', 'dev', '--port', '0']);

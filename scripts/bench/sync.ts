@@ -32,7 +32,7 @@ const { values } = readOptions({
 });
 
 const perService = 20;
-/** Two readings of the target. */
+/** Long enough for the sync to read its target twice. */
 const quietMs = 120_000;
 const copyMsMax = 900_000;
 

@@ -1,4 +1,4 @@
-// What tracing adds to one call of `client.fetch`. The network is left out: its noise is larger than what is measured.
+// Measures tracing overhead per `client.fetch` call. The network is stubbed, because its noise exceeds the overhead.
 import { execFile } from 'node:child_process';
 import { join, resolve } from 'node:path';
 import { parseArgs, promisify } from 'node:util';

@@ -71,13 +71,13 @@ function declarations(root: string, target: string): readonly string[] {
   const files = new Map<string, string>();
   const read = (path: string): void => {
     if (files.has(path)) return;
-    // Compilers before version 5.7 do not find a file by its source's name.
+    // TypeScript before 5.7 cannot resolve these imports with a .ts extension.
     const text = readFileSync(path, 'utf8').replace(/(from '\.[^']+)\.ts'/g, "$1.js'");
     files.set(path, text);
     for (const [, module = ''] of text.matchAll(/from '(\.[^']+)\.js'/g)) read(join(dirname(path), `${module}.d.ts`));
   };
   for (const entry of entries) read(join(target, relative('src', entry).replace(/\.ts$/, '.d.ts')));
-  // Programs name the types of a module without its folder too.
+  // Programs may also import a module's types by a path without its subfolder.
   for (const [name, source] of Object.entries(publicModules)) {
     const path = source.slice(0, -'.ts'.length);
     if (path === name || !files.has(join(target, `client/${path}.d.ts`))) continue;

@@ -1,12 +1,12 @@
-// Makes the web UI, dist/ui: a script, a style sheet and an icon, whose names hold a hash. What the sources
-// import by `import()` is in further scripts, which the page loads when it needs them.
+// Builds the web UI in dist/ui: a script, a style sheet and an icon, with hashed names. Dynamic imports become separate
+// chunks that load on demand.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { build, type Metafile, type Plugin } from 'esbuild';
 
 /**
- * Calls of `h` are shorter than those of the automatic runtime, which src/ui/tsconfig.json names for the types. The option
- * `inject` would give `h` to the late scripts too, and so move preact into a further file.
+ * Compiles JSX to `h` calls, which are shorter than those of the automatic runtime that src/ui/tsconfig.json uses for
+ * types. The `inject` option would also add `h` to lazy chunks, which would split preact into its own file.
  */
 const classicJsx: Plugin = {
   name: 'classic-jsx',

@@ -45,7 +45,7 @@ interface BundleOptions {
   readonly installed?: readonly string[];
   /** 'spaces' keeps the names, which stack traces show. */
   readonly minify?: 'all' | 'spaces';
-  /** `runProgram` runs it. */
+  /** Whether the bundle is loaded by `runProgram`. */
   readonly isProgram?: boolean;
 }
 
@@ -67,7 +67,7 @@ async function bundle(): Promise<readonly Metafile[]> {
       format: 'cjs',
       platform: 'node',
       target: 'node20.19',
-      // Written as `require`, which loads modules of both kinds: a program run by runProgram has no other loader.
+      // Compile `import()` to `require`, which loads both ESM and CommonJS: runProgram provides no other loader.
       supported: { 'dynamic-import': false },
       // classic-level looks for its native library next to its own modules.
       external: ['classic-level', ...installed],
@@ -128,7 +128,7 @@ async function keepCompiled(): Promise<void> {
     const command = async (...args: string[]): Promise<unknown> =>
       once(record('cli/main.cjs', ['--server', server, ...args]), 'exit');
     await command('register', 'web', '--id', 'web-1', '--persistent', '--endpoint', 'main=http://127.0.0.1:8080');
-    // The last one is kept: it does what most commands do.
+    // Only the last command's cache is kept, so run a typical command last.
     await command('discover', 'web');
     await setTimeout(recordedMs);
     member.kill('SIGTERM');

@@ -6,8 +6,8 @@ const lateBuiltins = ['child_process', 'dns', 'https', 'perf_hooks', 'readline',
 const nodePrefix = /^node:/;
 
 /**
- * grpc-js asks for each address whether it is one of IPv6. Node 20 answers with a regular expression that takes as long
- * to compile as a call to a member does.
+ * grpc-js calls `isIPv6` for every address. In Node 20, compiling its regular expression takes as long as a whole call
+ * to a member.
  */
 const quickIsIPv6 = "(text) => String(text).includes(':') && loaded().isIPv6(text)";
 

@@ -1,5 +1,5 @@
-// Makes dist/ if something that it is made of has changed since. npm runs this after an install, and again before the
-// first `npx rollcall` in a checkout. So does `npm start`.
+// Rebuilds dist/ if its sources have changed. Runs after an install, before the first `npx rollcall` in a checkout, and
+// on `npm start`.
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { hasCache } from '../../src/base/system-program.ts';
@@ -8,7 +8,7 @@ const root = join(import.meta.dirname, '../..');
 const sources = ['package-lock.json', 'package.json', 'proto', 'scripts', 'src', 'tsconfig.types.json'];
 const program = join(root, 'dist/cli/main.cjs');
 
-/** When the newest of the files was written. A folder counts too: its time changes if a file is removed. */
+/** Returns the latest modification time under `path`. Includes folders, to detect deleted files. */
 function newestMs(path: string): number {
   const below = statSync(path).isDirectory() ? readdirSync(path, { recursive: true, encoding: 'utf8' }) : [];
   return Math.max(...['', ...below].map((name) => statSync(join(path, name)).mtimeMs));

@@ -1,4 +1,4 @@
-// Runs a program of dist/ and keeps V8's code of what it has called, so that later starts need not compile it:
+// Runs a program of dist/ and saves its V8 code cache, so that later starts need not compile it:
 //
 //   record-program.ts PROGRAM ARGUMENT...
 //

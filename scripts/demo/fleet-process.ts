@@ -33,11 +33,11 @@ const program = join(import.meta.dirname, 'fleet-service.ts');
 export class FleetProcess {
   readonly service: string;
   readonly id: string;
-  /** `host:port` of its gRPC server; empty before it serves. */
+  /** The gRPC server's `host:port`, or '' until it is listening. */
   address = '';
   /** 0 before it is registered. */
   incarnation = 0;
-  /** The member that took its registration; empty before. */
+  /** The member that accepted the registration, or '' until then. */
   member = '';
   registerMs = 0;
   /** When its registration or last renewal was reported, by performance.now(). */

@@ -1,6 +1,6 @@
 // One process of the fleet: a gRPC server with the standard health service, which registers itself with a lease and
-// renews it. Tells what it does on standard output (see FleetReport). SIGTERM, or a standard input that is closed, ends
-// it: it deregisters itself first.
+// renews it. It prints events to stdout (see FleetReport). On SIGTERM, or when stdin closes,
+// it deregisters and exits.
 //
 //   fleet-service.ts SERVICE ID TTL_MS SERVER...
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -44,7 +44,7 @@ class Registration {
     onTrouble: ({ reason, message }) => void process.stderr.write(`renewal: ${reason}: ${message}\n`),
   });
   #incarnation = 0;
-  /** The registry has promised the lease until then, by performance.now(). */
+  /** The guaranteed end of the lease, as a performance.now() time. */
   #validUntilMs = 0;
   #closing = false;
 
@@ -53,8 +53,8 @@ class Registration {
   }
 
   /**
-   * @param again The lease has ended although this process lives, e.g. since the machine slept. Whoever has taken the
-   *   id meanwhile keeps it.
+   * @param again True if the lease expired while this process was alive, e.g. because the machine slept. If another
+   * process has taken the id since, it keeps it.
    */
   async register(again: boolean): Promise<void> {
     if (this.#closing) return;
@@ -81,7 +81,7 @@ class Registration {
     report({ event: 'renewed' });
   }
 
-  /** A lease rightly expires if the machine stalls for its time to live. Only an earlier end is a wrong outcome. */
+  /** A lease may expire if the machine stalls for the whole TTL. Only an earlier expiry is an error. */
   #lost(): void {
     const earlyMs = Math.floor(this.#validUntilMs - performance.now());
     if (earlyMs > 0) fail(new Error(`its lease ended ${earlyMs} ms early`));
@@ -104,7 +104,7 @@ function fail(error: unknown): void {
   process.exitCode = 1;
 }
 
-/** Resolves once this process is told to end. */
+/** Resolves on SIGTERM, SIGINT or the end of stdin. */
 function told(): Promise<void> {
   return new Promise((resolve) => {
     process.once('SIGTERM', resolve).once('SIGINT', resolve);

@@ -65,7 +65,7 @@ function readPlan(file: string): MemberPlan {
   if (typeof id !== 'string') throw new Error(`${file}: no memberId`);
   const port = (use: string): number => portOf(configuration.getIn(['listen', use]), `${file}: listen.${use}`);
   const ports = { client: port('client'), peer: port('peer'), http: port('http') };
-  // Copies of the first release have none.
+  // Configurations copied by the first release have no web port.
   return { id, ...ports, ...(configuration.hasIn(['listen', 'web']) ? { web: port('web') } : {}), configuration: file };
 }
 

@@ -1,6 +1,6 @@
 const exitCodes = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const;
 
-/** Why the run is to end early, and the exit code that says so. */
+/** The reason for aborting a run, and its exit code. */
 export interface Interruption {
   readonly exitCode: number;
   readonly reason: string;
@@ -41,7 +41,7 @@ export class Interruptions {
     process.on('unhandledRejection', fault);
   }
 
-  /** Resolves with the first one; never rejects. */
+  /** Resolves with the first interruption. Never rejects. */
   get first(): Promise<Interruption> {
     return this.#first;
   }

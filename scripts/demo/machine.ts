@@ -9,7 +9,7 @@ const busyLoadPerCore = 2;
  */
 export const stepTimeoutMs = 300_000;
 
-/** `the machine is busy (load 10.2 on 2 cores)`; undefined where it is not, or does not say (Windows). */
+/** Describes the machine's load if it is busy. Returns undefined otherwise, or if the load is unknown (Windows).  */
 export function busyText(load = loadavg()[0] ?? 0, cores = availableParallelism()): string | undefined {
   if (load <= cores * busyLoadPerCore) return undefined;
   return `the machine is busy (load ${load.toFixed(1)} on ${cores} ${cores === 1 ? 'core' : 'cores'})`;

@@ -4,8 +4,8 @@ export interface DemoOptions {
   /** End after the last step instead of leaving the cluster running. */
   readonly once: boolean;
   /**
-   * Data, logs and configurations here, on ports that are free, instead of `.rollcall/` and the ports of
-   * cluster-configs.
+   * A directory for data, logs and configurations, instead of `.rollcall/`. If set, the members use free ports instead
+   * of those in cluster-configs.
    */
   readonly directory: string | undefined;
   readonly help: boolean;

@@ -9,7 +9,7 @@ export interface TakenPort {
   readonly port: number;
 }
 
-/** The ports on 127.0.0.1 that the members cannot have, in the order of the plans. */
+/** Returns the planned ports that are already in use on 127.0.0.1, in plan order. */
 export async function takenPorts(plans: readonly MemberPlan[]): Promise<TakenPort[]> {
   const wanted = plans.flatMap(({ id, client, peer, http, web }): TakenPort[] => [
     { member: id, use: 'clients', port: client },

@@ -19,13 +19,13 @@ const logLines = 15;
 
 type Outcome = { readonly step: Step; readonly held: boolean; readonly measured: string };
 
-/** How the steps went: all held, one failed, or somebody ended the run meanwhile. */
+/** The overall outcome of the steps. `held` means that all passed. */
 type Ending =
   | { readonly kind: 'held' }
   | { readonly kind: 'failed' }
   | { readonly kind: 'interrupted'; readonly by: Interruption };
 
-/** One run from the first member to the last process gone. */
+/** One run of the demo, from startup to shutdown. */
 export class Run {
   readonly #screen: Screen;
   readonly #home: Home;

@@ -11,7 +11,7 @@ import type { Stage } from './stage.ts';
 export interface Scene {
   readonly screen: Screen;
   readonly stage: Stage;
-  /** Knows all members; discovers and watches. */
+  /** A client of all members, used for discovery and watches. */
   readonly client: RollcallClient;
   readonly ttlMs: number;
   /** Begun by the step that starts the fleet. */
@@ -55,8 +55,8 @@ export function assertNoFailure(service: FleetProcess): void {
 }
 
 /**
- * Resolves once a linearizable answer holds exactly the instances of the running fleet, with how long that last call
- * took. What a former run left behind goes when its lease ends. Instances that the user has registered are ignored.
+ * Polls until a linearizable read returns exactly the running fleet, and reports that read's latency. Instances from an
+ * earlier run disappear when their leases expire. Instances registered by the user are ignored.
  */
 export async function discoverExactly(scene: Scene, service: string): Promise<DiscoveredFleet> {
   const expected = scene.stage.fleet.filter((each) => each.service === service).sort(byId);

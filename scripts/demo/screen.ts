@@ -63,13 +63,13 @@ export class Screen {
     this.#print(`${this.#time()}  ${this.#paint('red', '✗')} ${text}\n`);
   }
 
-  /** A line of the summary: no time of its own. */
+  /** Prints a summary line, without a timestamp. */
   summary(held: boolean, position: string, text: string, measured: string): void {
     const mark = held ? this.#paint('green', '✓') : this.#paint('red', '✗');
     this.#print(`  ${mark} ${position}  ${text.padEnd(summaryWidth)}  ${this.#paint('dim', measured)}\n`);
   }
 
-  /** Text as it is, such as commands to copy and lines of a log. */
+  /** Prints unstyled text, such as commands to copy or log lines. */
   text(text: string): void {
     this.#print(text === '' ? '\n' : `${indented(text)}\n`);
   }

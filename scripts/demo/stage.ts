@@ -20,7 +20,7 @@ export class Stage {
   readonly #fleet = new Map<string, FleetProcess>();
   /** Every process that was ever started, to be checked at the end. */
   readonly #started: RunProcess[] = [];
-  /** Names of those that are being ended on purpose. */
+  /** The names of processes that are being killed deliberately. */
   readonly #condemned = new Set<string>();
   #closing = false;
 

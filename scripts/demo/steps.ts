@@ -165,7 +165,7 @@ async function firstBeat({ screen }: Scene, pulse: WriteProbe, killedAtMs: numbe
 async function leasesSurvive(scene: Scene): Promise<string> {
   const { screen, stage, ttlMs } = scene;
   const { fleet, atMs } = killedOf(scene);
-  // A renewal that was acknowledged later than one time to live after the kill: no lease lives on old renewals alone.
+  // Require a renewal more than one TTL after the kill, when renewals by the old leader have run out.
   const isRenewed = (service: FleetProcess): boolean => service.renewedAtMs > atMs + ttlMs;
   await waitUntil('a renewal of each lease by the new leader', () => {
     for (const service of fleet.keys()) assertNoFailure(service);
@@ -234,7 +234,7 @@ async function asksOnly(scene: Scene, id: string): Promise<void> {
   }
 }
 
-/** Resolves once a process of the fleet is registered, and says so. */
+/** Waits for a fleet process to register, and prints the result. */
 async function registered({ screen }: Scene, service: FleetProcess): Promise<void> {
   await waitUntil(`${service.name} to be registered`, () => {
     assertNoFailure(service);

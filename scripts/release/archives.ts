@@ -13,9 +13,9 @@ export interface Publishable {
   readonly documents: string;
   /** The address of the repository. */
   readonly homepage: string;
-  /** Where the files go. */
+  /** The output directory. */
   readonly out: string;
-  /** The caller removes it. */
+  /** A temporary directory, which the caller removes. */
   readonly work: string;
 }
 
@@ -88,14 +88,14 @@ export function makeDebianPackage(given: Publishable): void {
   execFileSync('dpkg-deb', ['--build', '--root-owner-group', '-Zgzip', stage, file], { stdio: 'pipe' });
 }
 
-/** Where Debian has the libraries of an architecture: its own, or those for cross-compiling. */
+/** Finds Debian's native or cross-compilation library folder for an architecture. */
 export function libraryFolderOf(architecture: Architecture): string | undefined {
   const { triplet } = systems[architecture];
   const folders = [`/usr/lib/${triplet}`, `/usr/${triplet}/lib`];
   return folders.find((folder) => libraries.every((name) => existsSync(join(folder, name))));
 }
 
-/** Fills a folder with the executable and what it links to: all that a member needs in its root. */
+/** Builds a minimal root file system: the executable and its shared libraries. */
 export function fillRoot(root: string, { architecture, executable }: Pick<Publishable, 'architecture' | 'executable'>) {
   const { loader, triplet } = systems[architecture];
   const folder = libraryFolderOf(architecture);

@@ -18,7 +18,7 @@ export interface ExecutableOptions {
   readonly architecture: Architecture;
   /** The Node.js that goes into the file. */
   readonly node: string;
-  /** The same version for this machine. dist/ must have been built by it: only then V8's cached code fits. */
+  /** The same Node.js version for the build machine. It must have built dist/, or V8 rejects the code caches. */
   readonly maker: string;
 }
 
@@ -33,7 +33,7 @@ const fuse = 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2';
 const addonLoader = 'src/cli/executable/level-addon.ts';
 const addons = { x64: 'linux-x64/classic-level.node', arm64: 'linux-arm64/classic-level.armv8.node' };
 
-/** A Node.js that keeps its code in a shared library, as that of most distributions does, cannot take a program. */
+/** Whether a program can be injected into this Node.js. Shared-library builds, as in most distributions, fail. */
 export function canHoldProgram(node: string): boolean {
   return process.platform === 'linux' && readFileSync(node).includes(fuse);
 }

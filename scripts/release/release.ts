@@ -75,7 +75,7 @@ function contentsOf(manifest: Manifest, added: readonly BundledPackage[]): strin
     .join('\n');
 }
 
-/** Returns the folder with what goes beside each executable. */
+/** Collects the documents shipped with each executable, and returns their folder. */
 function gatherDocuments(folder: string, added: readonly BundledPackage[]): string {
   for (const name of ['LICENSE', 'CHANGELOG.md', 'cluster-configs', 'proto']) {
     cpSync(join(root, name), join(folder, name), { recursive: true });
@@ -107,7 +107,7 @@ const out = resolve(root, values.out);
 const work = mkdtempSync(join(tmpdir(), 'rollcall-release-'));
 process.once('exit', () => rmSync(work, { recursive: true, force: true }));
 
-/** Builds dist/ with the Node.js of the executables, and returns its folder. The former dist/ returns at the end. */
+/** Builds dist/ with the executables' Node.js, and returns that Node.js's folder. Restores the old dist/ on exit. */
 function buildWithNode(architecture: Architecture): string {
   const folder = unpackNode(architecture, work, values.node);
   const [dist, kept] = [join(root, 'dist'), join(work, 'dist')];

@@ -9,7 +9,7 @@ export function withAbsoluteLinks(markdown: string, repository: string): string 
   return markdown.replace(/(\]\()(?!https?:|#|mailto:)([^)\s]+\))/g, `$1${repository}/blob/main/$2`);
 }
 
-/** The section of a version, or of what is not released yet; undefined where both are there. */
+/** Returns the changelog section for `version`, or else the Unreleased section. Returns undefined if both exist. */
 export function notesOf(changelog: string, version: string): string | undefined {
   const sections = changelog.split(/^## /m).slice(1);
   const named = sections.find((text) => text.startsWith(version));

@@ -61,7 +61,7 @@ const { values } = readOptions({
   },
 });
 
-// Before anything is built.
+// Validate the options before building anything.
 const voidShareMax = integerOption('void-max', values['void-max']) / 100;
 if (values.runs !== undefined && values.minutes !== undefined) exitWithError('give either --runs or --minutes');
 const minutes = values.runs === undefined ? positiveOption('minutes', values.minutes ?? '5') : Infinity;

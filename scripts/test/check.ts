@@ -12,15 +12,15 @@ function git(...args: readonly string[]): string[] {
   return stdout.split('\n').filter((line) => line !== '');
 }
 
-/** What is not committed; in a clean tree, what the last commit changed. */
+/** Returns the paths with uncommitted changes or, in a clean tree, those changed by the last commit. */
 function changedPaths(): string[] {
   const changed = [...git('diff', '--name-only', 'HEAD'), ...git('ls-files', '--others', '--exclude-standard')];
   return changed.length > 0 ? changed : git('diff', '--name-only', 'HEAD~1', 'HEAD');
 }
 
-/** Reads the whole repository, so that any change can touch it. */
+/** This test reads the whole repository, so any change can affect it. */
 const tidy = 'test/unit/tidy/tidy.test.ts';
-/** Nearly all tests reach some files, and would take minutes. */
+/** Some files are imported by nearly all tests, and running them all would take minutes. */
 const testsMax = 60;
 const isInProcess = (path: string): boolean => /^test\/(?:unit|integration)\//.test(path);
 const touched = values.all ? [] : changedTests(readSources(), new Set(changedPaths())).filter(isInProcess);

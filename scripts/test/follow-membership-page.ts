@@ -30,7 +30,7 @@ const root = join(import.meta.dirname, '../..');
 const heading = '## Change the members';
 /** The files that the page asks its reader to make, with their ports for clients. */
 const copies = { e: 7450, f: 7460, g: 7470, h: 7480 };
-/** The first three, each of which is gone at the end; those that are left. */
+/** The members that the page removes, and those that remain. */
 const leaving = ['single', 'd', 'e'];
 const staying = 'f g h';
 
@@ -46,7 +46,7 @@ async function inOwnNetwork(): Promise<number> {
   return code ?? 1;
 }
 
-/** Returns who belongs to the cluster at the end. */
+/** Runs the page's commands and returns the final member ids. */
 async function follow(operator: Operator, load: Load): Promise<string> {
   for (const [id, clientPort] of Object.entries(copies)) operator.copyConfiguration(id, clientPort);
   let isWriting = false;

@@ -1,5 +1,5 @@
-// Keeps leases alive over changes of the leader, by kills and by pauses, and lets some of them end: none may end before
-// its time, nor later than promised. `--help` says how to call it.
+// Renews leases while leaders are killed and paused, and lets some expire. No lease may expire early, or later than
+// guaranteed. See `--help`.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

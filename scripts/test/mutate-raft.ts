@@ -27,7 +27,7 @@ const help = `Usage: node --import tsx scripts/test/mutate-raft.ts [options]
 `;
 
 interface Simulated {
-  /** Undefined where one minute found nothing. */
+  /** The checker that detected the mutant, or undefined if none did within a minute. */
   readonly checker: string | undefined;
   readonly seconds: number;
 }
@@ -55,7 +55,7 @@ const { values } = readOptions({
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
-/** The rows of an earlier run, as far as its mutants are still those of these sources. */
+/** Loads an earlier run's results, dropping mutants that no longer match the sources. */
 function readRows(file: string | undefined, drawn: readonly Mutation[]): Map<string, Row> {
   if (file === undefined || !existsSync(file)) return new Map();
   const known = new Set(drawn.map(mutationKey));
@@ -117,7 +117,7 @@ async function simulateSurvivors(
     const outcome = await withMutation(copy, row.mutation, () =>
       boundedRun(command, { directory: copy.directory, limitMs: 150_000 }),
     );
-    // A core that loops for ever stops the simulator too, which nobody would overlook.
+    // An infinite loop in the core hangs the simulator, which counts as detection.
     const checker = outcome.timedOut ? 'hung' : simulatorFinding(outcome)?.checker;
     row.simulation = { checker, seconds: outcome.elapsedMs / 1000 };
     save();

@@ -1,4 +1,4 @@
-// Makes the calls of a file again, and writes down there what the Consul server at an address answers:
+// Replays the requests in FILE against a Consul server, and saves the responses in FILE:
 //
 //   record-consul.ts URL FILE
 //

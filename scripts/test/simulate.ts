@@ -41,9 +41,9 @@ const progressEveryMs = 5_000;
 /** One seed in a hundred runs twice to check determinism: the traces must match. */
 const twiceEvery = 100;
 const shrinkRunsMax = 400;
-/** Each fault draws by a number made of the seed and its own: see FaultPlan. */
+/** Leaves room to derive each fault's random seed from the run's seed and the fault's number. See FaultPlan. */
 const seedMax = 9_000_000_000_000;
-/** Beyond any number of faults or actions of a run. */
+/** An upper bound on the number of faults or actions in a run. */
 const leftOutMax = 100_000;
 /** The shell's exit codes for a process killed by a signal. */
 const interruptedCodes = { SIGINT: 130, SIGTERM: 143 } as const;
@@ -272,7 +272,7 @@ function plantedBugs({ only, minutesEach }: Options): Promise<number> {
   const names = only.flatMap((name) => ['--only', name]);
   const args = [...process.execArgv, script, '--minutes-each', `${minutesEach}`, ...names];
   const child = spawn(process.execPath, args, { stdio: 'inherit' });
-  // It has processes and directories of its own to take down.
+  // Forward signals, so that the child can clean up its processes and directories.
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => child.kill(signal));
   return new Promise((resolve, reject) => {
     child.once('error', reject);

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
 
-/** One program that must end with 0, with its arguments for Node. */
+/** A Node program that must exit with code 0. */
 export interface Stage {
   readonly name: string;
   readonly args: readonly string[];
@@ -45,7 +45,7 @@ async function ended(child: ChildProcess): Promise<string | undefined> {
   });
 }
 
-/** Runs one stage with its output shown at once, or held until it has ended. */
+/** Runs one stage. With `isHeld`, buffers its output and prints it only on failure. */
 async function runStage({ name, args }: Stage, isHeld: boolean): Promise<boolean> {
   const startMs = performance.now();
   const child = spawn(process.execPath, args, { cwd: root, stdio: isHeld ? 'pipe' : 'inherit' });

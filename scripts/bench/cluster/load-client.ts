@@ -17,7 +17,7 @@ export interface Job {
   readonly connections?: number;
   /** Concurrent calls or streams per connection. */
   readonly lanes?: number;
-  /** How many `fill` writes, or has written before `await`. */
+  /** The number of instances that `fill` writes, or that `await` expects. */
   readonly instances?: number;
   readonly warmMs?: number;
   readonly measuredMs?: number;

@@ -95,7 +95,7 @@ export class BenchRound {
     this.#report(`memory of a member, ${figure(this.#instances)} instances`, { unit: 'MiB', value });
   }
 
-  /** Restarts a follower, so that no election counts. */
+  /** Restarts a follower, so that the measured time includes no election. */
   async restart(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     const follower = must((await this.#leaderFirst())[1], 'a follower');
     await this.#cluster.kill(follower, signal);

@@ -1,8 +1,8 @@
 import { Document, parse, stringify } from 'yaml';
 
 /**
- * Turns settings such as `listen.wire: grpc-js` into lines for `ProcessCluster`.
- * Its own lines end within `listen`, so those of `listen` come first, without their heading.
+ * Converts settings such as `listen.wire: grpc-js` to YAML for `ProcessCluster` to append. Its configuration ends
+ * inside the `listen` section, so `listen` settings come first, without the section key.
  */
 export function configurationOf(settings: readonly string[]): string {
   const document = new Document({});

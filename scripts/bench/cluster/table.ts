@@ -36,7 +36,7 @@ function lead(ours: readonly Sample[], theirs: readonly Sample[]): string {
   return median(ratios).toFixed(2) + (ratios.length > 1 ? range : '');
 }
 
-/** A table in Markdown with the medians of the rounds. With two stores it says how far the first one leads. */
+/** Renders the medians of the rounds as a Markdown table. With two stores, adds the first store's lead as a ratio. */
 export function tableOf(samples: readonly Sample[], stores: readonly string[]): string {
   const ratio = stores.length > 1 ? ['ratio'] : [];
   const head = ['row', ...stores, ...ratio, ...stores.map((store) => `cpu, ${store}`), 'cpu, client'];

@@ -22,7 +22,7 @@ const settleMs = 1_500;
 export class Clients {
   readonly #pools: readonly Pool[];
 
-  /** @param connections To each server. */
+  /** @param connections The number of connections per server. */
   constructor(urls: readonly string[], connections: number) {
     const options = { connections, pipelining: 1, headersTimeout: 0, bodyTimeout: 0 };
     this.#pools = urls.map((url) => new Pool(url, options));
@@ -43,10 +43,9 @@ export class Clients {
   }
 
   /**
-   * Lets queries wait for a change of their service, and changes one service after the other.
+   * Starts blocking queries, spread evenly over `services`, then changes one service at a time.
    *
-   * @param services Each has as many queries as the others.
-   * @returns From the change to the first answer and to the last one of its service, ms, and how many others answered.
+   * @returns The latency from a change to its first and last response, and how many unrelated queries woke.
    */
   async wake(services: readonly string[], queries: number, changes: number) {
     const answered: Answered[][] = services.map(() => []);
@@ -112,7 +111,7 @@ export class Clients {
       Tags: [tag],
       Check: check,
     };
-    // One agent, as for the programs on one machine.
+    // Each instance always registers through the same agent, as a program uses its local one.
     const pool = this.#pools[i % this.#pools.length];
     const answer = await pool?.request({
       method: 'PUT',

@@ -9,7 +9,7 @@ export interface EtcdMember {
   readonly dataDirectory: string;
 }
 
-/** The command that runs a member of a new cluster, or one that has data, with the settings that it has by default. */
+/** Builds the command that starts a new or existing etcd member with default settings. */
 export function etcdCommand(own: EtcdMember, initial: readonly Pick<EtcdMember, 'id' | 'peer'>[]): string[] {
   const settings = {
     name: own.id,
@@ -18,7 +18,7 @@ export function etcdCommand(own: EtcdMember, initial: readonly Pick<EtcdMember, 
     'advertise-client-urls': `http://${own.client}`,
     'listen-peer-urls': `http://${own.peer}`,
     'initial-advertise-peer-urls': `http://${own.peer}`,
-    // Read only where the directory is empty.
+    // etcd reads this only if the data directory is empty.
     'initial-cluster': initial.map(({ id, peer }) => `${id}=http://${peer}`).join(','),
     'initial-cluster-state': 'new',
   };
@@ -65,7 +65,7 @@ function readStatus(bytes: Uint8Array): EtcdStatus | undefined {
   return status.leader === '' ? undefined : status;
 }
 
-/** The bytes of a field that is passed over, in hex. */
+/** Skips a field and returns its bytes in hex. */
 function skipped(reader: WireReader, bytes: Uint8Array): string {
   const start = reader.offset;
   reader.skip();

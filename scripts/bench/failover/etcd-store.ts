@@ -33,7 +33,7 @@ export class EtcdStore implements LoadStore {
   }
 
   async readAll(address: string, consistency: 'linearizable' | 'stale'): Promise<Map<string, number>> {
-    // Every key: from the zero byte, to the zero byte, which stands for the end.
+    // In etcd, a range whose start and end are both a zero byte selects all keys.
     const range = new WireWriter().bytes(1, new Uint8Array(1)).bytes(2, new Uint8Array(1));
     if (consistency === 'stale') range.uint(7, 1);
     const answer = await this.#call(address, '/etcdserverpb.KV/Range', range.finish(), readTimeoutMs);

@@ -35,7 +35,7 @@ export function planRounds(wanted: Counts, name: string, done: readonly GapResul
   return moments.toSorted((a, b) => a.at - b.at).map(({ kind }) => kind);
 }
 
-/** All runs as Markdown, those of one store added up. */
+/** Renders the results as Markdown, aggregated by store. */
 export function renderResults(results: readonly GapResult[], command: string): string {
   const names = [...new Set(results.map(({ name }) => name))];
   const sum = (name: string, pick: (result: GapResult) => number): number =>

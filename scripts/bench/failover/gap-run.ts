@@ -20,7 +20,7 @@ export interface GapRunOptions {
   readonly pauseMs: number;
   /** Pauses the clients while the affected member restarts, so that the next round begins sooner. */
   readonly isCalm: boolean;
-  /** On the clock of performance.now(). */
+  /** The deadline, as a performance.now() time. */
   readonly untilMs: number;
   readonly onRound: (round: GapRound, number: number) => void;
 }
@@ -168,7 +168,7 @@ export class GapRun {
 
   async #rest(restart: () => void): Promise<{ readonly leader: Leader; readonly gap: WriteGap }> {
     await this.#flowing();
-    // It takes longer than this until it can answer anybody.
+    // The member needs longer than `flowMs` to start serving.
     restart();
     await sleep(flowMs);
     const { gap } = this.#load;

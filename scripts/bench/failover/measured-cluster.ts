@@ -7,11 +7,11 @@ export interface MeasuredCluster {
   readonly addresses: ReadonlyMap<string, string>;
   startAll(): void;
   start(id: string): void;
-  /** Undefined while it does not run. */
+  /** Returns undefined if the member is not running. */
   pidOf(id: string): number | undefined;
   /** Ends a member; resolves when its process is gone. */
   kill(id: string, signal: NodeJS.Signals): Promise<void>;
-  /** Sends a signal that does not end it. */
+  /** Sends a non-fatal signal to a member. */
   signal(id: string, signal: NodeJS.Signals): void;
   /** Resolves once all members follow one leader and have reached the commit index that it first reported. */
   whole(timeoutMs: number): Promise<Leader>;

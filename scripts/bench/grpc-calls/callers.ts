@@ -1,5 +1,5 @@
-// A process of bench-grpc-calls with callers. Each has a client of the registry and connections of its own, as if it
-// were a process of its own.
+// A client process of the grpc-calls benchmark. Each caller has its own registry client and connections, to simulate a
+// separate process.
 import { setTimeout as pause } from 'node:timers/promises';
 import * as grpc from '@grpc/grpc-js';
 import { RollcallClient } from '../../../src/client/client.ts';
@@ -8,7 +8,7 @@ import { type CallReport, type Failure, service, serviceName } from './service.t
 
 const lanes = 2;
 const restMs = 20;
-/** Above what a busy machine needs to open all connections: only a call that hangs takes longer. */
+/** Long enough for a busy machine to open all connections, so only a hung call times out. */
 const deadlineMs = 20_000;
 
 let calls = 0;

@@ -1,4 +1,4 @@
-// A process of bench-grpc-calls with gRPC servers, which a session registers.
+// A server process of the grpc-calls benchmark. It registers its gRPC servers through one session.
 import { setTimeout as pause } from 'node:timers/promises';
 import { type sendUnaryData, Server, ServerCredentials } from '@grpc/grpc-js';
 import { watchersBehind } from '../../../src/cli/registry/acknowledgement.ts';
@@ -31,7 +31,7 @@ async function start(id: string): Promise<void> {
   await session.register({ service: serviceName, id, endpoints: [endpoint] });
 }
 
-/** As `rollcall run` does it: the old server leaves the registry, and serves until its callers know. */
+/** Drains like `rollcall run`: the old server deregisters, then serves until its callers have seen the change. */
 async function replace(id: string): Promise<void> {
   await start(`${id}+`);
   const { revision } = (await session.deregister({ service: serviceName, id })).header;

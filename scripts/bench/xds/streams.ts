@@ -1,4 +1,4 @@
-// A process with many xDS streams, for scripts/bench/xds.ts. It reads so little of a response that it costs little.
+// Holds many xDS streams for scripts/bench/xds.ts. To save CPU, it decodes only part of each response.
 import { connect } from 'node:http2';
 import { setPriority } from 'node:os';
 import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';

@@ -104,7 +104,7 @@ export class LeaseRun {
         const lease = { leaseId, instance: id, sentMs, acknowledgedMs: performance.now(), leftMs: Infinity };
         this.#leases.push(lease);
         this.#byInstance.set(id, lease);
-        // The first would end before the last is registered.
+        // Start renewing now, or the first leases would expire before the last is registered.
         if (this.#leases.length % leasesPerKeeper === 0) this.#keeper(this.#leases.slice(-leasesPerKeeper));
         if (this.#leases.length % 10_000 === 0) onProgress(`${this.#leases.length} leases`);
       }
@@ -127,7 +127,7 @@ export class LeaseRun {
     keeper.start();
   }
 
-  /** Resolves once every lease that is kept was renewed since now. */
+  /** Waits until every active lease has been renewed again. */
   async #keep(): Promise<void> {
     const sinceMs = performance.now();
     await waitFor('a renewal of every lease', 4 * this.#options.ttlMs, async () => {
@@ -142,7 +142,7 @@ export class LeaseRun {
     const endedBefore = this.#ended;
     const kept = this.#leases.filter(({ leftMs }) => leftMs === Infinity);
     const left: KeptLease[] = [];
-    // At moments all over the change: before it, during it, after it.
+    // Abandon leases before, during and after the leader change.
     const leaving = setInterval(() => {
       for (let i = 0; i < leftPerRound / 20 && left.length < leftPerRound; i++) {
         const lease = kept[random.below('left', kept.length)];

@@ -46,7 +46,7 @@ export class Operator {
     writeFileSync(join(this.#directory, `${id}.yaml`), copy);
   }
 
-  /** Where members that run serve clients. */
+  /** The client addresses of the running members. */
   get addresses(): string[] {
     return this.#running.map(({ address }) => address);
   }

@@ -48,8 +48,8 @@ export class ClusterView {
   }
 
   /**
-   * Resolves once all of these follow one leader, and have applied all that any of them had when they were first seen
-   * to do so. Busy members answer at different moments: one look alone would show a lag that is none.
+   * Waits until the members follow one leader and reach the highest applied index seen when they first agreed. The
+   * target is fixed because busy members respond at different times, so a single poll would show false lag.
    */
   async whole(ids: readonly string[], timeoutMs: number): Promise<void> {
     let reached: number | undefined;
@@ -63,7 +63,7 @@ export class ClusterView {
     });
   }
 
-  /** Resolves with the index and revision at which all of these stand, with one state hash. */
+  /** Waits until the members have the same applied index and state hash. Returns the index and revision. */
   equal(ids: readonly string[], timeoutMs: number): Promise<{ readonly index: number; readonly revision: number }> {
     return waitFor(`members ${ids.join(', ')} to hold the same state`, timeoutMs, async () => {
       const statuses = [...(await this.statuses(ids)).values()];
@@ -74,7 +74,7 @@ export class ClusterView {
     });
   }
 
-  /** The last index that all of these have applied; undefined where one does not answer. */
+  /** Returns the members' lowest applied index, or undefined if any does not respond. */
   async appliedByAll(ids: readonly string[]): Promise<number | undefined> {
     const statuses = [...(await this.statuses(ids)).values()];
     if (statuses.length < ids.length) return undefined;

@@ -44,7 +44,7 @@ export function entryOf(...bodies: readonly CommandBody[]): Uint8Array {
   return encodeBatch({ wallMs: 1_767_225_600_000, elapsedMs: 1, commands });
 }
 
-/** What a member has on disk: it is loaded into a new state after a restart, or as a snapshot of another member. */
+/** A member's stored state, which can be loaded to simulate a restart or a snapshot install. */
 export class StateFiles {
   readonly #values = new Map<string, Uint8Array>();
   #position = { index: 0, term: 0, revision: 0 };
@@ -81,7 +81,7 @@ export class ChangeModel {
   readonly entries: Uint8Array[] = [];
   readonly events: ChangeEvent[] = [];
   readonly state: RegistryState;
-  /** By revision: where the events of later ones begin. */
+  /** Maps each revision to the index of the first later event. */
   readonly #firstAfter: number[] = [0];
   readonly #checkpoints: ReadonlyMap<string, Uint8Array>[] = [new Map()];
   readonly #now = new Map<string, Uint8Array>();
@@ -99,7 +99,7 @@ export class ChangeModel {
     return this.applyEntry({ term: 1, data: entryOf(...bodies) });
   }
 
-  /** The next entry, as members have committed it. */
+  /** Applies the next committed entry. */
   applyEntry({ term, data }: { readonly term: number; readonly data: Uint8Array }): readonly CommandResult[] {
     this.entries.push(data);
     const { results, events } = this.state.apply({ index: this.entries.length, term, data });
@@ -128,7 +128,7 @@ export class ChangeModel {
     return set;
   }
 
-  /** Every event of the revision before the next one is there. */
+  /** Closes the current revision, once all its events are recorded. */
   #endRevision(): void {
     const revision = this.#firstAfter.length - 1;
     if (revision > 0 && revision % checkpointRevisions === 0) this.#checkpoints.push(new Map(this.#now));

@@ -44,7 +44,7 @@ export class EdgeRegistry implements RegistryApi {
   readonly clusterId = 'c'.repeat(32);
   revision = 0;
   discoverCalls = 0;
-  /** Requests for renewals that were taken off their streams. */
+  /** The number of keep-alive requests read from streams. */
   keepAlivesRead = 0;
   /** A hook that runs before each response. */
   before: () => Promise<void> = async () => undefined;
@@ -231,7 +231,7 @@ export class EdgeWatchSession implements WatchSession {
   }
 }
 
-/** Keeps what it receives; the test sends what it likes by the sink. */
+/** Records incoming messages. The test responds through `sink`. */
 export class EdgeSession implements SessionCall {
   readonly request: SessionOpenRequest;
   readonly sink: SessionSink;

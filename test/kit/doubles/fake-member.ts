@@ -145,7 +145,7 @@ function authorizationOf(metadata: Metadata): string | undefined {
   return metadata.get('authorization')[0]?.toString();
 }
 
-/** An address at which nobody listens: a port that was ours a moment ago. */
+/** Returns an address with no listener, by binding a port and releasing it. */
 export async function deadAddress(): Promise<string> {
   const member = await FakeMember.start({});
   member.kill();
@@ -196,7 +196,7 @@ function methodDefinition(name: MethodName): MethodDefinition<Buffer, Buffer> {
   };
 }
 
-/** Resolves once `holds` does; fails after `timeoutMs` with `what`. */
+/** Polls until the condition is true. The timeout error includes `what`. */
 export async function until(holds: () => boolean, what: string, timeoutMs = 50_000): Promise<void> {
   const endMs = performance.now() + timeoutMs;
   while (!holds()) {

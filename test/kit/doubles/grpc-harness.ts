@@ -13,7 +13,7 @@ import { ScriptedAdmin } from './scripted-admin.ts';
 import { EdgeRegistry } from './edge-registry.ts';
 import { TrafficDouble } from './traffic-double.ts';
 
-/** Keeps what it is told. */
+/** Records all observed events. */
 export class RecordingObserver implements GrpcObserver {
   readonly calls: { readonly method: MethodName; readonly outcome: CallOutcome; readonly durationMs: number }[] = [];
   readonly refusals: RejectionCause[] = [];
@@ -116,7 +116,7 @@ export class Harness {
   readonly admin = new ScriptedAdmin();
   readonly observer = new RecordingObserver();
   readonly fatal: unknown[] = [];
-  /** What answers Backup. */
+  /** The handler for Backup calls. */
   backup: ClusterApi['backup'] = () => {
     throw new Error('a backup was asked for');
   };
@@ -151,7 +151,7 @@ export class Harness {
     await this.server.drain(50);
   }
 
-  /** A connection of its own. */
+  /** Creates a client with its own connection. */
   client(): RawClient {
     const client = new Client(`127.0.0.1:${this.port}`, credentials.createInsecure(), {
       'grpc.use_local_subchannel_pool': 1,
@@ -243,7 +243,7 @@ export function detailsOf(error: ServiceError): {
   };
 }
 
-/** Resolves once `condition` holds; looks at every turn of the loop. */
+/** Polls until the condition is true, for at most 10 s. */
 export async function until(condition: () => boolean, what: string): Promise<void> {
   const limit = Date.now() + 10_000;
   while (!condition()) {

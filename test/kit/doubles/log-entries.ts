@@ -4,7 +4,7 @@ import { votersOnly } from '../../../src/core/raft/membership.ts';
 import type { MembershipRecord } from '../../../src/core/storage/log/entry-log.ts';
 import type { Entry, LogBase } from '../../../src/core/storage/log/log-types.ts';
 
-/** Where a log of the tests begins unless they say otherwise. */
+/** The default base of a log in tests. */
 export const emptyBase: LogBase = { index: 0, term: 0, hash: '0'.repeat(16) };
 
 export const membership: MembershipRecord = votersOnly(
@@ -33,7 +33,7 @@ export function baseOf(entry: Entry): LogBase {
   return { index: entry.index, term: entry.term, hash: entry.hash };
 }
 
-/** What tests compare: data as hex. */
+/** Formats entries for comparison, with their data in hex. */
 export function shown(entries: readonly Entry[]): string[] {
   return entries.map(({ index, term, hash, data }) => `${index}/${term}/${hash}/${Buffer.from(data).toString('hex')}`);
 }

@@ -99,7 +99,7 @@ export class MemoryCluster {
     return replica;
   }
 
-  /** An empty member that joins; `sponsor` is asked to take it in, or any member that runs. */
+  /** Starts an empty member that joins through `sponsor`, or through any serving member. */
   async join(id: string, options: JoiningMember = {}): Promise<void> {
     if (!this.members.some((member) => member.id === id)) this.members.push(this.#newMember(id));
     this.member(id).levels = options.levels ?? this.member(id).levels;
@@ -134,7 +134,7 @@ export class MemoryCluster {
     return this.members.find(({ id, replica }) => id !== but && replica?.phase === 'serving')?.id;
   }
 
-  /** @param port Where it listens. @param othersPort Where its configuration says that the others do. */
+  /** Starts a member on `port`. Its configuration lists the other members at `othersPort`. */
   async start(id: string, join?: JoinOptions, port: number = 1, othersPort: number = 1): Promise<void> {
     const member = this.member(id);
     const { random } = this;
@@ -230,7 +230,7 @@ export class MemoryCluster {
   async holdLog(id: string): Promise<() => void> {
     const { disk } = this.member(id);
     const segments = (await disk.list('log')).filter((name) => name.endsWith('.seg'));
-    // The one that is written to, and the spare behind it.
+    // Block both the active segment and the spare.
     const holds = segments.map((name) => disk.holdNext('write', `log/${name}`));
     return () => {
       for (const hold of holds) hold.release();
@@ -261,7 +261,7 @@ export class MemoryCluster {
     }
   }
 
-  /** Runs until `look` gives something; fails after `msMax` of virtual time. */
+  /** Runs until `look` returns a value. Throws after `msMax` of virtual time. */
   async until<T>(what: string, look: () => T | undefined, msMax: number = 10_000): Promise<T> {
     for (let passed = 0; passed <= msMax; passed += stepMs) {
       const found = look();
@@ -359,7 +359,7 @@ export class MemoryCluster {
 class LifeClock implements Clock {
   readonly #clock: Clock;
   #ended = false;
-  /** What became due while frozen. */
+  /** Callbacks that became due while the clock was frozen. */
   #held: (() => void)[] | undefined;
 
   constructor(clock: Clock) {
@@ -404,7 +404,7 @@ class LifeClock implements Clock {
   }
 }
 
-/** Lets every promise that can go on do so: the disk's steps are microtasks. */
+/** Drains the microtask queue, where the fake disk runs its steps. */
 function settled(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

@@ -9,7 +9,7 @@ export class PickedService implements Pick<ServiceResolver, 'ageMs' | 'avoided' 
   readonly failed: string[] = [];
   readonly avoided = 0;
   readonly ageMs = 0;
-  /** Calls under way. */
+  /** The number of calls in flight. */
   calls = 0;
 
   /** Instances on this machine, named after their ports. */

@@ -1,6 +1,6 @@
 import type { ProbeTarget } from '../../../src/registry/health/probe.ts';
 
-/** What a member probes, on this machine unless told otherwise. */
+/** Builds a health probe target, on 127.0.0.1 by default. */
 export function probeTarget(given: Partial<ProbeTarget> & Pick<ProbeTarget, 'kind' | 'port'>): ProbeTarget {
   return {
     address: '127.0.0.1',

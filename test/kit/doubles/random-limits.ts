@@ -1,7 +1,7 @@
 import type { Random } from '../../../src/base/random.ts';
 import { type StateMachineLimits, stateMachineLimits } from '../../../src/core/state-machine/types.ts';
 
-/** Small enough that random runs reach them, or as they really are. */
+/** Candidates for each limit: small values that random runs can reach, and the production value. */
 const choices: Partial<Readonly<Record<keyof StateMachineLimits, readonly number[]>>> = {
   lostPerSessionMax: [1, 3, 1_000],
   markedPerCommandMax: [1, 7, 10_000],
@@ -14,15 +14,15 @@ const choices: Partial<Readonly<Record<keyof StateMachineLimits, readonly number
 };
 
 /**
- * Bounds under which members keep all promises.
+ * Picks random limits under which all guarantees still hold.
  *
- * @param eventsMin What one command may need: no smaller `eventsPerRevisionMax` is drawn.
+ * @param eventsMin The most events that one command may emit, and so the minimum `eventsPerRevisionMax`.
  */
 export function randomLimits(random: Random, eventsMin: number): StateMachineLimits {
   const pick = (values: readonly number[]): number => values[random.below('bounds', values.length)] ?? 0;
   const drawn = Object.entries(choices).map(([name, values]) => [name, pick(values)] as const);
   const eventsPerRevisionMax = pick([eventsMin, 2 * eventsMin, 1_000]);
-  // Those who follow a lock see up to two changes when an ended lease loses it.
+  // Releasing the lock of an ended lease sends its watchers up to two changes.
   const locksReleasedMax = pick([1, Math.min(200, Math.floor(eventsPerRevisionMax / 2))]);
   return { ...stateMachineLimits, ...Object.fromEntries(drawn), eventsPerRevisionMax, locksReleasedMax };
 }

@@ -33,7 +33,7 @@ export class RegistryDouble {
     return this.#watches.size;
   }
 
-  /** Also after an outage, at the same address. */
+  /** Starts the member, or restarts it at the same address. */
   async start(): Promise<void> {
     this.#member = await FakeMember.start(
       {

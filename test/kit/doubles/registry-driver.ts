@@ -28,9 +28,7 @@ export function registerBody(name: InstanceName, text = '', leaseId = 0): Comman
   return { kind: 'register', name, spec: specOf(name, text), lifetime, ifAbsent: false, ifIncarnation: 0 };
 }
 
-/**
- * A real state with the entries that made it, and beside it every change, and what was there at every revision.
- */
+/** Drives a real state, and records its entries, its change events and the instances at every revision. */
 export class RegistryDriver {
   readonly events: ChangeEvent[] = [];
   /** By revision. */
@@ -82,14 +80,14 @@ export class RegistryDriver {
     this.apply({ kind: 'deregister', name: { namespace: 'default', service, id }, incarnation: 0 });
   }
 
-  /** What was applied since the last call. */
+  /** Returns the events applied since the last call. */
   takeTurn(): { readonly events: readonly ChangeEvent[]; readonly revision: number } {
     const events = this.events.slice(this.#told);
     this.#told = this.events.length;
     return { events, revision: this.revision };
   }
 
-  /** Puts another object in its place, as loaded from a snapshot. */
+  /** Replaces the state object, as a snapshot install does. */
   replace(): number {
     const whole = new RegistryState(this.#bounds);
     for (const entry of this.#entries) whole.apply(entry);

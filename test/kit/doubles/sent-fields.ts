@@ -5,7 +5,7 @@ export function sentFields(message: object): Record<string, unknown> {
     if (isList(value)) return value.map(shown);
     return typeof value === 'object' && value !== null && !(value instanceof Uint8Array) ? sentFields(value) : value;
   };
-  // A message that was sent without fields has a class, a map has none.
+  // Drop empty lists and maps, but keep empty messages, which are class instances.
   const isEmpty = (value: unknown): boolean =>
     isList(value) || Object.getPrototypeOf(value) === Object.prototype
       ? Object.keys(value as object).length === 0

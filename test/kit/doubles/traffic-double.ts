@@ -23,12 +23,12 @@ export function loneCluster(replica: ReplicaDouble, access?: Access): ClusterVie
   return new ClusterView({ view, remotes: noRemotes, replica, clock: replica.clock, clusterName: 'dc1', access });
 }
 
-/** Of a member without sessions. */
+/** Creates the LocalCallers of a member without sessions. */
 export function localCallers(replica: ReplicaDouble, access?: Access): LocalCallers {
   return new LocalCallers({ state: () => replica.state, clock: replica.clock, access, sessions: () => [] });
 }
 
-/** The use cases of Traffic on one member, with a real state, and checks that find what a test says. */
+/** The Traffic API of one member, with a real state and scripted check results. */
 export class TrafficDouble {
   readonly replica = new ReplicaDouble();
   readonly checks: CheckReport[] = [];
@@ -79,7 +79,7 @@ export class TrafficDouble {
     });
   }
 
-  /** What the checks of an instance find; 0: it works. */
+  /** Sets an instance's health check result. A `failure` of 0 means healthy. */
   judge(id: string, failure: number): void {
     const { state } = this.replica;
     const name = { namespace: 'default', service: 'web', id };

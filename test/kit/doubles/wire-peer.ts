@@ -59,14 +59,14 @@ export class WirePeer extends EventEmitter implements WireSocket {
   readonly server: WireServer;
   readonly frames: SeenFrame[] = [];
   readonly held: HeldCall[] = [];
-  /** Calls whose handler has begun, and of those the ones that have not heard of their end. */
+  /** `calls` counts started handlers; `openCalls` counts those not yet notified that their call ended. */
   calls = 0;
   openCalls = 0;
   writes = 0;
   isPaused = false;
   isEnded = false;
   isDestroyed = false;
-  /** False: what the server writes stays in the socket. */
+  /** If false, the server's output stays buffered in the socket. */
   #reads = true;
   #unread: Written[] = [];
   #block: Buffer[] = [];
@@ -132,7 +132,7 @@ export class WirePeer extends EventEmitter implements WireSocket {
     }
   }
 
-  /** What the server has sent of one type on a stream. */
+  /** Returns the server's frames of one type on a stream. */
   of(type: number, id: number): readonly SeenFrame[] {
     return this.frames.filter((frame) => frame.type === type && frame.id === id);
   }

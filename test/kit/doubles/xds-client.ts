@@ -12,7 +12,7 @@ const packages = {
 } as const;
 export type TypeName = keyof typeof packages;
 
-/** Of a ClusterLoadAssignment, as far as tests read it. */
+/** A locality in a ClusterLoadAssignment, with only the fields that tests read. */
 export interface XdsLocality {
   readonly locality: { readonly zone?: string; readonly subZone?: string };
   readonly loadBalancingWeight: { readonly value: number };
@@ -53,7 +53,7 @@ interface Response {
 
 let loaded: protobuf.Root | undefined;
 
-/** Envoy's own proto files: a second opinion on the messages that members write by hand. */
+/** Looks up a type in Envoy's proto files, as an independent check of the members' hand-written encoders. */
 export function envoyType(name: string): protobuf.Type {
   if (loaded === undefined) {
     const deps = ['envoy-api', 'xds', 'googleapis', 'protoc-gen-validate'].map(
@@ -93,7 +93,7 @@ export function decodeXdsResponse(bytes: Uint8Array, isDelta = false): DecodedXd
   };
 }
 
-/** One aggregated stream on a connection of its own. It sends what it is told, and nothing by itself. */
+/** An ADS stream on its own connection. It sends nothing automatically, not even ACKs. */
 export class XdsClient {
   /** Resolves with the error that has ended the stream. */
   readonly ended: Promise<ServiceError>;

@@ -15,7 +15,7 @@ import type { FuzzMethod } from './proto-methods.ts';
 /** grpc-js refuses a longer message before it is read. */
 const readBytesMax = 1_088 * 1_024;
 const leaveAfterMs = 120;
-/** The health service knows only the services of the member, and its package answers by itself. */
+/** The standard services return statuses without details, such as NOT_FOUND for an unknown health service. */
 const standardAllowed: Allowed = { bare: [status.NOT_FOUND, status.UNIMPLEMENTED], left: true };
 
 export const callCases: readonly CaseKind[] = [
@@ -66,7 +66,7 @@ function noise(_type: FuzzMethod['request'], draw: Draw): Buffer {
   return draw.bytes(draw.below(draw.pick([4, 40, 400])));
 }
 
-/** About as long as a request may be, and longer. */
+/** Generates a request near or above the size limit. */
 function hugeBytes(type: FuzzMethod['request'], draw: Draw): Buffer {
   const room = draw.pick([1_048_575, 1_048_576, 1_048_577, readBytesMax, readBytesMax + 1, 3_000_000]);
   const valid = validBytes(type, draw);
@@ -99,7 +99,7 @@ function isStream({ requestStream, responseStream }: FuzzMethod): boolean {
   return requestStream || responseStream;
 }
 
-/** The entry as it is. */
+/** Sends a corpus entry unmodified. */
 export function corpusEntryCase(world: World, draw: Draw, entry: CorpusEntry): FuzzCase {
   const method = methodNamed(world.methods.own, entry.method);
   if (method === undefined) throw new Error(`corpus: no method ${entry.method}`);
@@ -107,7 +107,7 @@ export function corpusEntryCase(world: World, draw: Draw, entry: CorpusEntry): F
   return streamOf(world, draw, method, entry.messages);
 }
 
-/** Many acceptable messages, and perhaps at last one that is not. */
+/** Sends valid messages, sometimes followed by an invalid one. */
 function streamCase(world: World, draw: Draw): FuzzCase {
   const method = draw.pick(streamMethods(world.methods.drawn));
   const count = draw.pick([1, 2, 5, 20, 60]);
@@ -146,7 +146,7 @@ function chunksOf(messages: readonly Uint8Array[], draw: Draw): Uint8Array[] {
   return [whole.subarray(0, cut), whole.subarray(cut)];
 }
 
-/** A session as a client has it, with a fault somewhere. */
+/** Generates a realistic session with occasional protocol errors. */
 function sessionCase(world: World, draw: Draw): FuzzCase {
   const method = world.methods.own.find(({ name }) => name === 'Session');
   if (method === undefined) return streamCase(world, draw);
@@ -165,7 +165,7 @@ function sessionCase(world: World, draw: Draw): FuzzCase {
     }
     const pieces = generateMessage(operations, draw).filter(({ number }) => number !== 1);
     messages.push(encodePieces([messagePiece(write.id, [varintPiece(1, sequence), ...pieces])]));
-    // Now and then the same once more, or one left out.
+    // Occasionally repeat or skip a sequence number.
     sequence += draw.pick([1, 1, 1, 1, 1, 1, 1, 0, 2]);
   }
   if (draw.onceIn(3)) messages.splice(draw.below(messages.length + 1), 0, mutatedBytes(method.request, draw));

@@ -15,7 +15,7 @@ export interface CorpusEntry {
   readonly name: string;
   /** As in the proto file. */
   readonly method: string;
-  /** What the one stream or call sends; unary calls have one. */
+  /** The request messages. A unary call has one. */
   readonly messages: readonly Uint8Array[];
 }
 
@@ -24,7 +24,7 @@ export interface World {
   readonly targets: readonly Target[];
   readonly methods: FuzzMethods;
   readonly corpus: readonly CorpusEntry[];
-  /** Kept connections: every call on them ends with a status. */
+  /** Persistent connections for calls that must end with a status. */
   kept(target: Target): FuzzConnection;
   /** Persistent connections for calls that may be abandoned. */
   left(target: Target): FuzzConnection;

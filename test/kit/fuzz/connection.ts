@@ -1,4 +1,4 @@
-// A gRPC client without a gRPC library: it sends what it is told, and says exactly what came back.
+// A gRPC client on raw HTTP/2. It sends arbitrary bytes and reports exactly what it receives.
 import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders, OutgoingHttpHeaders } from 'node:http2';
 import { connect } from 'node:http2';
 
@@ -15,15 +15,15 @@ export type Outcome =
   | { readonly kind: 'untyped'; readonly what: string }
   | { readonly kind: 'reset'; readonly code: number }
   | { readonly kind: 'connection'; readonly what: string }
-  /** This side ended it, as the case wanted. */
+  /** The client abandoned the call deliberately. */
   | { readonly kind: 'left'; readonly messages: number }
   | { readonly kind: 'silent' };
 
 export interface CallOptions {
   readonly headers?: OutgoingHttpHeaders;
-  /** What is sent as the body, piece by piece; framing is the caller's. */
+  /** The chunks of the request body. The caller adds gRPC framing. */
   readonly chunks: readonly Uint8Array[];
-  /** `open`: this side stays open until the answer ends, or until it is left. */
+  /** 'open' keeps the request stream open until the response ends or the call is abandoned. */
   readonly end: 'close' | 'open' | 'reset';
   /** Resets the stream after this idle time, for streams that may never end. */
   readonly leaveAfterMs?: number;
@@ -44,11 +44,11 @@ export function framed(body: Uint8Array, flags: number = 0, length: number = bod
   return Buffer.concat([head, body]);
 }
 
-/** One HTTP/2 connection; dials anew where the member has closed it. */
+/** An HTTP/2 connection that reconnects if the member closes it. */
 export class FuzzConnection {
   readonly #authority: string;
   #session: ClientHttp2Session | undefined;
-  /** Times that the connection was lost while it was not this side that closed it. */
+  /** The number of unexpected disconnects. */
   lost = 0;
 
   constructor(port: number) {
@@ -141,13 +141,13 @@ class CallRun {
     const { chunks, end, rstCode, leaveAfterMs } = this.#options;
     for (const chunk of chunks) this.#stream.write(chunk);
     if (end === 'close') this.#stream.end();
-    // Behind what was written: a reset at once would leave nothing to read.
+    // Defer the reset, or the member would receive none of the data.
     if (end === 'reset') setImmediate(() => this.#leave(rstCode));
     if (leaveAfterMs !== undefined) this.#leaveTimer = setTimeout(() => this.#leave(), leaveAfterMs);
   }
 
   #receive(chunk: Buffer): void {
-    // A watch of what others change all the time is never quiet.
+    // A watch on constantly changing data never goes idle.
     if (performance.now() - this.#startedMs < leaveLatestMs) this.#leaveTimer?.refresh();
     this.#received += chunk.length;
     if (this.#received > answerBytesMax) this.#leave();

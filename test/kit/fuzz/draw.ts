@@ -1,10 +1,10 @@
 import { SeededRandom } from '../../../src/base/random.ts';
 
-/** The largest seed: seed and number of a case fit one 53-bit seed together. */
+/** The largest seed that fits into 53 bits together with a case number. */
 export const seedMax = 2 ** 21 - 1;
 const casesMax = 2 ** 32;
 
-/** The random draws of one case: seed and number of the case give the same ones again, whatever ran before. */
+/** The random source of one case. It depends only on the seed and the case number. */
 export class Draw {
   readonly #random: SeededRandom;
 
@@ -36,7 +36,7 @@ export class Draw {
     return one;
   }
 
-  /** One of the list, as often as its weight says. */
+  /** Picks an item with a probability proportional to its weight. */
   weighted<T extends { readonly weight: number }>(list: readonly T[]): T {
     let left = this.below(list.reduce((sum, { weight }) => sum + weight, 0));
     for (const one of list) {

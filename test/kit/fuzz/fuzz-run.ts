@@ -61,7 +61,7 @@ export class FuzzRun {
     this.#world.close();
   }
 
-  /** Goes on with the numbering until so many requests were sent in all, or `stop`. */
+  /** Runs further cases until the total reaches `requests`, or `stop` is called. */
   async runUntil(requests: number): Promise<void> {
     const lane = async (): Promise<void> => {
       while (!this.#stopped && this.requests < requests && this.breaches < breachesMax)
@@ -70,7 +70,7 @@ export class FuzzRun {
     await Promise.all(Array.from({ length: this.#options.lanes }, lane));
   }
 
-  /** The case of that number: it needs nothing of those before it. */
+  /** Runs one case, independently of earlier ones. */
   async runCase(number: number): Promise<void> {
     const draw = new Draw(this.#options.seed, number);
     const kind = draw.weighted(this.#kinds);

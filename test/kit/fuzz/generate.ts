@@ -1,4 +1,4 @@
-// Messages that a member may well accept, made from the proto files and a sense of what each field is for.
+// Generates plausible requests from the proto files, using field names to choose values.
 import type protobuf from 'protobufjs';
 import type { Draw } from './draw.ts';
 import type { Piece } from './pieces.ts';
@@ -6,7 +6,7 @@ import { bytesPiece, encodePieces, messagePiece, varintPiece } from './pieces.ts
 
 const depthMax = 8;
 
-/** A message of the type: required fields are there, others now and then, of each oneof one. */
+/** Generates a message with all required fields, some optional ones, and one field of each oneof. */
 export function generateMessage(type: protobuf.Type, draw: Draw, depth: number = 0, turn?: number): Piece[] {
   if (depth > depthMax) return [];
   const pieces: Piece[] = [];
@@ -24,7 +24,7 @@ export function generateMessage(type: protobuf.Type, draw: Draw, depth: number =
   return pieces;
 }
 
-/** All occurrences of one field. `turn`: which of the elements of a list it is in; names there are to differ. */
+/** Generates all occurrences of a field. `turn` numbers the enclosing list element, to keep names unique. */
 export function generateField(field: protobuf.Field, draw: Draw, depth: number = 0, turn?: number): Piece[] {
   if (field.map) {
     return distinct(draw.within(1, 4), () => draw.pick(texts.key ?? [])).map((key) =>
@@ -49,12 +49,12 @@ function generateValue(field: protobuf.Field, draw: Draw, depth: number, turn: n
   return varintPiece(id, numberOf(name, draw));
 }
 
-/** Without these a request is refused before it comes to anything. */
+/** Fields without which a request fails validation early. */
 const required: ReadonlySet<string> = words(
   'instance key service id endpoints name protocol address port items operations ttl_ms lease_id lease_ids watch_id ' +
     'sequence state identity operator values selector kind',
 );
-/** With these most requests wait, or are refused. */
+/** Fields that make most requests block or fail. */
 const rare: ReadonlySet<string> = words(
   'min_revision page_token if_incarnation if_absent filter resume_revision own_incarnation session_id request_id ' +
     'service_prefix progress_interval_ms keep_equal',
@@ -64,7 +64,7 @@ function words(list: string): ReadonlySet<string> {
   return new Set(list.split(' '));
 }
 
-/** No two in one list may have the same. */
+/** Fields whose values must be unique within a list. */
 const ownNames: ReadonlySet<string> = words('id name tags');
 
 const texts: Readonly<Record<string, readonly string[]>> = {

@@ -10,7 +10,7 @@ export interface Allowed {
   readonly bare: readonly number[];
   /** The stream may be reset, or its connection closed: HTTP/2 itself was broken by the case. */
   readonly broken?: boolean;
-  /** The case goes away before the end. */
+  /** The client may abandon the call. */
   readonly left?: boolean;
 }
 
@@ -40,7 +40,7 @@ export function judge(outcome: Outcome, allowed: Allowed, response: protobuf.Typ
     case 'left':
       return allowed.left === true ? { key: 'left by the client' } : { key: 'left', breach: 'was left' };
     case 'reset':
-      // Streams that were left count as open until the member has heard of it: more are then refused.
+      // Abandoned streams count as open until the member sees their reset, so it may refuse new ones.
       return allowed.broken === true || (allowed.left === true && [7, 8].includes(outcome.code))
         ? { key: `reset ${outcome.code}` }
         : { key: `reset ${outcome.code}`, breach: `reset with code ${outcome.code} in place of a status` };

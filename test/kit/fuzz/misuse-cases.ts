@@ -1,4 +1,4 @@
-// Calls that break gRPC or HTTP/2, each on a connection of its own: what they do to it is their own affair.
+// Calls that violate gRPC or HTTP/2. Each has its own connection, so that it cannot disturb other cases.
 import { gzipSync } from 'node:zlib';
 import type { OutgoingHttpHeaders } from 'node:http2';
 import type { CaseKind, FuzzCase, World } from './cases.ts';
@@ -145,7 +145,7 @@ function alone(world: World, draw: Draw, method: FuzzMethod, kind: string, sent:
       const connection = new FuzzConnection(client);
       try {
         const outcome = await connection.call(method.path, { ...sent, leaveAfterMs: holdMs });
-        // What is no gRPC at all is answered as HTTP: that is typed too.
+        // An HTTP 4xx is a valid response to a request that is not gRPC.
         if (outcome.kind === 'untyped' && outcome.what.startsWith('HTTP 4')) return { key: outcome.what };
         return judge(outcome, allowed, method.response);
       } finally {
@@ -242,7 +242,7 @@ function manyStreamsCase(world: World, draw: Draw): FuzzCase {
   };
 }
 
-/** Strangers on the peer port: whatever they say, they are refused by a status. */
+/** Calls the peer port as a non-member, which must be rejected with a gRPC status. */
 function peerCase(world: World, draw: Draw): FuzzCase {
   const method = draw.pick(world.methods.peer);
   const target = targetOf(world, draw);

@@ -109,7 +109,7 @@ function varintBody(value: bigint): Body {
   return { kind: 'varint', value, padding: 0 };
 }
 
-/** A varint longer than needed, or than one can be. */
+/** Encodes a varint with redundant bytes, possibly beyond the maximum length. */
 function withVarint(piece: Piece, draw: Draw): Piece {
   const value = piece.body.kind === 'varint' ? piece.body.value : draw.pick(edges);
   return { ...piece, wire: 0, body: { kind: 'varint', value, padding: draw.pick([1, 2, 5, 8, 9, 10, 20]) } };
@@ -134,7 +134,7 @@ function unknownBody(wire: number, draw: Draw): Body {
     case 5:
       return { kind: 'raw', bytes: draw.bytes(draw.pick([4, 4, 3])) };
     default:
-      // Groups, and what no wire type is.
+      // Groups and invalid wire types.
       return { kind: 'raw', bytes: draw.bytes(draw.below(10)) };
   }
 }
@@ -153,7 +153,7 @@ function anotherField(type: protobuf.Type, draw: Draw): Piece[] {
   return type.fieldsArray.length === 0 ? unknownPieces(draw) : generateField(draw.pick(type.fieldsArray), draw);
 }
 
-/** At the edge of a count, or far beyond it. */
+/** Repeats a field, with a count near a limit or far above it. */
 function repeated(piece: Piece, draw: Draw): Piece[] {
   const bytes = encodePieces([piece]).length;
   const count = Math.max(2, Math.min(draw.pick(counts), Math.floor(repeatedBytesMax / bytes)));

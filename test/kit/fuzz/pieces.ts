@@ -1,15 +1,15 @@
-// Protobuf as a tree that can hold what no writer would write: any tag, numbers too long, lengths that lie.
+// A protobuf tree that can represent malformed encodings: any tag, overlong varints and wrong lengths.
 
 export type Body =
-  /** `padding`: further bytes of a varint that say nothing. */
+  /** `padding` is the number of redundant varint bytes. */
   | { readonly kind: 'varint'; readonly value: bigint; readonly padding: number }
-  /** With its length in front, which is wrong by `lengthError`. */
+  /** Length-prefixed bytes. `lengthError` is added to the prefix. */
   | { readonly kind: 'bytes'; readonly bytes: Uint8Array; readonly lengthError: number }
   | { readonly kind: 'message'; readonly pieces: readonly Piece[]; readonly lengthError: number }
-  /** As they are. */
+  /** Bytes written verbatim. */
   | { readonly kind: 'raw'; readonly bytes: Uint8Array };
 
-/** One occurrence of a field. `wire` is any of the eight that three bits can say. */
+/** One occurrence of a field. `wire` is a wire type from 0 to 7, valid or not. */
 export interface Piece {
   readonly number: number;
   readonly wire: number;

@@ -15,7 +15,7 @@ export interface FuzzMethod {
 }
 
 export interface FuzzMethods {
-  /** rollcall.v1: held to the closed list of reasons. */
+  /** The rollcall.v1 methods, whose errors must have a known reason. */
   readonly own: readonly FuzzMethod[];
   /**
    * The methods that receive random requests. Membership and leadership changes are excluded: an accidentally valid

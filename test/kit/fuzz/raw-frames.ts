@@ -55,7 +55,7 @@ function requestHeaders(draw: Draw): Buffer {
   ]);
 }
 
-/** Frames behind a good beginning; `count` says how many of what is repeated. */
+/** Generates a valid connection preface followed by malformed or excessive frames. */
 export function hostileFrames(draw: Draw): { readonly name: string; readonly bytes: Buffer } {
   const { name, make } = draw.pick(hostile);
   return { name, bytes: Buffer.concat([hello, ...make(draw)]) };

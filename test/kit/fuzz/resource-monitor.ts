@@ -46,7 +46,7 @@ export class ResourceMonitor {
     this.#done = this.#watch();
   }
 
-  /** From here on memory counts. */
+  /** Ends the warm-up. Memory growth is measured from here. */
   warm(): void {
     this.#warmAt = this.#run.requests;
   }
@@ -56,7 +56,7 @@ export class ResourceMonitor {
     this.#ended = true;
   }
 
-  /** Waits, the probe still at work, then takes what is left. */
+  /** Waits while the probe keeps running, then takes the final samples. */
   async settle(ms: number, probe: Probe): Promise<void> {
     this.#ended = true;
     await this.#done;
@@ -149,7 +149,7 @@ export class ResourceMonitor {
     else known.push(sample);
   }
 
-  /** The low water of each tenth of what was sent since `warm`. */
+  /** Returns the minimum values in each tenth of the requests sent since `warm`. */
   #windows(id: string): (Vitals | undefined)[] {
     const samples = (this.#samples.get(id) ?? []).filter(({ requests }) => requests > this.#warmAt);
     const windows = Array.from({ length: windowsCount }, () => new LowWater());
@@ -176,7 +176,7 @@ export function mibOf(bytes: number): number {
   return Math.round(bytes / mib);
 }
 
-/** How much more in the last two tenths than in the sixth and seventh; 0 for a run too short to say. */
+/** Returns the growth from 50-70% of the run to its last 20%, or 0 if the run is too short. */
 function trend(windows: readonly (Vitals | undefined)[], figure: (vitals: Vitals) => number): number {
   const least = (from: number, to: number): number | undefined => {
     const figures = windows.slice(from, to).flatMap((vitals) => (vitals === undefined ? [] : [figure(vitals)]));

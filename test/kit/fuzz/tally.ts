@@ -1,4 +1,4 @@
-/** Counts by two names. */
+/** A table of counters, by row and column. */
 export class Tally {
   readonly #counts = new Map<string, Map<string, number>>();
 

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 
-/** What one member holds at one moment. */
+/** A sample of one member's resource use. */
 export interface Vitals {
   readonly residentBytes: number;
   readonly heapUsedBytes: number;
@@ -31,14 +31,14 @@ export async function vitalsOf(pid: number, httpPort: number): Promise<Vitals> {
   };
 }
 
-/** All, and those of them that are sockets: the store's own files come and go with what it holds. */
+/** Counts open files and, separately, sockets, because the store's file count varies with its data. */
 function openFiles(pid: number): { readonly files: number; readonly sockets: number } {
   const folder = `/proc/${pid}/fd`;
   const names = readdirSync(folder).map((one) => linkOf(`${folder}/${one}`));
   return { files: names.length, sockets: names.filter((name) => name.startsWith('socket:')).length };
 }
 
-/** Empty where it was closed meanwhile. */
+/** Returns '' if the descriptor has been closed. */
 function linkOf(path: string): string {
   try {
     return readlinkSync(path);
@@ -53,14 +53,14 @@ export function residentBytes(pid: number): number {
   return Number(line[1]) * 1_024;
 }
 
-/** Of all label sets of one metric. */
+/** Sums a metric over all label sets. */
 export function sumOf(metrics: string, name: string): number {
   let sum = 0;
   for (const [, value] of metrics.matchAll(new RegExp(`^${name}(?:\\{[^}]*\\})? (\\S+)$`, 'gm'))) sum += Number(value);
   return sum;
 }
 
-/** The least of each figure over some samples: what stays when the garbage is collected. */
+/** Tracks each value's minimum across samples, to estimate usage after garbage collection. */
 export class LowWater {
   #least: Vitals | undefined;
 

@@ -22,7 +22,7 @@ interface ClientStream {
   isCancelled: boolean;
 }
 
-/** A field in the code of Huffman that enters the dynamic table, and that field by its index. */
+/** A Huffman-coded header that enters the HPACK dynamic table, and an indexed reference to it. */
 const keptField = Buffer.from('408825a849e95ba97d7f8925a849e95bb8e8b4bf', 'hex');
 const keptIndex = Buffer.of(0xbe);
 const lengths = [0, 1, 5, 100, 3_000, 16_379, 16_380, 65_530, 65_531, 150_000];
@@ -160,7 +160,7 @@ class WireCase {
     );
   }
 
-  /** In reads of any size. Then checks that the server has kept within the windows. */
+  /** Sends the frames in chunks of random size, then checks that the server respects flow control. */
   async #send(frames: readonly Buffer[]): Promise<void> {
     for (const frame of this.#isDamaged ? frames : []) {
       // Mostly in the head of a frame and in header blocks: other bytes mean nothing to the parsers.
@@ -195,7 +195,7 @@ class WireCase {
   }
 }
 
-/** Rejects with the seed if the server throws, breaks a rule, loses a message, or keeps something of the connection. */
+/** Rejects with the seed if the server throws, violates the protocol, loses a message or leaks resources. */
 export function runWireCase(seed: number): Promise<void> {
   return new WireCase(seed).run().catch((cause: unknown) => {
     throw new Error(`seed ${seed}: ${String(cause)}`, { cause });

@@ -3,7 +3,7 @@ import { FuzzConnection } from './connection.ts';
 import type { FuzzMethods } from './proto-methods.ts';
 import { loadMethods } from './proto-methods.ts';
 
-/** A member cuts a connection after a thousand quick resets: long before, another takes its place. */
+/** Members close a connection after 1,000 rapid resets, so connections are replaced well before that. */
 const leftPerConnectionMax = 300;
 const connectionsPerMember = 2;
 
@@ -70,7 +70,7 @@ export class FuzzWorld implements World {
     for (const connection of all) connection.close();
   }
 
-  /** Calls that run over it end first. */
+  /** Closes a connection once its in-flight calls finish. */
   #retire(connection: FuzzConnection): void {
     this.#retired.add(connection);
     connection.retire(() => this.#retired.delete(connection));

@@ -10,18 +10,18 @@ export type Known =
   | { readonly state: 'present'; readonly incarnation: number }
   /** Acknowledged: it is gone. */
   | { readonly state: 'absent' }
-  /** The last write on it had no answer: it may be there or not. */
+  /** The last write got no response, so the id may or may not exist. */
   | { readonly state: 'unknown' };
 
 export interface LoadClientOptions {
   readonly name: string;
   /** The client closes it. */
   readonly store: LoadStore;
-  /** Where members serve clients now; they may come and go. */
+  /** Returns the current members' client addresses. */
   readonly addresses: () => readonly string[];
   /** The index of the first address to use. */
   readonly first: number;
-  /** Ids that this client keeps: beyond it the oldest is removed for each new one. */
+  /** The limit on live ids. At the limit, the client removes the oldest before adding another. */
   readonly keptMax: number;
   /** The number of concurrent writes. */
   readonly lanes: number;
@@ -36,7 +36,7 @@ export interface LoadClientOptions {
 /** The first attempt's timeout. It doubles after each timeout, so that a slow cluster can still respond. */
 const attemptTimeoutMs = 1_000;
 const writeTimeoutMsDefault = 15_000;
-/** Between two attempts. */
+/** The delay between attempts. */
 const retryMs = 10;
 
 /**

@@ -15,20 +15,20 @@ export interface Attempt {
 export interface LoadStore {
   /** Whether retries are deduplicated. If not, a late attempt may restore a removed id. */
   readonly repeatsOnce: boolean;
-  /** Opens the connection to a member before it is needed, again where it was lost. */
+  /** Connects or reconnects to a member ahead of use. */
   connect(address: string): void;
   /** Writes an id that was never there. */
   add(key: LoadKey, attempt: Attempt): Promise<Added>;
-  /** False: there was nothing to remove. */
+  /** Returns false if the id did not exist. */
   remove(key: LoadKey, attempt: Attempt): Promise<boolean>;
-  /** All that is there: "service/id" to incarnation, as in `Added`. */
+  /** Returns all entries, as a map from "service/id" to incarnation. */
   readAll(address: string, consistency: 'linearizable' | 'stale'): Promise<Map<string, number>>;
   close(): void;
 }
 
 export interface Added {
-  /** 0 where the store has none. */
+  /** 0 if the store has no incarnations. */
   readonly incarnation: number;
-  /** It was there already. */
+  /** Whether the id already existed. */
   readonly replaced: boolean;
 }

@@ -4,7 +4,7 @@ import type { LoadStore } from './load-store.ts';
 export interface LoadOptions {
   readonly clients: number;
   readonly storeOf: () => LoadStore;
-  /** See LoadClientOptions, as of the others. */
+  /** See LoadClientOptions for this and the following options. */
   readonly addresses: () => readonly string[];
   readonly lanes: number;
   readonly pauseMs: number;
@@ -16,7 +16,7 @@ export interface LoadOptions {
 export interface WriteGap {
   /** The longest time without an acknowledged write. */
   readonly gapMs: number;
-  /** When it began, after `beginGap`; negative: before. */
+  /** The start of the gap relative to `beginGap`. May be negative. */
   readonly fromMs: number;
 }
 
@@ -53,7 +53,7 @@ export class Load {
     return this.#clients.reduce((sum, { counts }) => sum + counts.retries, 0);
   }
 
-  /** Writes that had no answer, whatever was tried. */
+  /** The number of writes that got no response despite retries. */
   get unknown(): number {
     return this.#clients.reduce((sum, { counts }) => sum + counts.unknown, 0);
   }
@@ -83,7 +83,7 @@ export class Load {
     this.#gap = { gapMs: 0, fromMs: 0 };
   }
 
-  /** Since `beginGap`. */
+  /** The longest gap since `beginGap`. */
   get gap(): WriteGap {
     const { gapMs, fromMs } = this.#gap;
     return { gapMs: Math.round(gapMs), fromMs: Math.round(fromMs) };
@@ -113,7 +113,7 @@ export class Load {
     }
   }
 
-  /** What is settled for good need not be looked at again. */
+  /** Forgets removed ids, so that later checks skip them. */
   forgetRemoved(): void {
     for (const { known } of this.#clients) {
       for (const [name, { state }] of known) if (state === 'absent') known.delete(name);

@@ -18,9 +18,9 @@ const {
   RegisterResponse,
 } = rollcall.v1;
 
-/** Of a read with its repeats. */
+/** The timeout for a read, including retries. */
 const readTimeoutMs = 10_000;
-/** Between two attempts. */
+/** The delay between attempts. */
 const retryMs = 50;
 
 /** What a load client registers. */

@@ -7,18 +7,18 @@ import { instanceOf, RegistryStore } from './registry-store.ts';
 
 /** How long the client library retries across members before it reports a failure. */
 const writeTimeoutMs = 15_000;
-/** Longer than any member of a load is away. */
+/** Longer than any member outage during a load test. */
 const ttlMs = 30_000;
 
 /**
- * Instances of one session in our own registry, written by the client library: what a service does that registers
- * itself. The library looks for a member that works, so `address` and `timeoutMs` of an attempt are not followed.
+ * Writes instances through a client library session, as a self-registering service does. The library handles failover,
+ * so an attempt's `address` and `timeoutMs` are ignored.
  */
 export class SessionStore implements LoadStore {
   readonly repeatsOnce = true;
   readonly #namespace: string;
   readonly #client: RollcallClient;
-  /** Of the whole registry, member by member. */
+  /** Reads all instances from a specific member. */
   readonly #reads: RegistryStore;
   #session: Session | undefined;
 

@@ -6,7 +6,7 @@ export type Status = rollcall.v1.StatusResponse;
 const { StatusRequest, StatusResponse } = rollcall.v1;
 const request = StatusRequest.encode(new StatusRequest()).finish();
 
-/** All have applied the same index with the same state hash, and their whole logs. */
+/** Whether all members have applied their whole logs and have the same index and state hash. */
 export function isConverged(statuses: readonly Status[]): boolean {
   const isWhole = statuses.every(({ appliedIndex, lastIndex }) => Number(appliedIndex) === Number(lastIndex));
   return isWhole && new Set(statuses.map((each) => `${each.appliedIndex}/${each.stateHash}`)).size === 1;
@@ -16,7 +16,7 @@ export function isConverged(statuses: readonly Status[]): boolean {
 export class StatusClient {
   readonly #calls = new GrpcCalls();
 
-  /** undefined where the member does not answer in time. */
+  /** Returns undefined if the member does not respond in time. */
   async ask(address: string, timeoutMs: number = 1_000): Promise<Status | undefined> {
     try {
       return StatusResponse.decode(await this.#calls.call(address, '/rollcall.v1.Cluster/Status', request, timeoutMs));

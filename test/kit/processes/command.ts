@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { launcher } from './process-cluster.ts';
 
-/** Runs `rollcall` with these arguments as a process of its own. Rejects with what it said where it fails. */
+/** Runs `rollcall` in a child process. Rejects with its stderr if it fails. */
 export async function runCommand(args: readonly string[], timeoutMs: number): Promise<string> {
   const child = spawn(process.execPath, [launcher, ...args], { stdio: ['ignore', 'pipe', 'pipe'], timeout: timeoutMs });
   const gone = once(child, 'exit') as Promise<[number | null]>;

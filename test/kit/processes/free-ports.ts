@@ -29,7 +29,7 @@ async function claim(port: number): Promise<boolean> {
   return true;
 }
 
-/** The first of so many free ports in a row on 127.0.0.1. Nobody else gets them while this process lives. */
+/** Reserves `count` consecutive ports on 127.0.0.1 until this process exits, and returns the first. */
 export async function freePortRange(count: number): Promise<number> {
   for (;;) {
     const first = randomInt(portLeast, portLeast + portCount - count + 1);

@@ -15,7 +15,7 @@ export const retryable: ReadonlySet<number> = new Set([
   status.CANCELLED,
 ]);
 
-/** Unary calls with bytes in and out, over one kept connection of its own to each address. Close it when done. */
+/** Makes raw unary calls over one persistent connection per address. Close it when done. */
 export class GrpcCalls {
   readonly #clients = new Map<string, Client>();
 
@@ -29,7 +29,7 @@ export class GrpcCalls {
     });
   }
 
-  /** Begins to connect where there is no connection; a call would do it as well, and wait for it. */
+  /** Starts connecting early, so that a later call need not wait. */
   connect(address: string): void {
     this.#client(address).getChannel().getConnectivityState(true);
   }

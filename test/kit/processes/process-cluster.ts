@@ -29,15 +29,9 @@ export interface ProcessClusterOptions {
   readonly logDirectory?: string;
   /** The launcher or executable that the members run. Default: this checkout's launcher. */
   readonly launcher?: string;
-  /**
-   * Where the members run, and so where relative paths of their configurations begin. Default: the cluster's
-   * directory.
-   */
+  /** The members' working directory, the base for relative paths. Default: the cluster's directory. */
   readonly workingDirectory?: string;
-  /**
-   * Members get process groups of their own: Ctrl-C on the terminal then reaches only who started them. Default:
-   * false.
-   */
+  /** Gives each member its own process group, so that Ctrl-C reaches only the parent. Default: false. */
   readonly detached?: boolean;
   /** Called whenever a member exits. */
   readonly onExit?: (id: string, code: number | null, signal: NodeJS.Signals | null) => void;
@@ -236,7 +230,7 @@ export class ProcessCluster {
     );
   }
 
-  /** Its error ends with the last line of each log: the logs are gone when somebody reads the report. */
+  /** Adds each log's last line to a timeout error, because the logs are deleted before anyone reads the report. */
   async #waitFor<T>(what: string, timeoutMs: number, look: () => Promise<T | undefined>): Promise<T> {
     try {
       return await waitFor(what, timeoutMs, look);
@@ -292,7 +286,7 @@ export class ProcessCluster {
 /** A wait timed out. During cluster recovery, this counts as a violation. */
 export class WaitTimeoutError extends Error {}
 
-/** Polls until `look` gives something. @throws WaitTimeoutError naming what was waited for. */
+/** Polls until `look` returns a value. @throws WaitTimeoutError with `what` in its message. */
 export async function waitFor<T>(what: string, timeoutMs: number, look: () => Promise<T | undefined>): Promise<T> {
   const deadlineMs = performance.now() + timeoutMs;
   for (;;) {

@@ -3,11 +3,11 @@
 export interface Call {
   /** Method and path: `GET health/service/web`. */
   readonly call: string;
-  /** The body. A text goes as it is, anything else as JSON. */
+  /** The request body. Strings are sent verbatim, other values as JSON. */
   readonly send?: unknown;
-  /** Later calls may take values of the answer: `{web.0.ServiceID}`, and `{web.index}` from its header. */
+  /** Names the response, so that later calls can use `{web.0.ServiceID}`, or `{web.index}` for its index header. */
   readonly as?: string;
-  /** Sent while this one waits for a change. */
+  /** A request to send while this blocking query waits. */
   readonly during?: Pick<Call, 'call' | 'send'>;
   /** The fields to compare in the body or in each list entry, such as `Service.ID`. Default: all. */
   readonly only?: readonly string[];
@@ -29,7 +29,7 @@ export interface RecordedCall extends Call {
 
 const shownHeaders = ['content-type', 'x-cache'];
 const jsonType = 'application/json';
-/** A server has the waiting call by then. If not, it answers with the change at once, which is the same to a client. */
+/** Time for a blocking query to reach the server. If it arrives late, it gets the same response at once. */
 const duringMs = 150;
 
 /** Makes the calls one after the other. */
@@ -85,7 +85,7 @@ function partOf(value: unknown, name: string): unknown {
   return typeof value === 'object' && value !== null ? Reflect.get(value, name) : undefined;
 }
 
-/** Only these parts. */
+/** Keeps only the fields at `paths`. */
 function picked(value: unknown, paths: readonly string[] | undefined): unknown {
   if (paths === undefined || typeof value !== 'object' || value === null) return value;
   if (Array.isArray(value)) return value.map((each) => picked(each, paths));

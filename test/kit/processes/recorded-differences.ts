@@ -18,12 +18,12 @@ interface Difference {
 type Fields = Readonly<Record<string, unknown>>;
 
 const uuid = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
-/** Fields by which an entry of a list is known, the best one first. */
+/** Fields that identify a list entry, in order of preference. */
 const names = ['CheckID', 'ServiceID', 'Key', 'ID', 'Name', 'Node'] as const;
 
 /**
- * Compares answers with recorded ones, field by field. Ids and indexes differ from run to run: the same id must come
- * back where it did, and an index must grow where it did.
+ * Compares responses with a recording, field by field. Ids and indexes vary between runs, so ids need only map
+ * consistently, and indexes need only grow when the recorded ones do.
  */
 export class Comparison {
   readonly #wanted: readonly Wanted[];
@@ -105,7 +105,7 @@ export class Comparison {
   }
 }
 
-/** Indexes count from the start of a cluster: only whether something has changed since it is there is the same. */
+/** Indexes differ between clusters, so this keeps only whether an entry was modified after its creation. */
 function withAge(fields: Fields): Fields {
   const { CreateIndex: created, ModifyIndex: modified, ...others } = fields;
   if (typeof created !== 'number' || typeof modified !== 'number') return fields;

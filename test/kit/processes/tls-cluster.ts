@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { ClusterFolder } from '../../../src/cli/serve/cluster-folder.ts';
 import type { MemberPlan } from './process-cluster.ts';
 
-/** What makes a member at 127.0.0.1 use TLS: lines for its configuration. */
+/** Issues a certificate for a member at 127.0.0.1, and returns its TLS configuration. */
 export async function tlsConfigurationOf(folder: ClusterFolder, { id, client: port }: MemberPlan): Promise<string> {
   const files = await folder.addMember({ id, host: '127.0.0.1', port }, [], []);
   const keys = { certificate: 'member.crt', key: 'member.key', memberCa: 'members-ca.crt', clientCa: 'clients-ca.crt' };
@@ -17,7 +17,7 @@ export interface ClientEnvironment extends Readonly<Record<string, string>> {
   readonly ROLLCALL_KEY: string;
 }
 
-/** Makes the files of TLS in `directory`: lines for the configuration of each member, and what a client needs. */
+/** Creates TLS files in `directory`. Returns each member's TLS configuration and a client's environment. */
 export async function makeTls(
   directory: string,
   members: readonly MemberPlan[],

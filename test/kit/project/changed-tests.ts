@@ -2,8 +2,8 @@ import { importsOf } from './project.ts';
 import type { SourceFile } from './source-text.ts';
 
 /**
- * The tests that a change touches, the nearest first: those that changed, or that import what changed, themselves or
- * through shared test code. What a test reaches only through other files of src/ has tests of its own.
+ * Returns the affected tests, nearest first: changed tests, and tests that import a changed file directly or through
+ * test helpers. Imports within src/ are not followed, because those files have their own tests.
  */
 export function changedTests(files: readonly SourceFile[], changed: ReadonlySet<string>): string[] {
   const importers = new Map<string, string[]>();
@@ -14,7 +14,7 @@ export function changedTests(files: readonly SourceFile[], changed: ReadonlySet<
       importers.set(target, [...(importers.get(target) ?? []), path]);
   }
   const touched = new Set(changed);
-  // Grows while it is read: what is added is looked at too.
+  // Iterating a Set also visits the items added during the loop.
   for (const path of touched) for (const importer of importers.get(path) ?? []) touched.add(importer);
   const present = new Set(files.map(({ path }) => path));
   return [...touched].filter((path) => path.endsWith('.test.ts') && present.has(path));

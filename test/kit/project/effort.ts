@@ -1,11 +1,11 @@
-/** How much the tests try: what fits into minutes, all that CI checks, or hours. */
+/** How thorough the tests are: a few minutes, the full CI run, or hours. */
 export type Effort = 'quick' | 'ci' | 'long';
 
 const factors: Readonly<Record<Effort, number>> = { quick: 0.2, ci: 1, long: 100 };
 
 export const effort = effortOf(process.env['ROLLCALL_EFFORT']);
 
-/** Where random schedules begin. A failure names its seed. */
+/** The first seed of randomized tests. A failure reports its seed. */
 export const firstSeed = Number(process.env['ROLLCALL_SEED'] ?? 1);
 
 export function effortOf(value: string | undefined): Effort {

@@ -6,7 +6,7 @@ import { lineOf, sourceFile } from './source-text.ts';
 
 export const root = join(import.meta.dirname, '../../..');
 
-/** Where one file names another, or a package. */
+/** An import of a file or package. */
 export type Import = {
   readonly specifier: string;
   /** The file meant, from the root of the repository; undefined for a package or a module of Node. */
@@ -20,7 +20,7 @@ const skippedFolders: ReadonlySet<string> = new Set([
   '.git',
   '.rollcall',
   'coverage',
-  // Of the examples: installed, generated and built.
+  // Dependencies, generated code and build output of the examples.
   '.venv',
   '__pycache__',
   'rollcallv1',
@@ -43,7 +43,7 @@ export function repositoryPaths(): string[] {
     for (const entry of readdirSync(join(root, folder), { withFileTypes: true })) {
       const path = posix.join(folder, entry.name);
       if (entry.isDirectory() && !skippedFolders.has(entry.name) && !skippedPaths.has(path)) visit(path);
-      // In a work tree beside the clone `.git` is a file with the way to it.
+      // In a linked worktree, `.git` is a file that points to the main repository.
       else if (entry.isFile() && path !== '.git') found.push(path);
     }
   };
@@ -55,7 +55,7 @@ export function readText(path: string): string {
   return readFileSync(join(root, path), 'utf8');
 }
 
-/** All TypeScript that people wrote, without markup: src without the generated code, test, scripts. */
+/** Reads the TypeScript in src, test and scripts, except generated code and TSX. */
 export function readSources(): SourceFile[] {
   return repositoryPaths()
     .filter((path) => /^(?:src|test|scripts)\/.*\.c?ts$/.test(path) && !isGenerated(path))

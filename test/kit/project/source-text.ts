@@ -1,5 +1,4 @@
-// A reader of TypeScript that knows just enough to tell code from comments and strings: the compiler in use offers no
-// interface for programs.
+// A minimal TypeScript scanner that separates code from comments and strings. Our compiler has no API for this.
 
 /** One file of the repository. */
 export type SourceFile = {
@@ -14,7 +13,7 @@ export type SourceFile = {
 
 type Mode = 'code' | 'line-comment' | 'block-comment' | 'single' | 'double' | 'template' | 'regexp' | 'regexp-class';
 
-/** Reads `text`; the path decides nothing but where complaints point. */
+/** Scans `text`. The path is used only in diagnostics. */
 export function sourceFile(path: string, text: string): SourceFile {
   const reader = new Blanker(text);
   reader.run();

@@ -50,7 +50,7 @@ export class ManualClock implements Clock {
     this.#wallOffsetMs = wallMs - this.#nowMs;
   }
 
-  /** Timers and callbacks of `nextTurn` that wait. */
+  /** The number of pending timers and `nextTurn` callbacks. */
   get pendingCount(): number {
     return this.#timers.size + this.#turn.size;
   }
@@ -62,8 +62,8 @@ export class ManualClock implements Clock {
   }
 
   /**
-   * Lets `ms` milliseconds pass and runs, each at its own time, all that becomes due, also what is set meanwhile. With
-   * 0 it runs the callbacks of `nextTurn` that wait. Promises settle only when the caller awaits.
+   * Advances time by `ms` and runs each callback at its due time, including newly scheduled ones. `advance(0)` runs
+   * pending `nextTurn` callbacks. Promises settle only when the caller awaits.
    */
   advance(ms: number): void {
     assert(ms >= 0 && Number.isFinite(ms), () => `clock advanced by ${ms} ms`);

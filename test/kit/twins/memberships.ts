@@ -19,7 +19,7 @@ export function membershipOf(voters: readonly MemberId[], more: Partial<Membersh
   return { ...votersOnly(voters.map(recordOf)), ...more };
 }
 
-/** `a b -> c + d* - e`: voters, in a joint state after the old ones; learners, `*` promoted by themselves; removed. */
+/** Formats as `a b -> c + d* - e`: outgoing voters (if joint) -> voters + learners (`*`: auto-promote) - removed. */
 export function membershipText(membership: Membership): string {
   const { voters, outgoing, learners, learnersNext, removedIds } = membership;
   const ids = (records: readonly MemberRecord[]): string => records.map(({ id }) => id).join(' ');
@@ -32,7 +32,7 @@ export function membershipText(membership: Membership): string {
   return parts.join(' ');
 }
 
-/** Has a vote under the membership in force, or under one of its log that it need not know to be over. */
+/** Whether `id` is a voter in the current membership, the committed one, or any uncommitted one in the log. */
 export function mayHaveVote(core: RaftCore, id: MemberId): boolean {
   const { commit, lastIndex, membership } = core.status();
   const all = [membership, core.membershipAt(commit) ?? membership];

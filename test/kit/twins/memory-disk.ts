@@ -22,12 +22,12 @@ export const diskSteps = [
 
 export type DiskStep = (typeof diskSteps)[number];
 
-/** `short`: half of the pages are written, then the write fails. `ENOSPC` and `EIO` of a `write`: none are. */
+/** A `short` write fails after half of its pages. With `ENOSPC` or `EIO`, it writes none. */
 export type DiskFault = 'EIO' | 'ENOSPC' | 'short';
 
 /** A disk step that is blocked until the test releases it. */
 export interface Hold {
-  /** Resolves when the step has come and waits. */
+  /** Resolves when the step is reached and blocked. */
   readonly reached: Promise<void>;
   release(): void;
 }
@@ -65,10 +65,10 @@ export function randomCrash(random: Random): CrashChoice {
 }
 
 /**
- * A disk in memory that forgets, at a crash, what was not synced: each un-synced page and each un-synced change of a
- * directory on its own. One object is the disk as one process sees it; `kill` and `crash` end that process, whose calls
- * then never return, and hand the content to a new one. Every call takes at least one turn of the microtask queue, so
- * that a crash can fall between its steps. Nothing here is random: faults, delays and losses are the test's choice.
+ * An in-memory disk on which a crash can lose each unsynced page and directory change independently. Each object is one
+ * process's view: `kill` and `crash` end that process, whose calls then never return, and pass the content to a new
+ * object. Every call takes at least one microtask, so a crash can occur between steps. The disk is deterministic: the
+ * test chooses all faults, delays and losses.
  */
 export class MemoryDisk implements Disk {
   readonly #root: MemoryDirectory;
@@ -82,7 +82,7 @@ export class MemoryDisk implements Disk {
     this.#root = root;
   }
 
-  /** How often a step began; what a hook made fail counts too. */
+  /** Counts the attempts of a step, including those failed by a hook. */
   count(step: DiskStep): number {
     return this.#counts.get(step) ?? 0;
   }
@@ -106,7 +106,7 @@ export class MemoryDisk implements Disk {
     return { reached, release: () => release() };
   }
 
-  /** Flips one bit of a file, for every reader and for good. */
+  /** Flips one bit of a file, in both the cache and durable storage. */
   flipBit(path: string, offset: number, bit: number): void {
     assert(bit >= 0 && bit < 8, () => `bit ${bit} of a byte`);
     const inode = this.#inode(path);
@@ -114,7 +114,7 @@ export class MemoryDisk implements Disk {
     inode.damage(offset, Uint8Array.of(must(byte, 'byte of a file') ^ (1 << bit)));
   }
 
-  /** Replaces bytes of a file, for every reader and for good. */
+  /** Overwrites bytes of a file, in both the cache and durable storage. */
   overwrite(path: string, offset: number, bytes: Uint8Array): void {
     this.#inode(path).damage(offset, bytes);
   }
@@ -149,7 +149,7 @@ export class MemoryDisk implements Disk {
     return new MemoryDisk(this.#options, this.#root);
   }
 
-  /** The same disk in another machine: content as it is, other options. No process may use it meanwhile. */
+  /** Returns a disk with the same content and new options. No process may be using this one. */
   moved(options: MemoryDiskOptions): MemoryDisk {
     this.#dead = true;
     return new MemoryDisk(options, this.#root);

@@ -24,7 +24,7 @@ export interface MemoryNetworkOptions {
   readonly halfOpenMs?: number;
   /** The newest batches that are kept for `replay`. Default 0. */
   readonly archiveMax?: number;
-  /** Which host answers where `from` dials a name. Default: the one of that name. */
+  /** Resolves a host name dialed by `from`. Default: the name itself. */
   readonly resolve?: (from: string, host: string) => string;
 }
 
@@ -39,13 +39,13 @@ export interface Station {
 /** A stream or call between two stations. */
 export interface Passage {
   readonly dialer: Station;
-  /** Undefined until its opening has arrived. */
+  /** The accepting station, or undefined until the 'open' packet arrives. */
   readonly taker: Station | undefined;
-  /** Where its opening goes. */
+  /** The destination host. */
   readonly toHost: string;
-  /** Ends it at those ends that are alive. */
+  /** Breaks the stream and notifies its live ends. */
   broken(reason: string): void;
-  /** Batches from the network's archive come in as if they had been late. */
+  /** Delivers an archived batch as if it had been delayed. */
   inject?(bytes: Uint8Array): void;
 }
 
@@ -91,7 +91,7 @@ export class Lane {
     else this.#waiting.shift()?.arrive();
   }
 
-  /** The link is whole again. */
+  /** Reschedules held packets after the link heals. */
   release(): void {
     for (; this.#held > 0; this.#held -= 1) this.#network.schedule(this, 0);
   }
@@ -103,9 +103,9 @@ export class Lane {
 }
 
 /**
- * The network of a test or simulation: streams between hosts with names, deterministic for a given clock and given
- * choices. Order holds within a stream and direction, as on TCP; packets of different streams may overtake each other
- * by their delays. What is posted on a cut link waits for it to be healed, until the stream breaks.
+ * A simulated network of named hosts, deterministic for a given clock and options. As in TCP, packets are ordered
+ * within one direction of a stream, but not across streams. Packets on a cut link wait until it heals or the stream
+ * breaks.
  */
 export class MemoryNetwork {
   readonly #options: MemoryNetworkOptions;
@@ -114,7 +114,7 @@ export class MemoryNetwork {
   readonly #lanes = new Set<Lane>();
   readonly #cuts = new Set<string>();
   readonly #archive: Packet[] = [];
-  /** Manual only: one for each packet that may arrive. */
+  /** In manual mode, one entry per deliverable packet. */
   readonly #ready: Lane[] = [];
   #nextPort = 1;
 
@@ -131,19 +131,19 @@ export class MemoryNetwork {
     return this.#archive;
   }
 
-  /** Manual only: what may arrive, by the index that `deliver` takes. */
+  /** In manual mode, the deliverable packets, indexed as for `deliver`. */
   get pending(): readonly Packet[] {
     return this.#ready.map((lane) => must(lane.head, 'packet that may arrive'));
   }
 
-  /** Manual only: lets one packet arrive; the order within a stream stays. False where there is none. */
+  /** In manual mode, delivers one packet, preserving stream order. Returns false if there is none. */
   deliver(index: number = 0): boolean {
     const [lane] = this.#ready.splice(index, 1);
     lane?.arrive();
     return lane !== undefined;
   }
 
-  /** One direction of a link carries nothing any more; what is on it waits. */
+  /** Cuts one direction of a link. In-flight packets are held. */
   cut(from: string, to: string): void {
     this.#cuts.add(linkOf(from, to));
     this.#options.clock.setTimer(this.#options.halfOpenMs ?? 6_000, () => {
@@ -154,7 +154,7 @@ export class MemoryNetwork {
   heal(from: string, to: string): void {
     if (!this.#cuts.delete(linkOf(from, to))) return;
     for (const passage of this.#passages) {
-      // The end that was left behind is answered by a reset now.
+      // The surviving end of a half-open stream now gets a reset.
       if (isBetween(passage, from, to) && hasDeadEnd(passage)) this.#break(passage, 'connection reset');
     }
     for (const lane of this.#lanes) if (lane.from === from && lane.to === to) lane.release();
@@ -169,15 +169,15 @@ export class MemoryNetwork {
     for (const passage of this.#passages) if (isBetween(passage, a, b)) this.#break(passage, reason);
   }
 
-  /** The process on a host is gone; the others hear of it where a reset reaches them. */
+  /** Kills the process on a host. Peers get a reset unless their link is cut. */
   crash(host: string): void {
     const station = this.#stations.get(host);
     if (station !== undefined) this.leave(station);
   }
 
   /**
-   * A batch from the archive arrives once more: on the stream that is open now (`later`), or on its own (`open`).
-   * False where its addressee is not there, or has no such stream.
+   * Redelivers an archived batch on the current stream (`later`) or on a new one (`open`). Returns false if the
+   * recipient or the stream does not exist.
    */
   replay(packet: Packet, how: 'open' | 'later'): boolean {
     const taker = this.#stations.get(packet.to);
@@ -195,7 +195,7 @@ export class MemoryNetwork {
     return false;
   }
 
-  // What follows is for the wires.
+  // The methods below are for the in-memory transport.
 
   /** @param port 0: any free one. */
   join(host: string, port: number, acceptor: WireAcceptor): Station {
@@ -216,7 +216,7 @@ export class MemoryNetwork {
     }
   }
 
-  /** Who answers where `from` dials host:port. */
+  /** Resolves a host:port dialed by `from`. */
   dial(from: string, address: string): { readonly host: string; readonly port: number } {
     const colon = address.lastIndexOf(':');
     const host = address.slice(0, colon);
@@ -238,7 +238,7 @@ export class MemoryNetwork {
     this.#passages.add(passage);
   }
 
-  /** The passage is over; what is still on its lanes arrives. */
+  /** Unregisters a finished stream. Its in-flight packets still arrive. */
   exit(passage: Passage, lanes: readonly Lane[]): void {
     this.#passages.delete(passage);
     for (const lane of lanes) this.#lanes.delete(lane);
@@ -261,7 +261,7 @@ export class MemoryNetwork {
     else this.#options.clock.setTimer(delayMs, () => lane.arrive());
   }
 
-  /** Nothing of a lane is of interest any more. */
+  /** Removes a lane and discards its packets. */
   abandon(lane: Lane): void {
     this.forget(lane);
     this.#lanes.delete(lane);

@@ -39,7 +39,7 @@ export class MemorySnapshot implements OutgoingSnapshot {
   async write(chunk: Uint8Array): Promise<void> {
     this.#there.post('chunk', chunk, () => this.#chunks.push(chunk));
     this.#credits -= 1;
-    // The failure first: where it has happened it wins.
+    // `failed` comes first, so that an earlier failure wins the race.
     if (this.#credits > 0) return Promise.race([this.failed, Promise.resolve()]);
     await Promise.race([new Promise<void>((resolve) => (this.#onCredit = resolve)), this.failed]);
   }
@@ -93,7 +93,7 @@ export class MemorySnapshot implements OutgoingSnapshot {
   }
 }
 
-/** What has arrived and is not taken yet; iterated once. */
+/** A queue of received chunks. It can be iterated only once. */
 class ChunkQueue implements AsyncIterable<Uint8Array>, AsyncIterator<Uint8Array> {
   onTaken: () => void = () => {};
   readonly #waiting: Uint8Array[] = [];

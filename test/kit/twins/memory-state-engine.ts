@@ -38,7 +38,7 @@ export class MemoryStateEngine implements StateEngine {
   }
 
   async create(path: string): Promise<UnsealedState> {
-    // A medium may be left of a directory that a crash took away.
+    // Check the disk, not #media: a medium may outlive a directory lost in a crash.
     assert(!(await this.#disk.exists(path)), () => `a new state at ${path}, where there is one`);
     await this.#disk.makeDirectory(path);
     const medium = new MemoryStateMedium(path, this.#crashable);
@@ -62,10 +62,10 @@ export class MemoryStateEngine implements StateEngine {
   }
 
   /**
-   * The engine as the next process finds it, on the disk that MemoryDisk.kill or crash gave; this one must not be used
-   * any more.
+   * Returns the engine for the next process, on the disk from MemoryDisk.kill or crash. Do not use this engine
+   * afterwards.
    *
-   * @param random Given: the power was lost, which takes what was not durable. Otherwise only the process ended.
+   * @param random If given, simulates a power loss, which may lose non-durable writes. Otherwise nothing is lost.
    */
   restarted(disk: Disk, random?: Random): MemoryStateEngine {
     const next = new MemoryStateEngine({ disk, clock: this.#clock, crashable: this.#crashable });

@@ -29,9 +29,9 @@ type Pairs = Map<string, StoredPair>;
  */
 export class MemoryStateMedium {
   readonly #file: string;
-  /** As a process that runs reads it. Keyed by the key's bytes as latin1 text, which keeps them apart. */
+  /** The contents visible to a running process. Keys are decoded as latin1, which is lossless. */
   #pairs: Pairs = new Map();
-  /** With crashes only: what would certainly be found after one, and what was written since, oldest first. */
+  /** If true, #settled holds the durable contents, and #unsettled the later batches, oldest first. */
   readonly #crashable: boolean;
   #settled: Pairs = new Map();
   #unsettled: Batch[] = [];
@@ -50,7 +50,7 @@ export class MemoryStateMedium {
     return this.#pairs.get(asId(key))?.sealed;
   }
 
-  /** All pairs from `least` on in byte order of keys; a list of its own, so later writes do not show in it. */
+  /** Returns a snapshot of the pairs from key `least` onwards, in byte order. */
   sorted(least: Buffer): StoredPair[] {
     const pairs = [...this.#pairs.values()].filter((pair) => Buffer.compare(pair.key, least) >= 0);
     return pairs.sort((one, other) => Buffer.compare(one.key, other.key));
@@ -71,20 +71,20 @@ export class MemoryStateMedium {
     if (fault === 'sync') throw new StorageError('io', this.#file, 'could not sync a batch');
   }
 
-  /** The directory is synced: a crash takes no synced batch that was written up to here. */
+  /** Syncs the directory, which makes all synced batches so far durable. */
   syncNames(): void {
     for (const batch of this.#unsettled) batch.certain ||= batch.synced;
-    // Only from the front: an older batch that may yet be lost must not be put over a newer one.
+    // Settle in order, so that an older, uncertain batch cannot later overwrite a newer one.
     while (this.#unsettled[0]?.certain === true) apply(this.#settled, this.#unsettled.shift()?.writes ?? []);
   }
 
-  /** Every file and the directory are synced: a crash takes nothing of what was written up to here. */
+  /** Syncs all files and the directory, which makes all writes so far durable. */
   syncAll(): void {
     for (const batch of this.#unsettled) batch.certain = true;
     this.syncNames();
   }
 
-  /** What a process that opens it finds; throws where the files that LevelDB needs are gone. */
+  /** Simulates reopening the store. Throws if files that LevelDB needs are missing. */
   reopen(): void {
     if (!this.#intact) throw new StorageError('damaged', this.#file, 'has no file CURRENT');
     if (this.#foundAtOpen === undefined) return;

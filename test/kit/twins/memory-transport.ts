@@ -141,7 +141,7 @@ class MemoryMessages implements OutgoingMessages {
   readonly #there: Lane;
   readonly #back: Lane;
   #incoming: IncomingEvents | undefined;
-  /** The dialing end is over, or wants to hear nothing any more. */
+  /** The dialing end has closed or cancelled, and gets no more events. */
   #silent = false;
 
   constructor(network: MemoryNetwork, dialer: Station, address: string, events: OutgoingEvents) {
@@ -158,7 +158,7 @@ class MemoryMessages implements OutgoingMessages {
 
   write(batch: Uint8Array, written: () => void): void {
     this.#there.post('batch', batch, () => {
-      // It left this end's memory; that the other end is gone is told apart from it.
+      // The write is complete for the sender. A dead receiver is reported separately.
       if (!this.#silent) written();
       this.inject(batch);
     });

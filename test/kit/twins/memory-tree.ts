@@ -1,6 +1,6 @@
 import { assert } from '../../../src/base/assert.ts';
 
-/** What a crash may lose is decided page by page: this many bytes are written whole or not at all. */
+/** The unit of atomic writes: a crash keeps or loses each page as a whole. */
 export const memoryPageBytes = 4_096;
 
 /** Decides what survives a power loss. Called for each unsynced page and directory change; true keeps it. */
@@ -9,7 +9,7 @@ export interface CrashChoice {
   change(directory: string, description: string): boolean;
 }
 
-/** What the medium holds of a file. */
+/** The durable content of a file. */
 export interface SyncedFile {
   readonly sizeBytes: number;
   /** The content of a page, which nobody may change; undefined where it is all zero. */
@@ -17,8 +17,8 @@ export interface SyncedFile {
 }
 
 /**
- * Content of one file as the processes see it and as the medium holds it. Pages are kept only where they are not all
- * zero, and are never changed in place, so that both views and copies may share them.
+ * A file's cached and durable content. Pages are sparse (missing means all zero) and immutable, so both views and all
+ * copies can share them.
  */
 export class MemoryInode {
   sizeBytes = 0;
@@ -40,7 +40,7 @@ export class MemoryInode {
     return bytes;
   }
 
-  /** Changes what processes see; the medium follows with `sync`, or in part with a crash. */
+  /** Writes to the cache. `sync` makes the data durable; a crash may keep part of it. */
   write(offset: number, bytes: Uint8Array): void {
     this.sizeBytes = Math.max(this.sizeBytes, offset + bytes.byteLength);
     for (const page of put(this.#seen, offset, bytes)) this.#dirty.add(page);
@@ -127,7 +127,7 @@ function put(view: Map<number, Buffer>, offset: number, bytes: Uint8Array): read
 
 export type MemoryNode = MemoryInode | MemoryDirectory;
 
-/** One change of a directory: names and what they lead to from now on (undefined: nothing). All of it or nothing. */
+/** An atomic directory change. Maps names to their new nodes, or to undefined for removal. */
 interface DirectoryChange {
   readonly description: string;
   readonly names: ReadonlyMap<string, MemoryNode | undefined>;

@@ -16,7 +16,7 @@ class Holdings {
 
   end(): void {
     this.isOver = true;
-    // Sockets first: members must see what they see of a process that was killed, not calls that were cancelled.
+    // Destroy the sockets first, so that members see a killed process rather than cancelled calls.
     for (const socket of this.sockets) socket.destroy();
     for (const call of this.calls) call.cancel();
     this.calls.clear();
@@ -151,7 +151,7 @@ class GrpcChannel implements RawChannel {
     this.#client.close();
   }
 
-  /** What is not read waits at the member, once the window of the stream is full. */
+  /** Pauses reading. Once the flow-control window is full, data queues at the member. */
   #rest(stream: { pause(): unknown; resume(): unknown }, ms: number): void {
     if (ms <= 0) return;
     stream.pause();
@@ -175,7 +175,7 @@ class Inbox {
       return;
     }
     this.#held.push(work);
-    // A timer of a process that stands still runs when it goes on, before its sockets are read.
+    // When a paused process resumes, its timers run before its sockets are read.
     if (this.#held.length === 1) this.#clock.setTimer(1, () => this.#empty());
   }
 

@@ -43,7 +43,7 @@ async function beginAll(context: FaultContext): Promise<Injected> {
     evidence: async () => {
       const seen: string[] = [];
       for (const injected of begun) seen.push(await injected.evidence());
-      // One may leave no trace because of another: a member that is down syncs nothing slowly.
+      // One fault can mask another: a killed member has no slow syncs.
       const told = seen.filter((text) => text !== '');
       return told.length < 2 ? '' : told.join('; ');
     },

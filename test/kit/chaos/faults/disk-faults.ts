@@ -49,7 +49,7 @@ async function swapped(
       await place.end(id, 'SIGKILL');
       await shell(context, id, `rm -rf ${data} && mv ${data}.aside ${data}`);
       await place.start(id);
-      // The copy may have come to the number of this very start: the next one has a number of its own.
+      // The copy may have used the same boot number as this start, so restart again to get a unique one.
       await context.sleep(1_000);
       await place.end(id, 'SIGTERM');
       await place.start(id);
@@ -63,7 +63,7 @@ async function fill(context: FaultContext, ids: readonly string[]): Promise<Inje
   const said = 'the disk is nearly full';
   const before = await whoSays(context, said);
   const ballastOf = (id: string): string => `${place.dataPathOf(id)}.ballast`;
-  // Writing ends where the disk does. The member then gives up its reserve, and others take that, too.
+  // dd stops when the disk is full. The member then frees its reserve, so repeat to fill that too.
   const write = (id: string): string => `dd if=/dev/zero bs=64k oflag=append conv=notrunc of=${ballastOf(id)}`;
   const again = (id: string): string => `for i in $(seq 20); do ${write(id)} 2>/dev/null; sleep 0.1; done; true`;
   await Promise.all(ids.map((id) => shell(context, id, again(id))));

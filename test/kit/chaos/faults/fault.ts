@@ -8,7 +8,7 @@ export interface FaultView {
   leader(timeoutMs: number): Promise<string>;
   /** Returns undefined if the member does not respond. */
   statusOf(id: string, timeoutMs?: number): Promise<object | undefined>;
-  /** Resolves once all of these follow one leader, and none is far behind. @throws WaitTimeoutError */
+  /** Waits until the members follow one leader and have caught up. @throws WaitTimeoutError */
   whole(ids: readonly string[], timeoutMs: number): Promise<void>;
 }
 
@@ -42,7 +42,7 @@ export interface Fault {
   /** A human-readable description. */
   readonly about: string;
   readonly needs?: Capability;
-  /** Clusters with fewer members cannot have it. Default: 3. */
+  /** The minimum cluster size. Default: 3. */
   readonly membersMin?: number;
   /** A majority stays connected and reachable, so writes must continue during a long fault. */
   readonly keepsMajority?: true;
@@ -65,7 +65,7 @@ export function pickSome<T>(random: Random, name: string, items: readonly T[], c
   return left;
 }
 
-/** How many members a majority can do without. */
+/** The number of members that can fail without losing quorum. */
 export function minorityOf(ids: readonly string[]): number {
   return Math.floor((ids.length - 1) / 2);
 }

@@ -8,7 +8,7 @@ interface Cut {
   readonly share: number;
 }
 
-/** A chain of its own, so that taking everything back is one step that cannot miss a rule. */
+/** A dedicated iptables chain, so that cleanup removes all rules in one step. */
 const chain = 'ROLLCALL-CHAOS';
 
 /** Clients reach all members all the time: only what members send each other is dropped. */
@@ -57,7 +57,7 @@ async function cut(
 
 const removal = `iptables -w -D INPUT -j ${chain}; iptables -w -F ${chain}; iptables -w -X ${chain}; true`;
 
-/** The first column of the rules, behind two lines of headings. */
+/** Sums the packet counters in the first column of an iptables listing, after its two header lines. */
 function packetsIn(listing: string): number {
   const lines = listing.trim().split('\n').slice(2);
   return lines.reduce((sum, line) => sum + Number(line.trim().split(/\s+/)[0] ?? 0), 0);

@@ -13,7 +13,7 @@ const noteMs = 1_000;
 /** How long to wait for a write before cutting the power anyway. */
 const writeMsMax = 5_000;
 
-/** A member ends at its first sync that fails. */
+/** The timeout for a member to exit, which it does on its first failed sync. */
 const failureMsMax = 10_000;
 
 /** Cuts the power during a write: processes die and unsynced data is lost. */

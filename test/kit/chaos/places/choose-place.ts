@@ -24,10 +24,11 @@ export class NoSuchPlace extends Error {}
 const launcher = join(import.meta.dirname, '../../../../dist/cli/launcher.cjs');
 
 /**
- * Makes ready what is asked for.
+ * Prepares the requested environment.
  *
- * @param asked A PlaceName; 'auto': the first of them that works here.
- * @param source Directory whose Dockerfile the image is built from; default: this repository.
+ * @param asked A PlaceName, or 'auto' for the first available one.
+ *
+ * @param source The image's tag and build directory. Default: this repository.
  */
 export async function choosePlace(
   asked: string,
@@ -44,7 +45,7 @@ export async function choosePlace(
   const client = asked === 'namespaces' ? undefined : await dockerClient();
   if (client !== undefined) {
     say('containers: builds the image');
-    // The library's helper cannot be pulled everywhere; what is made here is removed here.
+    // The Ryuk cleanup image cannot be pulled everywhere, so the harness cleans up itself.
     process.env['TESTCONTAINERS_RYUK_DISABLED'] = 'true';
     const images = await buildImages(client, source?.tag, source?.directory);
     return {

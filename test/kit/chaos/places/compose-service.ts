@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { parse } from 'yaml';
 import { z } from 'zod';
 
-/** How a member runs in a container, as cluster-configs/compose.yaml has it for users. */
+/** A member's container settings, from cluster-configs/compose.yaml. */
 export interface ComposeService {
   readonly isReadOnly: boolean;
   readonly dropped: readonly string[];
@@ -23,7 +23,7 @@ const compose = z.object({ services: z.record(z.string(), service) });
 
 const file = join(import.meta.dirname, '../../../../cluster-configs/compose.yaml');
 
-/** The same for all members. */
+/** Reads the first service's settings, which all members share. */
 export function readComposeService(): ComposeService {
   const { services } = compose.parse(parse(readFileSync(file, 'utf8'), { merge: true }));
   const [first] = Object.values(services);

@@ -64,8 +64,8 @@ class PlacedContainer extends GenericContainer {
 interface Member {
   readonly endpoints: MemberEndpoints;
   /**
-   * Has the network and the volume, and never ends: addresses, packet filters and the data outlast the member, whose
-   * container shares them.
+   * A long-lived container that owns the member's network and volume, so that addresses, packet filters and data
+   * survive restarts of the member.
    */
   readonly holder: StartedTestContainer;
   readonly ip: string;
@@ -74,9 +74,9 @@ interface Member {
 }
 
 export interface ContainerImages {
-  /** With a member in it. */
+  /** The Rollcall image. */
   readonly member: string;
-  /** With iptables. */
+  /** An image with iptables. */
   readonly tools: string;
 }
 
@@ -161,7 +161,7 @@ export class ContainerPlace implements Place {
       try {
         await container.kill({ signal: by });
       } catch (error) {
-        // It has ended by itself meanwhile.
+        // 409 means that the container has already exited.
         if ((error as { readonly statusCode?: number }).statusCode !== 409) throw error;
       }
     };
@@ -203,7 +203,7 @@ export class ContainerPlace implements Place {
     mkdirSync(to, { recursive: true });
     const path = this.dataPathOf(id);
     const archive = await this.#member(id).holder.copyArchiveFromContainer(path);
-    // Through a file: tar does not read the padding behind the archive, and closes a pipe too early.
+    // Use a file: tar skips the archive's trailing padding, and would close a pipe too early.
     const file = `${to}.tar`;
     await pipeline(archive, createWriteStream(file));
     await promisify(execFile)('tar', ['-x', '-f', file, '--strip-components=1', '--no-same-owner', '-C', to]);
@@ -255,7 +255,7 @@ export class ContainerPlace implements Place {
     try {
       await this.#client.container.dockerode.getVolume(this.#volumeOf(id)).remove();
     } catch (error) {
-      // A holder that failed to start may have made none.
+      // A holder that failed to start may have no volume.
       if ((error as { readonly statusCode?: number }).statusCode !== 404) throw error;
     }
   }
@@ -286,7 +286,7 @@ export class ContainerPlace implements Place {
         peer: `0.0.0.0:${ports.peer}`,
         http: `0.0.0.0:${ports.http}`,
       },
-      // Below the volume, so that it can be emptied and put aside.
+      // Use a subdirectory of the volume, so that faults can empty or rename it.
       dataDirectory: `${dataPath}/data`,
     };
     const ip = holder.getIpAddress(this.#network.getName());
@@ -313,7 +313,7 @@ export class ContainerPlace implements Place {
     const configuration = join(this.#options.directory, `${id}.yaml`);
     const initial = this.initial.map((one) => this.#member(one).endpoints);
     writeFileSync(configuration, memberConfiguration(endpoints, initial, '16 MiB'));
-    // The member is another user.
+    // The member runs as a different user.
     chmodSync(configuration, 0o644);
     return new PlacedContainer(this.#images.member, {
       ReadonlyRootfs: isReadOnly,
@@ -340,7 +340,7 @@ export class ContainerPlace implements Place {
     const { shim } = this.#options;
     if (shim === undefined) return [];
     mkdirSync(this.#faultsOf(id), { recursive: true });
-    // The member is another user than whoever runs this, and must not be the one who makes the control file.
+    // The member runs as a different user, so the harness must create the control file first.
     chmodSync(this.#faultsOf(id), 0o777);
     new ShimControl(join(this.#faultsOf(id), 'control'));
     return [`${this.#faultsOf(id)}:${faultsPath}`, `${dirname(shim)}:/shim:ro`];
@@ -360,13 +360,13 @@ export class ContainerPlace implements Place {
   }
 }
 
-/** Removes all containers, volumes and networks that this process has made, whoever still uses them. */
+/** Removes all containers, volumes and networks created by this process, even those in use. */
 export async function removeAllContainers({ container }: ContainerRuntimeClient): Promise<void> {
   const { dockerode } = container;
   const filters = { label: [`${ownerLabel}=${process.pid}`] };
   const containers = await dockerode.listContainers({ all: true, filters });
   const removed = containers.map(({ Id }) => dockerode.getContainer(Id).remove({ force: true, v: true }));
-  // One may be gone already: its owner removes it at this very moment.
+  // Ignore failures: a container's owner may be removing it concurrently.
   await Promise.allSettled(removed);
   const { Volumes: volumes } = await dockerode.listVolumes({ filters: { name: [namePrefix] } });
   await Promise.allSettled(volumes.map(({ Name }) => dockerode.getVolume(Name).remove()));
@@ -374,7 +374,7 @@ export async function removeAllContainers({ container }: ContainerRuntimeClient)
   await Promise.allSettled(networks.map(({ Id }) => dockerode.getNetwork(Id).remove()));
 }
 
-/** The log of a container without a terminal comes in pieces, each behind a header of eight bytes. */
+/** Strips the 8-byte frame headers from the log of a container without a TTY. */
 async function withoutHeaders(logs: NodeJS.ReadableStream | Buffer): Promise<string> {
   const bytes = Buffer.isBuffer(logs) ? logs : await buffer(logs);
   const pieces: Buffer[] = [];

@@ -3,11 +3,11 @@ import { type ContainerRuntimeClient, GenericContainer, getContainerRuntimeClien
 import type { ContainerImages } from './containers.ts';
 
 const root = join(import.meta.dirname, '../../../..');
-/** What scripts/test/base-image.sh makes. */
+/** The images built by scripts/test/base-image.sh. */
 const localBase = 'rollcall-base:local';
 const localBuildBase = 'rollcall-build-base:local';
 
-/** undefined where no Docker engine answers. */
+/** Returns undefined if Docker is unavailable. */
 export async function dockerClient(): Promise<ContainerRuntimeClient | undefined> {
   try {
     return await getContainerRuntimeClient();
@@ -17,10 +17,10 @@ export async function dockerClient(): Promise<ContainerRuntimeClient | undefined
 }
 
 /**
- * Builds the image of the repository's Dockerfile, and that of the tools. The base images are those that the
- * environment names, as for cluster-configs/compose.yaml; otherwise the local ones, where they are there.
+ * Builds the member and tools images. Environment variables select the base images, as in cluster-configs/compose.yaml.
+ * Otherwise the local base images are used if they exist.
  *
- * @param context Directory with the Dockerfile of the member. Default: this repository.
+ * @param context The directory with the member's Dockerfile. Default: this repository.
  */
 export async function buildImages(
   client: ContainerRuntimeClient,
@@ -38,7 +38,7 @@ export async function buildImages(
   return images;
 }
 
-/** Removes the image of a member that buildImages has made, with the layers that no other one has. */
+/** Removes a member image created by buildImages, and its unshared layers. */
 export async function removeImage(tag: string): Promise<void> {
   const client = await dockerClient();
   if (client !== undefined) await remove(client, `rollcall:${tag}`, { keepLayers: false });
@@ -63,7 +63,7 @@ async function build(
   image: string,
   named: Readonly<Record<string, string>>,
 ): Promise<void> {
-  // What has not changed is not built again.
+  // Keep the layers as a build cache.
   await remove(client, image, { keepLayers: true });
   try {
     await GenericContainer.fromDockerfile(context).withBuildArgs(named).build(image, { deleteOnExit: false });

@@ -26,7 +26,7 @@ export interface LocalMember {
 
 const launcher = join(import.meta.dirname, '../../../../dist/cli/launcher.cjs');
 
-/** Members as processes from `dist/`. Their addresses, and whether they have a network of their own, are given. */
+/** Runs members as local processes from `dist/`. The caller supplies their addresses and any network namespaces. */
 export class LocalPlace implements Place {
   onStart: (id: string) => void = () => undefined;
   readonly name: PlaceName;

@@ -3,7 +3,7 @@ import { stringify } from 'yaml';
 /** Where one member listens and is found. */
 export interface MemberEndpoints {
   readonly id: string;
-  /** `host:port` by which other members, and clients beside them, reach it. */
+  /** The `host:port` advertised to peers and to clients in the same network. */
   readonly peer: string;
   readonly client: string;
   readonly listen: { readonly client: string; readonly peer: string; readonly http: string };
@@ -13,7 +13,7 @@ export interface MemberEndpoints {
 /** More than a run ever writes: the whole log is read at its end. */
 const logKeepBytes = '4 GiB';
 
-/** The configuration file of a member: as users write it, but that the log is kept. */
+/** Builds an ordinary member configuration, except that the whole log is retained. */
 export function memberConfiguration(
   own: MemberEndpoints,
   initial: readonly MemberEndpoints[],

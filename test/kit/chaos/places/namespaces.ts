@@ -4,7 +4,7 @@ import { LocalPlace, runProgram } from './local-place.ts';
 import { type Capability, memberNames, type PlaceOptions } from './place.ts';
 import { makeDisk, removeDisk } from './small-disks.ts';
 
-/** A network that nobody else on a machine is likely to have; each run takes another part of it. */
+/** An address range that is unlikely to be in use. Each run gets its own subnet. */
 const network = '10.213';
 let made = 0;
 
@@ -41,7 +41,7 @@ export async function makeNamespaces(options: PlaceOptions): Promise<LocalPlace>
     await demand('ip', 'link', 'add', bridge, 'type', 'bridge');
     await demand('ip', 'address', 'add', `${subnet}.1/24`, 'dev', bridge);
     await demand('ip', 'link', 'set', bridge, 'up');
-    // Where Docker runs too, its rules drop what it does not know, also within a bridge.
+    // Docker's firewall rules, if present, drop unknown traffic even within a bridge.
     for (const rule of forwarding(bridge)) await demand('iptables', '-w', '-I', ...rule);
     for (const [at, name] of names.entries()) await connect(name, `${bridge}-${at}`, bridge, `${subnet}.${at + 10}`);
     for (const id of ids) {

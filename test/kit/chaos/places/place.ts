@@ -32,13 +32,13 @@ export interface Place {
   /** Called before each start of a member. Set by the run's recorder. */
   onStart: (id: string) => void;
 
-  /** `host:port` by which clients on this machine reach it. */
+  /** The member's client `host:port`, as seen from the host. */
   clientAddressOf(id: string): string;
-  /** `host:port` of its metrics, for this machine. */
+  /** The member's metrics `host:port`, as seen from the host. */
   httpAddressOf(id: string): string;
   /** `host:port` by which the other members reach it. */
   peerAddressOf(id: string): string;
-  /** For packet filters: the address that its packets to other members carry. */
+  /** The source IP of the member's peer traffic, for packet filters. */
   ipOf(id: string): string;
 
   /** Starts a member, which may exit at any time. */
@@ -49,7 +49,7 @@ export interface Place {
   resume(id: string): Promise<void>;
   isRunning(id: string): Promise<boolean>;
 
-  /** Runs a program beside the member, as root where that is so, in its network and with its files. */
+  /** Runs a program in the member's network and file system, as root if the environment has root. */
   run(id: string, command: readonly string[]): Promise<ProgramResult>;
   /** Its data directory, as `run` sees it. */
   dataPathOf(id: string): string;
@@ -57,13 +57,13 @@ export interface Place {
   copyData(id: string, to: string): Promise<void>;
   /** Returns the member's log output across all restarts. */
   logOf(id: string): Promise<string>;
-  /** The file by which the shim of this member is told what to do; undefined without one. */
+  /** The control file of the member's shim, or undefined if there is no shim. */
   controlFileOf(id: string): string | undefined;
 
   /** Undoes a stopped member's unsynced writes, and resolves with their count. */
   undoUnsynced(id: string): Promise<number>;
 
-  /** Ends and removes everything that was made. May be called at any time, and twice. */
+  /** Stops and removes all resources. Idempotent, and safe to call at any time. */
   close(): Promise<void>;
 }
 
@@ -90,9 +90,9 @@ export function memberNames(count: number): string[] {
 const endMsMax = 20_000;
 
 /**
- * Waits for the end of a member that was told to. One that does not end in time is killed.
+ * Waits for a signalled member to exit, and kills it on timeout.
  *
- * @throws WaitTimeoutError once it is gone, where it had to be killed.
+ * @throws WaitTimeoutError after the exit, if the member had to be killed.
  */
 export async function endsInTime(id: string, gone: Promise<unknown>, kill: () => Promise<unknown>): Promise<void> {
   let isLate = false;

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runProgram } from './local-place.ts';
 
-/** Whether a disk of its own can be made for a member: as root, or in `unshare -Urm`. */
+/** Whether a tmpfs can be mounted, which needs root or `unshare -Urm`. */
 export async function canMakeDisks(): Promise<boolean> {
   if (process.platform !== 'linux') return false;
   const path = mkdtempSync(join(tmpdir(), 'rollcall-probe-'));
@@ -18,14 +18,14 @@ export async function canMakeDisks(): Promise<boolean> {
   }
 }
 
-/** A disk of this size at the path, in memory. */
+/** Mounts a tmpfs of the given size. */
 export async function makeDisk(path: string, bytes: number): Promise<void> {
   mkdirSync(path, { recursive: true });
   const { exitCode, output } = await runProgram(['mount', '-t', 'tmpfs', '-o', `size=${bytes}`, 'tmpfs', path]);
   if (exitCode !== 0) throw new Error(`no disk could be made at ${path}: ${output}`);
 }
 
-/** Nothing where there is none. */
+/** Does nothing if no disk is mounted. */
 export async function removeDisk(path: string): Promise<void> {
   await runProgram(['umount', path]);
 }

@@ -6,7 +6,7 @@ const width = 1_000;
 const height = 120;
 const labelHeight = 14;
 
-/** One page without anything from elsewhere: the verdict, how long writes stood still, and a picture of each run. */
+/** Renders a self-contained page with the overall result, the write downtime and a chart of each run. */
 export function htmlReport(summary: Summary, results: readonly RunResult[], command: string): string {
   return `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><title>Rollcall under faults</title><style>${style}</style></head><body>

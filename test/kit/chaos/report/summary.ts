@@ -21,13 +21,13 @@ export interface Summary {
   /** Time from process start until a member serves requests. */
   readonly startMs: { readonly p50: number; readonly p99: number };
   readonly kinds: readonly KindSummary[];
-  /** No violation, few enough void runs, and one that counts. */
+  /** True if there is no violation, at least one run is conclusive, and few enough are inconclusive. */
   readonly isGood: boolean;
 }
 
 export function summarize(results: readonly RunResult[], voidShareMax: number = voidShareMaxDefault): Summary {
   const voidOnes = results.filter(({ voidBecause }) => voidBecause !== '');
-  // One that was interrupted before its first fault says nothing, and is not void either.
+  // A run interrupted before its first fault counts as neither conclusive nor inconclusive.
   const counting = results.filter((result) => result.voidBecause === '' && result.faults.length > 0);
   const faults = counting.flatMap((result) => result.faults);
   const violations = results.reduce((sum, result) => sum + result.violations.length, 0);

@@ -32,7 +32,7 @@ export function story(result: RunResult): string {
   ].join('\n');
 }
 
-/** All runs for people without a browser. */
+/** Renders all runs as plain text. */
 export function textReport(summary: Summary, results: readonly RunResult[], command: string): string {
   const runs = results.map((result) => {
     const { plan, place, faults } = result;

@@ -25,14 +25,14 @@ process.once('exit', () => {
 
 export interface CampaignOptions {
   readonly seed: number;
-  /** Sizes of clusters, one after the other. */
+  /** Cluster sizes, used in rotation. */
   readonly members: readonly number[];
   readonly faults: readonly Fault[];
   readonly faultsPerRun: number;
   readonly actionsPerSecond: number;
-  /** Void runs count too. */
+  /** The maximum number of runs, including inconclusive ones. */
   readonly runsMax: number;
-  /** On the clock of performance.now(): no run begins that would end much later. */
+  /** A soft deadline, as a performance.now() time. No run starts that would end much later. */
   readonly untilMs: number;
   readonly shim: string | undefined;
   readonly makePlace: (options: PlaceOptions) => Promise<Place>;
@@ -47,7 +47,7 @@ export interface CampaignOptions {
   readonly onResult: (result: RunResult) => boolean;
 }
 
-/** Runs one after the other, each with a new cluster, up to `untilMs` or `runsMax`. At least one, unless interrupted. */
+/** Executes runs, each on a new cluster, until `untilMs` or `runsMax`. Runs at least once unless interrupted. */
 export async function runCampaign(options: CampaignOptions): Promise<readonly RunResult[]> {
   const results: RunResult[] = [];
   const deck = new FaultDeck(options.faults, options.seed);

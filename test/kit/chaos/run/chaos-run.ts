@@ -28,7 +28,7 @@ const formMsMax = 90_000;
 const recoveryMsMax = 30_000;
 /** Every call has an answer or has run out of time by then. */
 const answerMsMax = 60_000;
-/** Longer than a fault ever takes; what is left of the load at the end is called off. */
+/** More than any fault needs. The remaining load is cancelled at the end. */
 const loadMsPerFault = 150_000;
 /** The workload is generated in slices of this length, because a run may take many minutes. */
 const loadSliceMs = 10_000;
@@ -37,11 +37,11 @@ const silentMsMax = 2_000;
 /** `silentMsMax` applies only to faults that last this long, which allows for an election. */
 const heldMsMin = 4_000;
 const pollMs = 500;
-/** Sessions that had lost their members come back meanwhile. */
+/** The time allowed for disconnected sessions to reconnect. */
 const calmMsMin = 8_500;
 /** Watches count as idle after this long without events. */
 const silenceMs = 1_000;
-/** How often the members are looked at until nothing changes any more: leases end one after the other. */
+/** The limit on checks for a stable state. Several may be needed, because leases expire one by one. */
 const settleTriesMax = 10;
 /** The limit on a member's growth under load, regardless of duration. */
 const grownBytesMax = 512 * 2 ** 20;
@@ -61,7 +61,7 @@ export interface ChaosRunOptions {
   readonly onProgress: (line: string) => void;
 }
 
-/** The log up to an index, and what was told of it. */
+/** The final log index and the events recorded up to it. */
 interface Settled {
   readonly end: number;
   readonly events: readonly Recorded[];
@@ -244,7 +244,7 @@ export class ChaosRun {
       injected = await fault.begin(this.#context());
       const begunMs = this.#world.monotonicMs();
       await this.#world.sleep(injected.holdMs);
-      // It may wait for a member to notice, for long: others go on meanwhile.
+      // This may wait a long time for one member to notice the fault, while the others keep serving.
       const evidence = await injected.evidence();
       const healMs = this.#world.monotonicMs();
       const mustWrite = fault.keepsMajority === true && healMs - begunMs >= heldMsMin;
@@ -314,7 +314,7 @@ export class ChaosRun {
 
   /** Stops the load, then waits until all calls finish, the members converge and every watch catches up. */
   async #settle(workload: Workload): Promise<Settled | undefined> {
-    // Where a member has not come back its log cannot be held against the others.
+    // The log of a member that did not recover cannot be compared with the others.
     if (this.#isBroken) return undefined;
     const { initial } = this.#options.place;
     workload.mend();
@@ -327,10 +327,10 @@ export class ChaosRun {
       await this.#orViolation('watches', () => this.#allRead(workload, before?.revision ?? 0, mendedMs));
       const first = this.#record.events.length;
       workload.tellHoldings();
-      // Later ones may tell of a change behind the end: a drain that was given a time ends by itself.
+      // Copy now: later events may report changes past the final index, such as a timed drain ending.
       const events = [...this.#record.events];
       const after = await this.#orViolation('replicas', () => this.#view.equal(initial, recoveryMsMax));
-      // The log of one of them is still held against what clients were told.
+      // Even without convergence, check one member's log against the clients' responses.
       if (before === undefined || after === undefined) {
         const end = await this.#view.appliedByAll(initial);
         return end === undefined ? undefined : { end, events };
@@ -347,7 +347,7 @@ export class ChaosRun {
     }
   }
 
-  /** Resolves once every reader has got everything up to `revision`, and nothing more comes. */
+  /** Waits until every watch has reached `revision` and gone idle. */
   async #allRead(workload: Workload, revision: number, mendedMs: number): Promise<void> {
     try {
       await waitFor('every watch to be told everything', recoveryMsMax, async () => {

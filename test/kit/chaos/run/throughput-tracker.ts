@@ -2,7 +2,7 @@ import type { SimEvent } from '../../simulator/types.ts';
 
 const sliceMs = 100;
 
-/** One tenth of a second of what clients were answered. */
+/** Operation counts for one 100 ms interval. */
 export interface Slice {
   readonly atMs: number;
   begun: number;
@@ -46,7 +46,7 @@ export class ThroughputTracker {
     return this.#sum('begun', fromMs, toMs);
   }
 
-  /** The longest time that touches [fromMs, toMs] in which no write was acknowledged. */
+  /** Returns the longest gap between acknowledged writes that overlaps [fromMs, toMs]. */
   longestGap(fromMs: number, toMs: number): { readonly fromMs: number; readonly ms: number } {
     let last = this.#writesMs.findLast((ms) => ms < fromMs) ?? fromMs;
     let longest = { fromMs: last, ms: 0 };

@@ -13,21 +13,21 @@ export interface RunPlan {
   readonly actionsPerSecond: number;
 }
 
-/** One fault of a run. Times are of the run, ms. */
+/** The result of one fault. Timestamps are in ms since the start of the run. */
 export interface FaultResult {
   readonly name: string;
   readonly text: string;
   readonly beginMs: number;
   readonly healMs: number;
-  /** From the heal until all members follow one leader again, none far behind. */
+  /** The time from healing until all members follow one leader and have caught up. */
   readonly recoveryMs: number;
-  /** Longest time without an acknowledged write, from its begin until all was well again. */
+  /** The longest time without an acknowledged write between injection and recovery. */
   readonly unavailableMs: number;
   /** When that began. */
   readonly unavailableFromMs: number;
   /** Operations started during the downtime. If there were none, the downtime is meaningless. */
   readonly begunMeanwhile: number;
-  /** Operations that succeeded in a second before it. */
+  /** Successful operations per second before the fault. */
   readonly rateBefore: number;
   /** Evidence that the fault took effect, or ''. */
   readonly evidence: string;
@@ -57,6 +57,6 @@ export interface RunResult {
   readonly slices: readonly Slice[];
   /** See Judgement. */
   readonly history: readonly InstanceOperation[];
-  /** At the start of the load and at its end, of the member that grew most. */
+  /** Resource use before and after the load, for the member that grew most. */
   readonly usage: { readonly residentBytes: readonly [number, number]; readonly handles: readonly [number, number] };
 }

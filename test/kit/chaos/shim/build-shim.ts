@@ -6,9 +6,8 @@ import { join } from 'node:path';
 export const undoProgram = 'undo.mjs';
 
 /**
- * Compiles the shim into a new directory, with the program that undoes what was not synced beside it; both are gone
- * with this process. undefined where there is no C compiler with its headers, or no Linux: the faults that need it are
- * then left out.
+ * Compiles the shim into a temporary directory, next to the program that undoes unsynced writes. Both are removed on
+ * exit. Returns undefined without Linux or a C toolchain; faults that need the shim are then skipped.
  */
 export function buildShim(): string | undefined {
   if (process.platform !== 'linux') return undefined;
@@ -21,7 +20,7 @@ export function buildShim(): string | undefined {
   try {
     execFileSync('cc', ['-shared', '-fPIC', '-O2', '-Wall', '-o', library, source, '-ldl', '-lpthread']);
   } catch {
-    // Where it is there and fails, it has said why.
+    // If the compiler exists, it has already printed its error.
     return undefined;
   }
   chmodSync(library, 0o755);

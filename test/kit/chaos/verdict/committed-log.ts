@@ -6,10 +6,11 @@ import { SegmentedLog } from '../../../../src/core/storage/log/segmented-log.ts'
 import type { Applied } from '../../simulator/checkers/ledger.ts';
 
 /**
- * The committed log of a member as its directory has it, and what each entry did: applied once more, here.
+ * Reads a member's committed log and replays it to get each entry's effects.
  *
- * @param directory A copy of a data directory: opening a log writes to it.
- * @param to The last index wanted; the log must reach it.
+ * @param directory A copy of the data directory, because opening a log writes to it.
+ *
+ * @param to The last index to read. The log must contain it.
  */
 export async function readCommittedLog(directory: string, member: string, to: number): Promise<readonly Applied[]> {
   const disk = await NodeDisk.open(directory);

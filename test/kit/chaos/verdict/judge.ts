@@ -61,7 +61,7 @@ export function judge({ events, states }: RunRecord, log: readonly Applied[]): J
   const shownAtMs = firstShown(events);
   let revision = 0;
   for (const applied of log) {
-    // What changed no instance was applied at the latest when the next change was shown.
+    // An entry that changed no instance was applied no later than a client saw the next change.
     const shown = applied.revision > revision ? applied.revision : revision + 1;
     clock.nowMs = Math.max(clock.nowMs, shownAtMs(shown));
     safety.see(applied);
@@ -89,13 +89,13 @@ export function judge({ events, states }: RunRecord, log: readonly Applied[]): J
     tell(event);
   }
   const last = log.at(-1);
-  // Those who go through the changes do so now, when they know everybody who asked for one.
+  // Trigger the checkers that scan the changes, now that they have seen all requests.
   if (last !== undefined) tell(last);
   for (const observer of observers) observer.atEnd?.();
   return { violations, undecided: linearizability.undecided, history: linearizability.history() };
 }
 
-/** When a client was first shown a revision, or one above it; the end of the run for what nobody was shown. */
+/** Returns a lookup of when any client first saw a revision or a later one. Defaults to the end of the run. */
 function firstShown(events: readonly Recorded[]): (revision: number) => number {
   const steps: { readonly revision: number; readonly atMs: number }[] = [];
   for (const { atMs, event } of events) {

@@ -28,7 +28,7 @@ export function refusalOf(call: () => unknown): string {
   return '';
 }
 
-/** The field alone; '' where nothing is rejected. */
+/** Returns the name of the rejected field, or '' if the call succeeds. */
 export function fieldOf(call: () => unknown): string {
   try {
     call();

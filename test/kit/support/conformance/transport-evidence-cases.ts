@@ -17,7 +17,7 @@ function probe(bench: Bench, from: Member, to: Member): Promise<ProbeResult> {
 
 function endedCases(bench: Bench): void {
   it('reports ended streams once each time a peer dies', async () => {
-    // However slow this process is to read the two sockets.
+    // Count both socket closures as one event, even if this process reads them slowly.
     const [a, b] = await bench.pair({ limits: { sameEndMsMax: 10_000 } }, { boot: 8 });
     await bench.twin.kill(b.transport);
     await bench.twin.until('a told', () => a.ended.length > 0);

@@ -207,7 +207,7 @@ function changeCases(bench: Bench): void {
   it('ends incoming streams that do not match the now known directory id', async () => {
     const [a, b] = await knowing(bench, (one) => ({ ...peerOf(one), directoryId: '' }));
     await bench.connected(a, b);
-    // Now it is known, and it is the right one: the stream from it stays.
+    // The directory id is now known and matches, so the incoming stream stays open.
     a.peers([peerOf(b)]);
     await bench.connected(a, b);
     expect([b.unreachable, b.connected]).toEqual([[], ['a']]);

@@ -3,10 +3,10 @@ import { readText } from '../../project/project.ts';
 
 /** One code block of a page. */
 export interface Block {
-  /** As the fence names it; '' for commands. */
+  /** The code fence's language, or '' for commands. */
   readonly language: string;
   readonly text: string;
-  /** The file that the sentence before the block names last. */
+  /** The last file name in the sentence before the block. */
   readonly file: string | undefined;
 }
 

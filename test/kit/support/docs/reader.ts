@@ -15,7 +15,7 @@ const devMember = '127.0.0.1:7400';
 const localMembers = '127.0.0.1:7410,127.0.0.1:7420,127.0.0.1:7430';
 /** Commands that go on until Ctrl-C. */
 const stays = /^(?:rollcall (?:dev|serve|gateway|run|watch)\b|node \S+ 80\d\d$)/;
-/** What a member logs if other tests take the processors. */
+/** Warnings that a member logs when other tests starve it of CPU. */
 const slownessWarnings = /^\{"level":"warn",.*"msg":"(?:the event loop stood still|a slow [a-z ]+)"\}\n/gm;
 
 /** Runs a page's commands in a separate directory. Replaces the page's ports, which may be in use, with free ones. */
@@ -26,10 +26,10 @@ export class Reader {
   #programs = 0;
   #members = localMembers;
   #membersAreNew = false;
-  /** What a page puts into the environment of all that follows. */
+  /** A shell prefix that sets the page's environment variables for later commands. */
   #variables = '';
 
-  /** @param program What the command `rollcall` is. */
+  /** @param program The file that the `rollcall` command runs. */
   static async of(page: string, program: string = launcher): Promise<Reader> {
     const reader = new Reader();
     const folder = 'cluster-configs/three-members';
@@ -47,7 +47,7 @@ export class Reader {
     mkdirSync(join(reader.#directory, 'node_modules'));
     mkdirSync(join(reader.#directory, '.bin'));
     symlinkSync(program, join(reader.#directory, '.bin/rollcall'));
-    // As on a terminal: curl shows its progress if something else reads the output.
+    // Match terminal output: curl would otherwise print a progress meter when piped.
     writeFileSync(join(reader.#directory, '.curlrc'), 'silent\nshow-error\n');
     symlinkSync(root, join(reader.#directory, 'node_modules/rollcall'));
     symlinkSync(join(root, 'node_modules/@grpc'), join(reader.#directory, 'node_modules/@grpc'));
@@ -79,7 +79,7 @@ export class Reader {
     if (!stays.test(command)) await expectSuccess(running);
   }
 
-  /** Runs a program to its end. One that registers a port is found, and then asked to end. */
+  /** Runs a program to completion. If it registers a port, discovers it and then sends SIGTERM. */
   async run(program: string): Promise<void> {
     const file = `program-${(this.#programs += 1)}.mjs`;
     this.write(file, program);
@@ -109,7 +109,7 @@ export class Reader {
     return `${run.stdout}${run.stderr}`;
   }
 
-  /** Ends what still runs by Ctrl-C, the latest first: services before their members. */
+  /** Stops running commands with Ctrl-C, newest first, so that services stop before members. */
   async leave(): Promise<void> {
     for (const command of this.#commands.reverse()) await command.end();
     rmSync(this.#directory, { recursive: true, force: true });
@@ -121,7 +121,7 @@ export class Reader {
       .replace(/^rollcall (?!.*(?:[;|]|&&))/s, 'exec $&');
     const PATH = `${join(this.#directory, '.bin')}:${process.env['PATH']}`;
     const env = { ...process.env, PATH, ROLLCALL_SERVER: this.#real(this.#members), CURL_HOME: this.#directory };
-    // Pages leave out what Python's server prints, which it holds back while its output is no terminal.
+    // Keep Python's output buffered, because the pages omit what its server prints.
     const running = new TerminalCommand(this.#variables + command, this.#directory, { ...env, PYTHONUNBUFFERED: '' });
     this.#commands.push(running);
     return running;
@@ -145,7 +145,7 @@ export class Reader {
     this.#members = devMember;
   }
 
-  /** Members that were started one after the other have formed their cluster. */
+  /** Waits for newly started members to bootstrap their cluster. */
   async #membersServe(): Promise<void> {
     if (!this.#membersAreNew) return;
     await waitFor('the members to serve', 40_000, async () =>
@@ -173,7 +173,7 @@ function expectShown(output: string, shown: readonly string[]): void {
   expect(output).toMatch(patternOf(shown));
 }
 
-/** Without what differs from run to run: counters, ports, ages, free disk, versions, who leads, width of columns. */
+/** Masks output that varies between runs: counters, ports, ages, free space, versions, leader and column widths. */
 function comparable(text: string): string {
   return (
     text

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { killOnExit, waitFor } from '../../processes/process-cluster.ts';
 
-/** For one step on a machine that runs other tests as well; each takes less than a second on a quiet one. */
+/** The timeout per step on a busy machine. On an idle one, a step takes under a second. */
 const stepMs = 40_000;
 const graceMs = 15_000;
 
@@ -35,7 +35,7 @@ export class TerminalCommand {
     return this.#exitCode === undefined;
   }
 
-  /** Resolves once `holds` does, or the command has ended. */
+  /** Waits until the condition is true or the command exits. */
   async until(what: string, holds: () => boolean, timeoutMs = stepMs): Promise<void> {
     try {
       await waitFor(what, timeoutMs, async () => Promise.resolve(holds() || !this.isRunning ? true : undefined));
@@ -63,7 +63,7 @@ export class TerminalCommand {
     return this.exitCode();
   }
 
-  /** Ctrl-C, and SIGKILL for what does not heed it. */
+  /** Sends Ctrl-C, then SIGKILL after a grace period. */
   async end(): Promise<void> {
     const last = setTimeout(() => this.#signal('SIGKILL'), graceMs);
     await this.interrupt();

@@ -1,4 +1,4 @@
 import { effort } from '../../project/effort.ts';
 
-/** How many times more cases the tests of storage try. Those that sample positions reach all of them with 20. */
+/** The multiplier for storage test cases. At 20, tests that sample positions cover all of them. */
 export const scale = effort === 'long' ? 20 : 1;

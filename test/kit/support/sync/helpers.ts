@@ -15,7 +15,7 @@ export function registry(fields: object, name = 'there'): RegistryConfig {
   return config;
 }
 
-/** It is closed when the test ends. */
+/** Creates a Remote that is closed when the test ends. */
 export function remoteOf(fields: object): Remote {
   const config = registry(fields);
   const http = new RemoteHttp(config);
