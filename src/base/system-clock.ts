@@ -8,7 +8,7 @@ export class SystemClock implements Clock {
     return Date.now();
   }
 
-  /** The same on all threads of the process. */
+  /** This value is identical on all threads of the process. */
   monotonicMs(): number {
     const [seconds, nanoseconds] = process.hrtime();
     return seconds * 1_000 + nanoseconds / 1e6;

@@ -26,7 +26,7 @@ export function drainText({ expiresMs, identity, reason, timeMs }: Drain, nowMs:
   return `drained by ${identity} ${formatAge(Math.max(0, nowMs - timeMs))} ago${ends}${why}`;
 }
 
-/** What a drain covers: `web/web-1`, `version 1.4.0 of web`. */
+/** The scope of a drain: `web/web-1`, `version 1.4.0 of web`. */
 export function coveredText(service: string, selector: DrainSelector): string {
   if ('id' in selector) return `${service}/${selector.id}`;
   if ('version' in selector) return `version ${selector.version} of ${service}`;

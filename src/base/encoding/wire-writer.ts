@@ -187,7 +187,7 @@ export class WireWriter {
     return copy;
   }
 
-  /** What was written so far, without copying: valid until the next call that writes or resets. */
+  /** The bytes written so far, without copying: valid until the next call that writes or resets. */
   peek(): Uint8Array {
     assert(this.#open.length === 0, 'peek inside a sub-message');
     return new Uint8Array(this.#memory, this.#memoryOffset, this.#length);

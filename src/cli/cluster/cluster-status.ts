@@ -113,7 +113,7 @@ export function lagOf({ memberId, report, cluster }: SurveyedMember): number | u
   return peer === undefined || peer.matchIndex === 0 ? undefined : Math.max(0, committed - peer.matchIndex);
 }
 
-/** What the leader, or else any member, knows about this one. */
+/** This member as seen by the leader, or else by any member. */
 export function peerOf({ cluster, memberId }: SurveyedMember): PeerReport | undefined {
   if (cluster === undefined) return undefined;
   const { leader, reports } = cluster;

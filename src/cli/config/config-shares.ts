@@ -17,7 +17,7 @@ export async function nextOf(client: RollcallClient, namespace: string, key: str
 /** Prints a note if the changed key has an active release. */
 export async function noteRelease(client: RollcallClient, context: CliContext, key: string): Promise<void> {
   const state = await stateOf(client, context, key);
-  if (state !== undefined) context.output.message(`note: ${state}; to end that: ${abort(key)}`);
+  if (state !== undefined) context.output.message(`note: ${state}; to abort it, run: ${abort(key)}`);
 }
 
 /** @throws CliError during a release: the user may mean to abort it, but a rollback would undo the current value. */
@@ -25,7 +25,7 @@ export async function rejectDuringRelease(client: RollcallClient, context: CliCo
   const state = await stateOf(client, context, key);
   // A deleted key has no present value.
   if (state === undefined || (await isDeleted(client, context, key))) return;
-  const hint = `end that: ${abort(key)}; or choose the version to restore with --to`;
+  const hint = `abort it first: ${abort(key)}; or choose the version to restore with --to`;
   throw new CliError(exitCodes.conflict, state, hint, { reason: 'CHANGED_MEANWHILE', field: 'to' });
 }
 

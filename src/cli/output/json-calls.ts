@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { count, document, flag, list, part, text } from './json-parts.ts';
 
-// What `rollcall trace` and `map` print with `--output json`.
+// The output of `rollcall trace` and `map` with `--output json`.
 
 export const callDocuments = {
   'rollcall.trace.v1': document('rollcall.trace.v1', {

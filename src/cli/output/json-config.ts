@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { responseFields, count, document, flag, list, part, text, written } from './json-parts.ts';
 
-// What `rollcall config` prints with `--output json`.
+// The output of `rollcall config` with `--output json`.
 
 const keyVersion = part('key-version', {
   key: text('its name'),

@@ -1,6 +1,6 @@
 import { responseFields, count, document, list, part, text } from './json-parts.ts';
 
-// What `rollcall locks` prints with `--output json`.
+// The output of `rollcall locks` with `--output json`.
 
 const owner = part('lock-owner', {
   leaseId: count('its lease, with which the lock ends'),

@@ -12,7 +12,7 @@ import {
   written,
 } from './json-parts.ts';
 
-// What `rollcall route`, `secure`, `fallback` and `remote` print with `--output json`.
+// The output of `rollcall route`, `secure`, `fallback` and `remote` with `--output json`.
 
 const share = part('version-share', {
   version: text('as registered'),

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { count, document, flag, list, part, text } from './json-parts.ts';
 
-// What the commands about backups print with `--output json`.
+// The output of the backup commands with `--output json`.
 
 const counts = part('snapshot-counts', {
   instances: count('registered instances'),

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { count, document, known, list, part, text } from './json-parts.ts';
 
-// What `rollcall status` prints with `--output json`.
+// The output of `rollcall status` with `--output json`.
 
 const problem = part('problem', {
   kind: z

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { directions, holdReasons } from '../../format/sync-status.ts';
 import { count, document, flag, list, part, text } from './json-parts.ts';
 
-// What `rollcall sync`, `import` and `export` print with `--output json`.
+// The output of `rollcall sync`, `import` and `export` with `--output json`.
 
 const name = text('registry name, used to label the copies');
 const direction = z.enum(directions).describe('into Rollcall, or out of it');

@@ -1,6 +1,6 @@
 import type { ClientError } from '../../client/client-error.ts';
 
-/** What went wrong with which member, without the advice to retry: the command retries by itself. */
+/** The error and the affected member, without the advice to retry: the command retries by itself. */
 export function failureSummary({ message, address }: ClientError): string {
   const what = message.replace(/; (?:go on|try) .*$/, '');
   return address === undefined || what.includes(address) ? what : `${address}: ${what}`;

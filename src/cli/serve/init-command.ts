@@ -29,7 +29,7 @@ const examples = {
 } as const;
 
 const trustedFiles = 'members-ca.crt and clients-ca.crt to each member, and ca.crt to each client';
-/** What to do after each step of a rotation. */
+/** Instructions to follow after each step of a rotation. */
 const rotationTexts = {
   begin: [
     'Created new CAs. The old ones still sign. Next:',

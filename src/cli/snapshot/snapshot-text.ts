@@ -13,7 +13,7 @@ export async function printContent(
   else output.message(`${message}: revision ${head.revision} of cluster ${head.clusterId}`);
 }
 
-/** What `inspect` shows. */
+/** The output of `inspect`. */
 export function contentRows({ bytes, counts, head }: SnapshotContent): readonly (readonly [string, string])[] {
   return [
     ['cluster', head.clusterId],

@@ -1,6 +1,6 @@
 import type { CallOptions, Header, Instance, WholeKey, ReadOptions, RemovalCause } from '../registry-types.ts';
 
-/** What a rule allows; `admin` includes the others. */
+/** The permission that a rule grants; `admin` includes the others. */
 export type Verb = 'read' | 'register' | 'configure' | 'operate' | 'admin';
 
 /** `trial`: all requests are allowed, and members log those that they would deny. */

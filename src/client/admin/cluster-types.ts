@@ -2,7 +2,7 @@ import type { CallOptions, Consistency } from '../registry-types.ts';
 
 export type MemberRole = 'follower' | 'candidate' | 'leader' | 'forming' | 'starting' | 'unrecognised';
 
-/** What one member knows about itself and the others; fields as in cluster.proto. */
+/** One member's view of itself and the others; fields as in cluster.proto. */
 export interface MemberReport {
   readonly clusterId: string;
   readonly memberId: string;

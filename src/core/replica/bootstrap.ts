@@ -22,7 +22,7 @@ import { recover, type Recovered } from './recovery.ts';
 export class Bootstrap {
   identity: Identity | undefined;
   recovered: Recovered | undefined;
-  /** What the member waits for; '' for nothing. */
+  /** The condition that the member waits for; '' for nothing. */
   waitingFor = '';
   /** The members that may call a joining member before its log names any. */
   sponsors: readonly PeerAddress[] = [];
@@ -126,7 +126,7 @@ export class Bootstrap {
     this.#tellForm();
     const gone = join === undefined ? [clusterGone(this.#formingOptions(), own)] : [];
     const stopped = Promise.race([this.#stopAsked, ...gone]);
-    if (await this.#join(must(rejoin, 'way into the cluster again'), stopped)) return true;
+    if (await this.#join(must(rejoin, 'rejoin procedure'), stopped)) return true;
     if (this.#isOver()) return false;
     this.identity = own;
     this.#joins = false;

@@ -88,7 +88,7 @@ export class MemberReplica implements Replica {
    * @param onListening Called with the port for peers as soon as the member listens.
    */
   start(onListening: (peerPort: number) => void = () => undefined): Promise<void> {
-    assert(this.#starting === undefined, 'a member is started once');
+    assert(this.#starting === undefined, 'member started twice');
     this.#starting = this.#start(onListening);
     return this.#starting;
   }

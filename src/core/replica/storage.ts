@@ -7,7 +7,7 @@ import type { LogBase } from '../storage/log/log-types.ts';
 import type { StoredState } from '../storage/state/state-rebuild.ts';
 import type { StateDirectory } from '../storage/state/state-store.ts';
 
-/** What the log needs to know about the flushed state to check its own end. */
+/** The facts about the flushed state that the log needs to check its own end. */
 export interface FlushedState {
   /** Entries up to here were acknowledged, so a corrupt one is not just an interrupted write. */
   readonly index: number;
@@ -35,10 +35,10 @@ export interface OpenedLog {
   readonly endRepair: () => Promise<void>;
 }
 
-/** What the consensus side needs. */
+/** Dependencies of the consensus side. */
 export type ConsensusStorage = Pick<ReplicaStorage, 'create' | 'openHardState' | 'readAhead' | 'openLog'>;
 
-/** What the serving side needs. */
+/** Dependencies of the serving side. */
 export type ServingStorage = Pick<
   ReplicaStorage,
   'identity' | 'fence' | 'replaces' | 'awaitedMembers' | 'openState' | 'rebuildState' | 'space'

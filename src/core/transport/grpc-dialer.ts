@@ -158,7 +158,7 @@ export class GrpcDialer {
     return () => {
       client.close();
       connection.release();
-      assert(this.#open.delete(call), 'call that was over before');
+      assert(this.#open.delete(call), 'call already finished');
       if (this.#open.size === 0) this.#onNoneOpen?.();
     };
   }

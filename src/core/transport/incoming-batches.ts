@@ -8,7 +8,7 @@ import { type DropReason, PeerRejection, type PeerRejectionReason } from './peer
 import type { Forwarded } from './types.ts';
 import type { MemberId, Message } from '../raft/types.ts';
 
-/** What an incoming stream needs of the transport, and reports to it. */
+/** An incoming stream's interface to the transport. */
 export interface IncomingOwner {
   check(identity: PeerIdentity, stage: StreamStage): Verdict;
   /** The first batch was accepted. Returns this member's own encoded identity. */

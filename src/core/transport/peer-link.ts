@@ -8,7 +8,7 @@ import type { OutgoingMessages, PeerWire } from './peer-wire.ts';
 import type { Encoded } from './raft-message-codec.ts';
 import type { PeerRejection } from './peer-rejection.ts';
 
-/** What a link needs of its owner, and reports to it. It never calls the owner from within its own methods. */
+/** A link's interface to its owner. The link never calls the owner from within its own methods. */
 export interface LinkOwner {
   /** A batch that has only this member's current identity. */
   batchHead(): Uint8Array;

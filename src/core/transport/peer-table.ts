@@ -102,7 +102,7 @@ export class PeerTable {
   letGo(stream: IncomingBatches): void {
     const caller = stream.sender?.memberId;
     if (caller === undefined || !this.gate.isCaller(caller)) return;
-    const peer = must(this.#peers.get(caller), 'caller that has gone');
+    const peer = must(this.#peers.get(caller), 'disconnected caller');
     if (peer.incoming !== undefined && peer.incoming !== stream) return;
     this.gate.dismiss(caller);
     this.#peers.delete(caller);

@@ -5,7 +5,7 @@ import type { PeerLink } from './peer-link.ts';
 import type { OutgoingSnapshot } from './peer-wire.ts';
 import type { PeerAddress, ProbeResult } from './types.ts';
 
-/** What the transport knows of one peer, with the streams from and to it. */
+/** The transport's state for one peer, with the streams from and to it. */
 export class Peer {
   readonly link: PeerLink;
   readonly ends: StreamEnds;

@@ -103,7 +103,7 @@ export class HttpServer {
 
   /** Resolves with the port; rejects if the address is not available. */
   start(host: string, port: number): Promise<number> {
-    assert(!this.#server.listening, 'the HTTP server is started once');
+    assert(!this.#server.listening, 'HTTP server started twice');
     return new Promise((resolve, reject) => {
       this.#server.once('error', reject);
       this.#server.listen({ host, port }, () => {

@@ -26,7 +26,7 @@ export const blockingQueryLimits = {
   leaderlessMsMax: 8_000,
 };
 
-/** What must stay true while a query waits. */
+/** The condition that must hold while a query waits. */
 interface Conditions extends Pick<Subject, 'authorize'> {
   readonly needsLeader: boolean;
 }

@@ -164,7 +164,7 @@ export class GrpcServer {
    * after `graceMs`.
    */
   async drain(graceMs: number): Promise<void> {
-    assert(this.#state !== 'draining', 'drain is called once');
+    assert(this.#state !== 'draining', 'drain called twice');
     this.#state = 'draining';
     this.#health.setServing(false);
     this.#listener.close();

@@ -32,7 +32,7 @@ function same(bytes: Buffer): Buffer {
 /** V8 keeps arrays this small on its heap, and must move them out to share their memory. */
 const copiedBytesMax = 64;
 
-/** The same bytes as a Buffer, which grpc-js needs. */
+/** Returns the bytes as a Buffer, which grpc-js needs. */
 export function asBuffer(bytes: Uint8Array): Buffer {
   if (Buffer.isBuffer(bytes)) return bytes;
   if (bytes.length <= copiedBytesMax) return Buffer.from(bytes);

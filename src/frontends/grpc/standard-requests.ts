@@ -14,7 +14,7 @@ import { callStatusOf } from './status-errors.ts';
  */
 export const standardRequestBytesMax = 1_024;
 
-/** What the handler gets instead of a rejected request. */
+/** The value that the handler gets instead of a rejected request. */
 class RejectedRequest {
   readonly error: RollcallError;
 
@@ -26,7 +26,7 @@ class RejectedRequest {
 type Handler = (call: AnyCall, callback: (error: unknown) => void) => void;
 type AnyCall = ServerDuplexStream<unknown, unknown> & { readonly request: unknown };
 
-/** The same service, but malformed or long requests get INVALID_ARGUMENT and do not reach the package's handlers. */
+/** Wraps a service so that malformed or long requests get INVALID_ARGUMENT and do not reach the package's handlers. */
 export function checkedService(
   definition: ServiceDefinition,
   implementation: UntypedServiceImplementation,

@@ -22,7 +22,7 @@ export function callStatusOf(error: RollcallError): CallStatus {
   const message = shortened(error.message, grpcLimits.statusMessageUnitsMax);
   const metadata = new Metadata();
   metadata.set(detailsKey, Buffer.from(encodeRpcStatus(error, message)));
-  // The same hint for libraries that retry by a policy and ignore the details.
+  // Repeat the hint for libraries that retry by a policy and ignore the details.
   if (error.retryAfterMs !== undefined) metadata.set(pushbackKey, String(Math.ceil(error.retryAfterMs)));
   return { code, details: message, metadata };
 }

@@ -8,7 +8,7 @@ import type { XdsNode } from './node.ts';
 /** Instances that get equal shares: gRPC obeys the weights of localities, but not those of endpoints. */
 interface Locality {
   readonly zone: string;
-  /** The same with and without a route, so that a route changes only weights and no connection. */
+  /** This is identical with and without a route, so that a route changes only weights and no connection. */
   readonly subZone: string;
   readonly rank: number;
   readonly instances: Pick<Candidate, 'address' | 'port'>[];

@@ -29,7 +29,7 @@ const dateMsMax = 8.64e15;
 
 /** Where the keys of an issuer come from. */
 export interface KeySource {
-  /** The same object until the keys change. Undefined: they could not be read yet. */
+  /** Returns the same object until the keys change. Undefined: they could not be read yet. */
   readonly current: Jose.JSONWebKeySet | undefined;
   /** Reloads the keys, at most once per 30 s. Resolves once no reload is in flight; never rejects. */
   reload(): Promise<void>;

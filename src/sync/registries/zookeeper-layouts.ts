@@ -62,7 +62,7 @@ export const dubboLayout: Layout = {
   foundOf: (node) => {
     const url = new URLSearchParams(`url=${node}`).get('url') ?? '';
     const endpoint = endpointAt(url);
-    if (endpoint === undefined) return { id: node, reason: 'its name is no URL with host and port' };
+    if (endpoint === undefined) return { id: node, reason: 'its name is not a URL with host and port' };
     const metadata = Object.fromEntries(new URLSearchParams(url.includes('?') ? url.slice(url.indexOf('?')) : ''));
     const { disabled, enabled, group, version } = metadata;
     // One port may serve an interface in several groups and versions.

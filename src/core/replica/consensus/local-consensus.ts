@@ -82,7 +82,7 @@ export class LocalConsensus implements ConsensusPort {
   }
 
   attach(events: ConsensusEvents): void {
-    assert(this.#events === undefined, 'a consensus side is attached once');
+    assert(this.#events === undefined, 'consensus side attached twice');
     this.#events = events;
   }
 
@@ -224,7 +224,7 @@ export class LocalConsensus implements ConsensusPort {
   }
 
   async endRepair(): Promise<void> {
-    await must(this.#opened, 'log of a member that was repaired').endRepair();
+    await must(this.#opened, 'Raft log after repair').endRepair();
     this.#running?.consensus.endRepair();
   }
 
@@ -248,12 +248,12 @@ export class LocalConsensus implements ConsensusPort {
     changes: readonly MembershipChange[],
     options: ChangeOptions,
   ): Promise<MembershipChangeResult> {
-    const { consensus } = must(this.#running, 'core of a member that takes orders');
+    const { consensus } = must(this.#running, 'Raft core for an operation');
     return consensus.changeMembership(changes, options);
   }
 
   async transferLeadership(to: MemberId): Promise<TransferResult> {
-    return must(this.#running, 'core of a member that takes orders').consensus.transferLeadership(to);
+    return must(this.#running, 'Raft core for an operation').consensus.transferLeadership(to);
   }
 
   raiseLevel(present: number): void {
@@ -294,19 +294,19 @@ export class LocalConsensus implements ConsensusPort {
   }
 
   async offerSnapshot(message: SnapshotMessage): Promise<boolean> {
-    return must(this.#running, 'core of a member that takes snapshots').consensus.offerSnapshot(message);
+    return must(this.#running, 'Raft core for a snapshot').consensus.offerSnapshot(message);
   }
 
   async compactable(share: number, upto: number): Promise<LogBase | undefined> {
-    const { core } = must(this.#running, 'core of a member that compacts');
+    const { core } = must(this.#running, 'Raft core during compaction');
     const index = compactableIndex(core, share, upto);
     if (index === 0) return undefined;
     return { index, ...must(core.prefixAt(index), 'prefix at the compaction index') };
   }
 
   async compact(base: LogBase): Promise<void> {
-    const { log } = must(this.#opened, 'log of a member that compacts');
-    const { core, consensus } = must(this.#running, 'core of a member that compacts');
+    const { log } = must(this.#opened, 'Raft log during compaction');
+    const { core, consensus } = must(this.#running, 'Raft core during compaction');
     const membership = core.membershipAt(base.index);
     // Meanwhile a snapshot has restarted the log after this index.
     if (membership === undefined) return;

@@ -107,7 +107,7 @@ export class RemoteConsensus implements ConsensusPort {
   }
 
   attach(events: ConsensusEvents): void {
-    assert(this.#events === undefined, 'a consensus side is attached once');
+    assert(this.#events === undefined, 'consensus side attached twice');
     this.#events = events;
   }
 

@@ -68,7 +68,7 @@ export class StateRestore {
     this.#applied = state.position.index;
   }
 
-  /** What the member waits for, as in "it waits for ..."; '' if nothing is missing. */
+  /** The condition that the member waits for, as in "it waits for ..."; '' if nothing is missing. */
   get waitingFor(): string {
     if (!this.#isOpen) return '';
     if (this.#log !== 'whole') {

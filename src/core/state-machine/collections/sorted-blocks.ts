@@ -53,7 +53,7 @@ export class SortedBlocks {
   /** The item at the cursor. */
   get current(): number {
     const item = this.#blocks[this.#block]?.items[this.#at];
-    assert(item !== undefined, 'no item at this place');
+    assert(item !== undefined, 'no item at this position');
     return item;
   }
 
@@ -95,7 +95,7 @@ export class SortedBlocks {
   /** Removes the item at the cursor. */
   remove(): void {
     const block = this.#blocks[this.#block];
-    assert(block !== undefined && this.#at < block.count, 'removal of no item');
+    assert(block !== undefined && this.#at < block.count, 'removal of a missing item');
     block.items.copyWithin(this.#at, this.#at + 1, block.count);
     block.count -= 1;
     this.#size -= 1;

@@ -174,7 +174,7 @@ export class SessionTable {
 
   /** Loads the record of a lost instance. Call after loading its session. */
   loadLost(sessionId: number, name: InstanceName, bytes: Uint8Array, revisionMax: number): void {
-    assert(this.has(sessionId), () => `instance lost by no session, ${sessionId}`);
+    assert(this.has(sessionId), () => `instance lost by unknown session ${sessionId}`);
     const incarnation = decodeStrictly('lost instance', bytes, (reader) => {
       expectFormat(reader, lostFormat);
       return reader.varint();

@@ -31,7 +31,7 @@ export class WatchLimiter {
   enter(connection: string, holder: WatchHolder): void {
     let holders = this.#holders.get(connection);
     if (holders === undefined) this.#holders.set(connection, (holders = new Set()));
-    assert(!holders.has(holder), 'a stream takes room once');
+    assert(!holders.has(holder), 'stream capacity reserved twice');
     holders.add(holder);
   }
 

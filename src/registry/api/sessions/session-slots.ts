@@ -56,7 +56,7 @@ export class SessionSlots {
       return true;
     }
     // `leave` passes the slot on, so the count stays the same.
-    assert(!this.#waiting.has(owner), 'an owner waits for two turns');
+    assert(!this.#waiting.has(owner), 'owner queued twice');
     return new Promise<boolean>((settle, refuse) => this.#waiting.set(owner, { settle, refuse }));
   }
 
@@ -78,7 +78,7 @@ export class SessionSlots {
   }
 
   leave(): void {
-    assert(this.#inFlight > 0, 'left what was not entered');
+    assert(this.#inFlight > 0, 'leave without a matching enter');
     for (const [owner, next] of this.#waiting) {
       this.#waiting.delete(owner);
       next.settle(true);
