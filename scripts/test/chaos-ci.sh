@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Real members under real faults where nothing is there yet: installs and starts a Docker engine, makes the base images,
+# Runs the chaos tests on a fresh machine: installs and starts a Docker engine, makes the base images,
 # runs `npm run chaos` with the arguments given, and stops the engine again. As root on Debian.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -16,7 +16,7 @@ stop() {
   rm -f "$log"
 }
 trap stop EXIT
-# One that runs already is left alone.
+# Reuse a Docker engine that is already running.
 if ! docker info >/dev/null 2>&1; then
   dockerd >"$log" 2>&1 </dev/null &
   engine=$!

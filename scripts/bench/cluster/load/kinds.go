@@ -26,7 +26,7 @@ var kinds = map[string]func(job, store) int{
 
 const (
 	smallService = "small"
-	// A transaction of etcd takes 128 at most.
+	// An etcd transaction allows at most 128 operations.
 	instancesPerWrite = 100
 	// Rollcall confirms renewals with its next heartbeat. With few leases, the row would only count heartbeats.
 	leasesPerStream = 60
@@ -110,7 +110,7 @@ func changes(j job, s store) int {
 	})
 }
 
-// renewals keeps one renewal under way for each lease. A message names one lease, since etcd takes no more.
+// renewals keeps one renewal in flight per lease. Each message names one lease, which is all that etcd allows.
 func renewals(j job, s store) int {
 	return j.repeatInLanes(func(c connection) func() {
 		var leases [leasesPerStream]uint64

@@ -7,7 +7,7 @@ const ttlSeconds = 3600
 
 const namespace = "bench"
 
-// store does each job in the way that the clients of a registry do it. A wrong answer ends the program.
+// store performs each operation as a typical registry client would. A wrong response is fatal.
 type store interface {
 	// register stores an instance with a time to live of its own.
 	register(c connection, one instance)
@@ -38,7 +38,7 @@ const (
 	specVersion = 5
 )
 
-// instanceOf makes an instance as real ones are: two endpoints, tags, metadata and a zone.
+// instanceOf builds a realistic instance: two endpoints, tags, metadata and a zone.
 func instanceOf(service, id string, n int) instance {
 	address := fmt.Sprintf("10.%d.%d.%d", n>>16&255, n>>8&255, n&255)
 	spec := make(message, 0, 320).text(1, namespace).text(2, service).text(specID, id).

@@ -1,5 +1,5 @@
 /*
- * Stands between a member and the calls of its system (LD_PRELOAD), and does what a test asks for:
+ * Intercepts a member's system calls (LD_PRELOAD) to inject faults:
  *
  * - Power loss. Every write to a file of the data directory that is not yet durable is noted with what it replaces. A
  *   sync of the file drops its notes. After a SIGKILL the notes that are left are what a machine without power would have
@@ -38,13 +38,13 @@ struct control {
   _Atomic int64_t syncs_delayed; /* counted here */
   _Atomic int64_t clocks_moved;
   _Atomic int64_t writes_noted;
-  _Atomic int64_t writes_held; /* now: those that are to be durable when they return */
-  _Atomic int64_t dies_writing; /* read here: the power goes in the midst of the next such write */
+  _Atomic int64_t writes_held; /* durable writes now in flight */
+  _Atomic int64_t dies_writing; /* read here: cut the power during the next durable write */
   _Atomic int64_t syncs_fail;   /* read here */
   _Atomic int64_t syncs_failed; /* counted here */
 };
 
-/* Before each piece of a note: what was at this offset, and how long the file was. */
+/* Header of an undo record, which saves the old bytes at an offset and the old file size. */
 struct note {
   int64_t offset;
   int64_t length;
@@ -120,7 +120,7 @@ static void path_of_note(int fd, char *path, size_t size) {
   snprintf(path, size, "%s/%llu.note", directory, (unsigned long long)stat.st_ino);
 }
 
-/* What [offset, offset + length) holds now, appended to the notes of the file. The lock is held. */
+/* Appends the current bytes of [offset, offset + length) to the file's undo log. The caller holds the lock. */
 static void note(int fd, off_t offset, size_t length) {
   struct stat stat;
   char path[600];
@@ -152,13 +152,13 @@ static int fails(void) {
   return 1;
 }
 
-/* 1 where the write is held back until it is durable: after_write takes it. -1: it fails. */
+/* Returns 1 if the write is held until it is durable, or -1 if it must fail. Pass the result to after_write. */
 static int before_write(int fd, off_t offset, size_t length) {
   enum kind kind = kind_of(fd);
   if (kind == DURABLE_WHEN_WRITTEN) {
     control->writes_held++;
     wait_for_disk();
-    /* Not by a signal: the first process of a container is spared those that it sends itself. */
+    /* Exit directly: PID 1 in a container ignores signals that it sends to itself. */
     if (control->dies_writing) _exit(137);
     if (!fails()) return 1;
     control->writes_held--;
@@ -225,7 +225,7 @@ int ftruncate(int fd, off_t length) {
 
 int ftruncate64(int fd, off_t length) { return ftruncate(fd, length); }
 
-/* What was noted before a sync is durable once it has returned; what is written meanwhile is taken for durable too. */
+/* Earlier writes are durable once the sync returns. Concurrent writes are treated as durable too. */
 static int synced(int fd, int (*sync)(int)) {
   enum kind kind = kind_of(fd);
   if (kind != OTHER) wait_for_disk();

@@ -1,6 +1,6 @@
-// Takes back what a machine without power would have lost: `node undo.mjs DATA FAULTS`. Each file in FAULTS named after
-// an inode holds notes of writes that were never synced (test/kit/chaos/shim/shim.c); the newest is taken back first. Prints
-// how many there were.
+// Simulates a power loss: `node undo.mjs DATA FAULTS`. Each file in FAULTS named after an inode is an undo log of
+// unsynced writes (see test/kit/chaos/shim/shim.c).
+// Reverts the writes, newest first, and prints their count.
 import { closeSync, ftruncateSync, openSync, readdirSync, readFileSync, statSync, unlinkSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 

@@ -1,4 +1,4 @@
-# What stands beside each member in a test and drops packets: the base image of the members with iptables.
+# A sidecar that drops packets in tests: the members' base image plus iptables.
 ARG BASE=node:22-bookworm-slim
 FROM ${BASE}
 RUN command -v iptables || (apt-get update && apt-get install -y --no-install-recommends iptables)
