@@ -90,9 +90,9 @@ describe('the command line and a real member', () => {
   it('keeps an instance alive beyond its TTL and deregisters it on exit, as a watch confirms', async () => {
     const watch = startCli('watch', 'web');
     await until(() => watch.stdout().includes('there at revision'), 'the snapshot');
-    const keeper = startCli(...web, 'kept', '--ttl', '3s', '--keep-alive');
+    const keeper = startCli(...web, 'kept', '--ttl', '6s', '--keep-alive');
     await until(() => watch.stdout().includes('+ web/kept'), 'it is registered', 50_000);
-    await new Promise((resolve) => setTimeout(resolve, 3_500));
+    await new Promise((resolve) => setTimeout(resolve, 6_500));
     keeper.interrupt();
     expect(await keeper.exitCode).toBe(exitCodes.ok);
     await until(() => watch.stdout().includes('- web/kept  deregistered'), 'it is deregistered');

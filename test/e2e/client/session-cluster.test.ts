@@ -17,6 +17,8 @@ import { until } from '../../kit/doubles/fake-member.ts';
 
 /** Several members start at once, and the machine may have other work. */
 const startedWithinMs = 60_000;
+/** For sessions that must expire. Members run on real time, so it leaves room for a renewal that is seconds late. */
+const shortTtlMs = 6_000;
 
 let directory: string;
 let cluster: ProcessCluster;
@@ -301,10 +303,10 @@ describe('a session with real members', () => {
   it('deregisters after the TTL, not when a stream or connection breaks', async () => {
     const service = 'broken';
     const relay = await Relay.to(must(cluster.clientAddresses[1], 'address'));
-    const cutOff = open(client({ servers: relay.address }), { ttlMs: 3_000, restore: false });
-    const abandoned = open(client(), { ttlMs: 3_000 });
+    const cutOff = open(client({ servers: relay.address }), { ttlMs: shortTtlMs, restore: false });
+    const abandoned = open(client(), { ttlMs: shortTtlMs });
     const closing = client();
-    const closed = open(closing, { ttlMs: 3_000 });
+    const closed = open(closing, { ttlMs: shortTtlMs });
     await cutOff.session.register(instanceOf(service, 'cut-off'));
     await abandoned.session.register(instanceOf(service, 'abandoned'));
     await closed.session.register(instanceOf(service, 'closed'));
@@ -326,7 +328,7 @@ describe('a session with real members', () => {
   it('restores its instances after a long partition, except those taken over by another process', async () => {
     const service = 'restored';
     const relay = await Relay.to(must(cluster.clientAddresses[2], 'address'));
-    const { session, told } = open(client({ servers: relay.address }), { ttlMs: 1_000 });
+    const { session, told } = open(client({ servers: relay.address }), { ttlMs: shortTtlMs });
     await Promise.all(['1', '2', '3'].map((id) => session.register(instanceOf(service, id))));
     const { sessionId } = session;
     const events = await Events.of(client(), service);

@@ -11,6 +11,7 @@ import type { EdgeSession } from '../../kit/doubles/edge-registry.ts';
 import { detailsOf, drainedStream, Harness, type RawClient, until } from '../../kit/doubles/grpc-harness.ts';
 import { framed, openRaw } from '../../kit/support/grpc/raw-http2.ts';
 import { holdTimers } from '../../kit/support/held-timers.ts';
+import { paceTime } from '../../kit/support/paced-time.ts';
 
 const { SessionRequest, SessionResponse } = rollcall.v1;
 const endpoints = [{ name: 'main', protocol: 'grpc', address: '127.0.0.1', port: 1 }];
@@ -112,6 +113,7 @@ describe('a Session stream', () => {
   });
 
   it('keeps the session if the client cancels, although its library half-closes first', async () => {
+    paceTime();
     harness = await Harness.start();
     const stream = harness.client().bidi('Session');
     ask(stream, { open: { ttlMs: 10_000 } });
@@ -154,6 +156,7 @@ describe('a Session stream', () => {
   });
 
   it('keeps the session if the connection breaks', async () => {
+    paceTime();
     harness = await Harness.start();
     const { session: connection, stream } = openRaw(harness.port, 'Session');
     stream.write(framed(SessionRequest.encode({ open: { ttlMs: 10_000 } }).finish()));

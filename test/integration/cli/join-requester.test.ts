@@ -9,6 +9,7 @@ import { JoinRequester } from '../../../src/cli/serve/join-requester.ts';
 import type { FakeResponse, Behaviour } from '../../kit/doubles/fake-member.ts';
 import { deadAddress, FakeMember, until, v1 } from '../../kit/doubles/fake-member.ts';
 import { cli } from '../../kit/support/cli/run-cli.ts';
+import { paceTime } from '../../kit/support/paced-time.ts';
 
 const members: FakeMember[] = [];
 const askers: JoinRequester[] = [];
@@ -65,6 +66,7 @@ describe('a join request', () => {
   });
 
   it('is retried until accepted, and each cause of delay is reported once', async () => {
+    paceTime();
     // End each call at its first rejection. A retry could hit the deadline, which would be a different error.
     const retryAfterMs = 2_000;
     let answer: FakeResponse = { reason: 'CHANGE_UNDER_WAY', retryAfterMs };
@@ -88,6 +90,7 @@ describe('a join request', () => {
   });
 
   it('reports once that an address is an HTTP port', async () => {
+    paceTime();
     let connections = 0;
     const http = createServer().on('connection', () => (connections += 1));
     http.listen(0, '127.0.0.1');
@@ -120,6 +123,7 @@ describe('a join request', () => {
   });
 
   it('fails with a hint if the server is not a member', async () => {
+    paceTime();
     const { asker } = await setUp(() => ({ reason: 'UNKNOWN_METHOD' }), { callTimeoutMs: 2_000 });
     await expect(asker.ask('d:7401')).rejects.toThrow(/; name the client addresses of members/);
   });

@@ -9,6 +9,7 @@ import { recordedMember } from '../../kit/doubles/scripted-admin.ts';
 import { deadAddress, until } from '../../kit/doubles/fake-member.ts';
 import { ClusterDouble } from '../../kit/support/cli/cluster-double.ts';
 import { Captured, cli, startCli, testIo } from '../../kit/support/cli/run-cli.ts';
+import { paceTime } from '../../kit/support/paced-time.ts';
 
 let double: ClusterDouble;
 let admin: ScriptedAdmin;
@@ -76,6 +77,7 @@ describe('cluster members', () => {
   });
 
   it('reports a member that is starting, and prints a hint if none is listening', async () => {
+    paceTime();
     admin.unreadable = new RollcallError('NOT_SERVING', 'the member is starting', { retryAfterMs: 10 });
     const starting = await cluster('members', '--timeout', '1s');
     expect([starting.exitCode, starting.stdout]).toEqual([exitCodes.unavailable, '']);
@@ -283,6 +285,7 @@ describe('cluster replace', () => {
   });
 
   it('gives up after --timeout, and at Ctrl-C', async () => {
+    paceTime();
     behind(4_999);
     const always = Array.from({ length: 100 }, () => refused('not-caught-up'));
     admin.refusals.push(...always);

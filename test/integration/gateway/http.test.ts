@@ -12,7 +12,7 @@ import { type AddressInfo, connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterEach, describe, expect, it } from 'vitest';
 import { issue, createCa } from '../../../src/cli/serve/certificate-authority.ts';
-import { RetryBudget } from '../../../src/base/balance/retries.ts';
+import { RetryBudget, retryBounds } from '../../../src/base/balance/retries.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { KnownCallers, RateLimit } from '../../../src/gateway/known-callers.ts';
@@ -20,6 +20,8 @@ import type { CallReport } from '../../../src/gateway/telemetry/call-record.ts';
 import { GatewayServer } from '../../../src/gateway/listener/gateway-server.ts';
 import { PickedService } from '../../kit/doubles/picked-service.ts';
 import { TestGateway } from '../../kit/support/gateway/gateway-harness.ts';
+import { holdTimers } from '../../kit/support/held-timers.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
 
 const clock = new SystemClock();
 const servers: Server[] = [];
@@ -212,10 +214,14 @@ describe('a call through the gateway', () => {
     const port = await serve((_, response) => {
       if (++calls === 1) response.end('ok');
     });
-    const gateway = await TestGateway.start({ ports: [port], timeoutMs: 2_000 });
+    const manual = new ManualClock();
+    const gateway = await TestGateway.start({ ports: [port], timeoutMs: 2_000, callClock: manual });
     const call = () => fetch(`http://127.0.0.1:${gateway.port}/greeter/`);
     expect(await (await call()).text()).toBe('ok');
-    expect([(await call()).status, calls]).toEqual([504, 2]);
+    const second = call();
+    await expect.poll(() => calls).toBe(2);
+    manual.advance(2_000);
+    expect([(await second).status, calls]).toEqual([504, 2]);
     gateway.stop();
   });
 
@@ -263,6 +269,7 @@ describe('the gateway rejects', () => {
 
 describe('an upgrade request', () => {
   it('is tunnelled until either side closes', async () => {
+    holdTimers(retryBounds.connectMsMax);
     const instance = createServer().on('upgrade', (request, socket) => {
       socket.write(`HTTP/1.1 101 Switching\r\nConnection: Upgrade\r\nUpgrade: echo\r\n\r\n${request.url}`);
       socket.pipe(socket);
@@ -283,6 +290,7 @@ describe('an upgrade request', () => {
   });
 
   it('receives the response of an instance that declines the upgrade', async () => {
+    holdTimers(retryBounds.connectMsMax);
     const { port } = await gatewayTo(await serve((_, response) => response.writeHead(403).end('no')));
     const headers = { connection: 'Upgrade', upgrade: 'echo' };
     const [answer] = (await once(send({ port, path: '/web/ws', headers }).end(), 'response')) as [IncomingMessage];

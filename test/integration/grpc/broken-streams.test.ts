@@ -5,6 +5,7 @@ import { rawFrame, headerList, hello, sendRaw } from '../../kit/fuzz/raw-frames.
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { wireNames } from '../../../src/frontends/grpc/client-wire.ts';
 import { failureOf, Harness, registerBytes, until } from '../../kit/doubles/grpc-harness.ts';
+import { paceTime } from '../../kit/support/paced-time.ts';
 
 let harness: Harness;
 afterEach(() => harness.stop());
@@ -62,6 +63,7 @@ describe.each(wireNames)(
   'a stream whose connection is cut within the read that opened it, with the wire %s',
   (wire) => {
     it('is ignored', async () => {
+      paceTime();
       // HTTP/2 stops reading a connection it has given up on, so only the ping detects that the client is gone.
       harness = await Harness.start({ keepaliveTimeMs: 100, keepaliveTimeoutMs: 100 }, 0, wire);
       const opened = rawFrame(types.headers, endHeaders, 1, headers('/rollcall.v1.Registry/None', 'application/grpc'));

@@ -5,6 +5,7 @@ import { rollcall } from '../../../src/gen/rollcall.js';
 import { wireNames } from '../../../src/frontends/grpc/client-wire.ts';
 import { detailsOf, drainedStream, failureOf, Harness, registerBytes, until } from '../../kit/doubles/grpc-harness.ts';
 import { framed, openRaw } from '../../kit/support/grpc/raw-http2.ts';
+import { paceTime } from '../../kit/support/paced-time.ts';
 
 const v1 = rollcall.v1;
 let harness: Harness;
@@ -72,6 +73,7 @@ describe.each(wireNames)('drain, with the wire %s', (wire) => {
   });
 
   it('lets a call finish despite short keepalive intervals', async () => {
+    paceTime();
     harness = await Harness.start({ keepaliveTimeMs: 50, keepaliveTimeoutMs: 50 }, 0, wire);
     let release: () => void = () => undefined;
     harness.registry.before = () => new Promise((resolve) => (release = resolve));

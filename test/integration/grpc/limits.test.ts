@@ -10,6 +10,7 @@ import { grpcLimits } from '../../../src/frontends/grpc/limits.ts';
 import { detailsOf, failureOf, Harness, registerBytes, until } from '../../kit/doubles/grpc-harness.ts';
 import { clientHello, frame, framesIn, headerBlock } from '../../kit/support/grpc/raw-http2.ts';
 import { holdTimers } from '../../kit/support/held-timers.ts';
+import { paceTime } from '../../kit/support/paced-time.ts';
 
 let harness: Harness;
 const sockets: Socket[] = [];
@@ -230,6 +231,7 @@ describe.each(wireNames)('connections, with the wire %s', (wire) => {
   });
 
   it('survives random bytes after the preface', async () => {
+    paceTime();
     // An unfinished frame looks like a slow client, so only the ping detects it.
     harness = await Harness.start({ keepaliveTimeMs: 100, keepaliveTimeoutMs: 100 }, 0, wire);
     const peers = await Promise.all(Array.from({ length: 20 }, () => rawSocket()));
@@ -243,6 +245,7 @@ describe.each(wireNames)('connections, with the wire %s', (wire) => {
   });
 
   it('closes a connection that does not acknowledge a ping', async () => {
+    paceTime();
     harness = await Harness.start({ keepaliveTimeMs: 50, keepaliveTimeoutMs: 50 }, 0, wire);
     const peer = await rawSocket();
     peer.socket.write(clientHello);

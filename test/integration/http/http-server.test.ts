@@ -249,7 +249,13 @@ describe('the HTTP port', () => {
     await start({ socketTimeoutMs: 100 });
     let release: (body: string) => void = () => undefined;
     text = () => new Promise((resolve) => (release = resolve));
-    const answer = ask('/metrics');
+    // Until its request is read, a connection is idle and may rightly be closed.
+    const scrape = (retries: number): Promise<Answer> =>
+      ask('/metrics').catch((error: unknown) => {
+        if (scrapes > 0 || retries === 0) throw error;
+        return scrape(retries - 1);
+      });
+    const answer = scrape(5);
     await until(() => scrapes === 1, 'the call has begun');
     const silent = await rawSocket();
     await until(() => silent.closed, 'a silent connection is cut');

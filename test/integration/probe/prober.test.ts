@@ -377,15 +377,21 @@ describe('a probe of a name', () => {
     const at = await http((_request, response) => response.end());
     const web = { kind: 'http', port: at, address: 'web.example' } as const;
     const dialled: string[] = [];
+    // Nobody answers at 10.0.0.3.
+    const silent = new Socket();
     const dial: ProberOptions['dial'] = (address) => {
       dialled.push(address);
       const code = { '10.0.0.1': 'ECONNREFUSED', '10.0.0.2': 'EHOSTUNREACH' }[address];
       if (code !== undefined) return new Socket().destroy(failing(code));
-      // Nobody answers at 10.0.0.3.
-      return address === '127.0.0.1' ? new Socket().connect(at, address) : new Socket();
+      return address === '127.0.0.1' ? new Socket().connect(at, address) : silent;
     };
     const found = names('10.0.0.1', '169.254.169.254', '10.0.0.2', '10.0.0.3', '127.0.0.1');
-    expect(await probe({ ...web, timeoutMs: 2_000 }, { ...found, dial })).toEqual(passes);
+    const result = probe({ ...web, timeoutMs: 3_600_000 }, { ...found, dial });
+    await expect.poll(() => silent.timeout).toBeGreaterThan(0);
+    // It shares the remaining time with the last address.
+    expect(silent.timeout).toBeLessThanOrEqual(1_800_000);
+    silent.emit('timeout');
+    expect(await result).toEqual(passes);
     expect(dialled).toEqual(['10.0.0.1', '10.0.0.2', '10.0.0.3', '127.0.0.1']);
     expect(await probe(web, { ...names('10.0.0.1', '10.0.0.2'), dial })).toEqual(refused);
     expect(await probe(web, { ...names('10.0.0.2', '10.0.0.1'), dial })).toEqual(refused);

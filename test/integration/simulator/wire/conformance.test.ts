@@ -2,6 +2,7 @@ import type { ServiceError } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { Rig } from '../../../kit/simulator/wire/rigs.ts';
 import { recordEvents, MemoryRig, socketRig, errorSummary } from '../../../kit/simulator/wire/rigs.ts';
+import { paceTime } from '../../../kit/support/paced-time.ts';
 
 const ask = '/probe.Probe/Ask';
 const talk = '/probe.Probe/Talk';
@@ -202,6 +203,7 @@ afterEach(async () => {
 describe('the in-memory transport behaves like real sockets', () => {
   for (const [name, scene] of Object.entries({ ...scenes, ...clientScenes })) {
     it(`${name}`, async () => {
+      paceTime();
       const [memory, sockets] = [await play(scene, new MemoryRig()), await play(scene, await socketRig())];
       expect(memory).toEqual(sockets);
       expect(memory.client.length).toBeGreaterThan(0);
@@ -223,6 +225,7 @@ describe('the in-memory transport behaves like real sockets', () => {
   });
 
   it('a paused reader blocks the writer once the window is full', async () => {
+    paceTime();
     for (const rig of [new MemoryRig(), await socketRig()]) {
       rigs.push(rig);
       const stream = rig.channel.stream(talk);
