@@ -61,7 +61,7 @@ export function survivors(record: RunRecord): { readonly show: boolean; readonly
 function isOurs(pid: number): boolean {
   if (!existsSync('/proc/self/cmdline')) return true;
   try {
-    return /launcher\.cjs|scripts\/show/.test(readFileSync(`/proc/${pid}/cmdline`, 'utf8'));
+    return /launcher\.cjs|scripts\/demo/.test(readFileSync(`/proc/${pid}/cmdline`, 'utf8'));
   } catch {
     return false;
   }
