@@ -110,6 +110,8 @@ export class LeaseRun {
       }
     };
     await Promise.all(Array.from({ length: registering }, (_, at) => lane(at)));
+    const remainder = this.#leases.length % leasesPerKeeper;
+    if (remainder > 0) this.#keeper(this.#leases.slice(-remainder));
     for (const client of clients) client.close();
   }
 
