@@ -9,12 +9,12 @@ import { positiveOption, readOptions, exitWithError, integerOption } from '../co
 
 const help = `Usage: node --import tsx scripts/test/mutants.ts [options]
 
-  --only NAME         only this planted bug; may be given several times
+  --only NAME         only this mutant; may be given several times
   --minutes-each M    how long the simulator may look for each (default 30)
-  --first-seed N      where it begins (default: the bug's seed in seeds.json, or 1)
-  --record            save the seed that finds each bug in seeds.json
-  --unrecorded        only the bugs that have no seed in seeds.json
-  --lanes N           bugs looked for at once (default 2)
+  --first-seed N      where it begins (default: its seed in seeds.json, or 1)
+  --record            save the seed that finds each mutant in seeds.json
+  --unrecorded        only the mutants that have no seed in seeds.json
+  --lanes N           concurrent searches (default 2)
   --list              names and titles, without looking for them
   --simulator JSON    the command of the simulator as a list, instead of scripts/test/simulate.ts
 `;
@@ -38,7 +38,7 @@ const say = (line: string): void => void process.stdout.write(`${line}\n`);
 const seedsFile = join(mutantsDirectory, 'seeds.json');
 const seeds = z.record(z.string(), z.int()).parse(JSON.parse(readFileSync(seedsFile, 'utf8')));
 
-/** Saves after each bug, so that an interrupted run keeps its results. */
+/** Saves after each mutant, so that an interrupted run keeps its results. */
 function record({ bug, finding }: MutantResult): void {
   if (!values.record || finding === undefined) return;
   seeds[bug.name] = Number(finding.seed);
@@ -52,7 +52,7 @@ async function main(): Promise<number> {
   }
   const all = loadMutants();
   const unknown = (values.only ?? []).filter((name) => !all.some((bug) => bug.name === name));
-  if (unknown.length > 0) exitWithError(`no planted bug is called ${unknown.join(', ')}`);
+  if (unknown.length > 0) exitWithError(`no mutant is called ${unknown.join(', ')}`);
   const bugs = all.filter(({ name }) => (values.only?.includes(name) ?? true) && !(values.unrecorded && name in seeds));
   if (values.list) {
     for (const { name, title, breaks, seenBy } of bugs)

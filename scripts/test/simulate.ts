@@ -267,7 +267,7 @@ function profileOf({ profile }: Options, seed: number): ProfileName {
 }
 
 /** Runs the mutant script as a child process that exits with this one. */
-function plantedBugs({ only, minutesEach }: Options): Promise<number> {
+function searchMutants({ only, minutesEach }: Options): Promise<number> {
   const script = join(import.meta.dirname, 'mutants.ts');
   const names = only.flatMap((name) => ['--only', name]);
   const args = [...process.execArgv, script, '--minutes-each', `${minutesEach}`, ...names];
@@ -297,14 +297,14 @@ function readOptions(): Options {
         .default('mixed'),
     )
     .option('--workers <count>', 'processes that run seeds', whole(1, 256), availableParallelism())
-    .option('--until-breach', 'end at the first breach', false)
+    .option('--until-breach', 'stop at the first violation', false)
     .option('--quiet', 'with --seed: the outcome only', false)
-    .option('--shrink', 'with --seed: leave out what the breach does not need', false)
-    .option('--situations', 'print how many seeds came into each named situation', false)
-    .option('--report <file>', 'write what the runs came to as JSON', writable)
-    .option('--regressions', 'run the seeds that have once found something, before the others', false)
+    .option('--shrink', 'with --seed: minimize the faults and actions that reproduce the violation', false)
+    .option('--situations', 'print how many seeds reached each named situation', false)
+    .option('--report <file>', 'write the results as JSON', writable)
+    .option('--regressions', 'run the regression seeds first', false)
     .addOption(
-      new Option('--mutants', 'look for each planted bug, and print which were found by what')
+      new Option('--mutants', 'search for each mutant, and print the check that detects it')
         .default(false)
         .conflicts([
           'seed',
@@ -327,9 +327,9 @@ function readOptions(): Options {
       'after',
       [
         '',
-        'A breach ends with code 1, and with the command that replays it; so do a seed that runs another way the',
-        'second time, and a situation that too few seeds came into. What is interrupted ends with 130 or 143.',
-        'Faults have the numbers of the story; actions are counted from 0, and are not its #N: those are calls.',
+        'A violation exits with 1 and prints the command that replays it. A nondeterministic seed and a situation',
+        'that too few seeds reached also exit with 1. An interrupted run exits with 130 or 143.',
+        'Faults are numbered as in the trace. Actions count from 0; #N in the trace is a call, not an action.',
         'docs/SIMULATION.md says more.',
         '',
         'Examples:',
@@ -365,6 +365,6 @@ if (process.env[workerEnvName] === '1') {
   const options = readOptions();
   // The reader may close the pipe early.
   process.stdout.on('error', () => process.exit(1));
-  if (options.mutants) process.exitCode = await plantedBugs(options);
+  if (options.mutants) process.exitCode = await searchMutants(options);
   else process.exitCode = options.seed === undefined ? await many(options) : await replay(options, options.seed);
 }

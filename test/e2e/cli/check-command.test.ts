@@ -46,7 +46,7 @@ describe('rollcall check', () => {
     const file = join(folder, 'a/member.yaml');
     expect(await checked(file)).toMatchObject({ exitCode: exitCodes.ok, files: [{ problems: [], warnings: [] }] });
     copyFileSync(join(folder, 'b/member.crt'), join(folder, 'a/member.crt'));
-    const message = expect.stringMatching(/a\/member\.crt: is that of member b; this member needs/);
+    const message = expect.stringMatching(/a\/member\.crt: belongs to member b; this member needs/);
     expect(await checked(file)).toMatchObject({ exitCode: exitCodes.usage, files: [{ problems: [{ message }] }] });
   });
 

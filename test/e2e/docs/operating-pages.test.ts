@@ -44,6 +44,7 @@ followPages(standalone, {
   'kubectl delete': needsKubernetes,
   'docker load': release,
   'docker compose': release,
+  'docker run --rm': 'a fragment, not a complete command',
   'sudo chown -R 1000:1000': release,
   'docker node update': release,
   'for name in rollcall-a': release,

@@ -1,4 +1,4 @@
-import { status } from '@grpc/grpc-js';
+import { connectivityState, status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
@@ -118,7 +118,8 @@ describe.each(wireNames)('drain, with the wire %s', (wire) => {
   it('closes the remaining connections after the grace period', async () => {
     harness = await Harness.start({}, 0, wire);
     harness.registry.before = () => new Promise(() => undefined);
-    const stuck = failureOf(harness.client().registry('Register', registerBytes('stuck')));
+    const client = harness.client();
+    const stuck = failureOf(client.registry('Register', registerBytes('stuck')));
     // A watcher that reads nothing: the status that ends its stream cannot reach it.
     const raw = openRaw(harness.port, 'Watch');
     clients.push(() => raw.session.destroy());
@@ -128,7 +129,11 @@ describe.each(wireNames)('drain, with the wire %s', (wire) => {
     await until(() => harness.registry.callers.length === 1, 'the call is there');
     const advance = freezeTime();
     const drained = harness.server.drain(3_600_000);
-    await advance(3_599_999);
+    // A close that overtakes the client's reply to GOAWAY resets the connection, which grpc-js reports as INTERNAL.
+    const channel = client.grpc.getChannel();
+    await until(() => channel.getConnectivityState(false) !== connectivityState.READY, 'the client has the GOAWAY');
+    await advance(1);
+    await advance(3_599_998);
     expect(harness.server.connections).toBe(2);
     await advance(1);
     await drained;

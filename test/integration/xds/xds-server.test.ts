@@ -185,7 +185,7 @@ it('corrupt requests cause only client errors', () => {
 
 it.each([
   ['streams', [[], []]],
-  ['resources', [['a', 'b']]],
+  ['subscriptions', [['a', 'b']]],
 ])('at the limit of %s, a light user evicts a stream of the heaviest', (what, streams) => {
   const { open } = setUp(new SmallQuotas(2));
   const [oldest] = streams.map((names) => open(names));

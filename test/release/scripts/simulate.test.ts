@@ -17,7 +17,7 @@ describe('invalid options are rejected with a one-line error', () => {
     ['simulate.ts', '--seed 7 --minutes 3', /^error: option '--seed <number>' cannot be used with option '--minutes/],
     ['simulate.ts', '--shrink', /^error: option '--shrink' says nothing without '--seed'/],
     ['simulate.ts', '--report /nowhere/report.json', /ENOENT/],
-    ['mutants.ts', '--only nobody', /^error: no planted bug is called nobody$/m],
+    ['mutants.ts', '--only nobody', /^error: no mutant is called nobody$/m],
     ['explore.ts', '--walks --steps many', /^error: --steps is "many", expected a whole number from 1 on$/m],
     ['explore.ts', '--replay nothing', /^error: nothing is neither a file nor a path that a breach has printed$/m],
     ['mutate-raft.ts', '--lots', /^error: Unknown option '--lots'/],

@@ -12,7 +12,6 @@ import type {
   CommandResult,
   InstanceCheckResult,
 } from '../../../src/core/state-machine/types.ts';
-import { golden } from '../../kit/project/golden.ts';
 import { command, nameOf, persistent, register, specBytes } from '../../kit/support/state-machine/driver.ts';
 
 export const who = { actor: 'anonymous', origin: '127.0.0.1:50000', reason: 'scaled up', requestId: 'request-1' };
