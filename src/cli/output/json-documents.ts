@@ -60,7 +60,7 @@ const change = part('change', {
   kind: z.enum(['registered', 'updated', 'removed', 'unrecognised']).describe('what happened'),
   key,
   incarnation: count('incarnation of the instance'),
-  instance: instance.nullable().describe('the instance since then; null: it was removed'),
+  instance: instance.nullable().describe('the instance after the change; null: it was removed'),
   cause,
   reason: text('as the caller gave it'),
   timeMs: count('Unix milliseconds; 0: from before the cluster recorded it'),
@@ -87,9 +87,9 @@ const peer = part('peer', {
   memberId: text('id of the member'),
   peerAddress: text('where the other members reach it'),
   clientAddress: text('where clients reach it'),
-  reachable: flag('the reporting member hears it'),
+  reachable: flag('the reporting member is in contact with it'),
   matchIndex: count('last log index known to be durable there'),
-  replicationState: text('how the leader sends it the log'),
+  replicationState: text('replication state at the leader'),
   lastContactMs: count('time since the reporting member heard it, ms'),
   kind,
 });
@@ -103,11 +103,11 @@ const member = part('member', {
     .int()
     .min(0)
     .nullable()
-    .describe('committed entries missing in its state, or in its log if it is silent; null: not known'),
+    .describe('committed entries missing in its state, or in its log if it does not respond; null: unknown'),
   clusterId: text('empty during bootstrap').optional(),
   directoryId: text('id of its data directory').optional(),
   boot: count('incremented at each start').optional(),
-  role: memberRole.describe('in its own view').optional(),
+  role: memberRole.describe('as the member reports it').optional(),
   leaderId: text('leader that it follows; empty: none').optional(),
   term: count('its term').optional(),
   commitIndex: count('last log index known to be committed').optional(),
@@ -148,7 +148,7 @@ const perSecond = (what: string) => z.number().min(0).nullable().describe(what);
 const topMember = part('top-member', {
   address: text('address that was asked; empty: not known'),
   memberId: z.string().nullable().describe('id of the member; null: not known'),
-  role: memberRole.nullable().describe('in its own view; null: no answer'),
+  role: memberRole.nullable().describe('as the member reports it; null: no answer'),
   kind,
   appliedIndex: known('last log index applied to its state'),
   appliedPerSecond: perSecond('entries applied in a second; null: it did not answer twice, or was restarted'),
@@ -228,7 +228,7 @@ export const jsonDocuments = {
     certificates: list(
       part('certificate', {
         name: text('name of the member or client'),
-        kind: z.enum(['member', 'client']).describe('whose it is'),
+        kind: z.enum(['member', 'client']).describe('the owner'),
         folder: text('where it is'),
         expires: text('when it expires, as in `2027-01-31T12:00:00.000Z`'),
         authority: z.enum(['old', 'new']).optional().describe('which CA signed it; only during a CA rotation'),
@@ -346,7 +346,7 @@ export const jsonDocuments = {
   }),
   ...statusDocuments,
   'rollcall.cluster-status.v1': document('rollcall.cluster-status.v1', {
-    leader: z.string().nullable().describe('id of the leader; null: no leader hears a majority'),
+    leader: z.string().nullable().describe('id of the leader; null: no leader is in contact with a majority'),
     term: z.int().nullable().describe('term of the leader, or null'),
     clusterIds: list(z.string(), 'more than one: the addresses belong to different clusters'),
     members: list(member, 'one for each member, and for each address that did not answer'),
@@ -418,7 +418,7 @@ export const jsonDocuments = {
     nextBeforeRevision: count('for `--before`, to see earlier changes; 0: none are retained'),
   }),
   'rollcall.top.v1': document('rollcall.top.v1', {
-    leader: z.string().nullable().describe('id of the leader; null: no leader hears a majority'),
+    leader: z.string().nullable().describe('id of the leader; null: no leader is in contact with a majority'),
     term: z.int().nullable().describe('term of the leader, or null'),
     intervalMs: count('duration of the measurement'),
     writesPerSecond: perSecond('revisions in a second; null: no member answers'),
@@ -441,7 +441,7 @@ export const jsonDocuments = {
       .describe('address of the Consul API; null: that port is in use, or `--port` is not the default'),
     dns: z.string().nullable().describe('host:port of DNS; null: its port is in use'),
     directory: text('its data'),
-    temporary: flag('the member removes the directory when it ends'),
+    temporary: flag('the member removes the directory when it exits'),
   }),
   ...configDocuments,
   ...lockDocuments,

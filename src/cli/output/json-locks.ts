@@ -3,7 +3,7 @@ import { responseFields, count, document, list, part, text } from './json-parts.
 // The output of `rollcall locks` with `--output json`.
 
 const owner = part('lock-owner', {
-  leaseId: count('its lease, with which the lock ends'),
+  leaseId: count('the lease whose end releases the lock'),
   identity: text('name of the caller that has the lock or waits for it'),
   origin: text('address from which the call came'),
   reason: text('as the caller gave it, such as host and process'),

@@ -35,7 +35,7 @@ const check = part('check', {
   tlsName: text('with `tls`: the name to ask for; absent: `host`').optional(),
   intervalMs: count('time between two checks').optional(),
   timeoutMs: count('how long one check may take').optional(),
-  rise: count('passes in a row until a failing instance works again').optional(),
+  rise: count('consecutive passes until a failing instance is healthy').optional(),
   fall: count('failures in a row until the instance is failing').optional(),
   awaitsPass: flag('the instance is `starting` until the check passes').optional(),
   removeAfterMs: count('a persistent instance that fails for this long is removed').optional(),
@@ -58,7 +58,7 @@ export const drain = part('drain', {
   reason: text('as the operator gave it; may be empty'),
   identity: text('who did it'),
   timeMs: count('when, Unix milliseconds'),
-  expiresMs: count('when it ends by itself, Unix milliseconds; 0: never'),
+  expiresMs: count('expiry time, Unix milliseconds; 0: never'),
 });
 
 const condition = part('condition', {
@@ -72,7 +72,7 @@ export const watcher = part('watcher', {
   identity: text('who it is'),
   origin: text('its address and port'),
   acknowledgedRevision: count('the last revision that it has acknowledged; 0: none'),
-  obeysRoutes: flag('it has said that it obeys routes'),
+  obeysRoutes: flag('the watcher reports that it applies routes'),
 });
 
 export const fallbackReport = part('fallback-report', {
@@ -114,7 +114,7 @@ export const instance = part('instance', {
   consul: text('fields that only the Consul API uses, as JSON').optional(),
   callable: flag('its own status is `up`, its check does not fail, and no operator has drained it'),
   condition: condition.describe('check failure and drain; absent: it has neither').optional(),
-  route: routeMark.describe('its part in the route of its service; absent: there is no route').optional(),
+  route: routeMark.describe('its share in the route of its service; absent: there is no route').optional(),
   incarnation: count('revision of its last registration'),
   createRevision: count('revision of the first registration of the id'),
   modifyRevision: count('revision of its last change'),

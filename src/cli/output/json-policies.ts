@@ -49,8 +49,8 @@ const policy = part('policy', {
 
 const version = part('version-calls', {
   version: text('as registered; may be empty'),
-  percent: z.int().nullable().describe('what the route gives it; null: the route does not name it'),
-  share: z.number().describe('the part of all calls that it gets now, 0 to 1'),
+  percent: z.int().nullable().describe('its share in the route; null: the route does not name it'),
+  share: z.number().describe('its current share of calls, 0 to 1'),
   callable: count('its instances that can be called'),
   registered: count('all its instances'),
 });
@@ -94,7 +94,7 @@ export const policyDocuments = {
     service: text('as requested'),
     policy: policy.nullable().describe('its route; null: it has none'),
     versions: list(version, 'those that the route names, and those with an instance'),
-    disobeying: list(watcher, 'watchers that have not said that they obey routes; empty without a route'),
+    disobeying: list(watcher, 'watchers that do not report that they apply routes; empty without a route'),
     ...responseFields,
   }),
   'rollcall.policy-set.v1': document('rollcall.policy-set.v1', {

@@ -29,7 +29,7 @@ const problem = part('problem', {
 });
 
 const note = part('note', {
-  kind: z.enum(['route-overdue', 'remote', 'fallback-active']).describe('what it is about'),
+  kind: z.enum(['route-overdue', 'remote', 'fallback-active']).describe('the subject'),
   message: text('human-readable text'),
   next: text('what to do about it'),
 });
@@ -39,7 +39,7 @@ export const statusDocuments = {
     verdict: z
       .enum(['well', 'impaired', 'down'])
       .describe('`impaired`: it serves and has a problem; `down`: no leader with a majority answers'),
-    leader: z.string().nullable().describe('id of the leader; null: no leader hears a majority'),
+    leader: z.string().nullable().describe('id of the leader; null: no leader is in contact with a majority'),
     term: z.int().nullable().describe('term of the leader, or null'),
     members: count('members of the cluster, as far as known'),
     answering: count('members that responded'),
