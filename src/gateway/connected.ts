@@ -1,7 +1,16 @@
 import type { ClientRequest } from 'node:http';
 import { retryBounds } from '../base/balance/retries.ts';
-import type { Clock } from '../base/clock.ts';
+import type { Clock, Timer } from '../base/clock.ts';
 import { forgive } from '../client/resolve/forgiving-socket.ts';
+
+/** Destroys `connection` after the connect timeout, unless the timer is cancelled. */
+export function setConnectTimer(clock: Clock, connection: { destroy(error: Error): unknown }): Timer {
+  let timer = clock.setTimer(retryBounds.connectMsMax, () => {
+    // After a process pause, timers run before the sockets are polled, so the connection may be established.
+    timer = clock.nextTurn(() => connection.destroy(new Error('no connection in time')));
+  });
+  return { cancel: () => timer.cancel() };
+}
 
 /** Calls `begin` once the request's socket is connected. Fails the request on a connect timeout. */
 export function whenConnected(upstream: ClientRequest, clock: Clock, begin: () => void): void {
@@ -11,8 +20,7 @@ export function whenConnected(upstream: ClientRequest, clock: Clock, begin: () =
       begin();
       return;
     }
-    const { connectMsMax } = retryBounds;
-    const timer = clock.setTimer(connectMsMax, () => upstream.destroy(new Error('no connection in time')));
+    const timer = setConnectTimer(clock, upstream);
     socket.once('connect', () => {
       timer.cancel();
       begin();

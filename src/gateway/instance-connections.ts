@@ -2,9 +2,9 @@ import { type ClientHttp2Session, type ClientHttp2Stream, connect as speakHttp2 
 import type { OutgoingHttpHeaders } from 'node:http';
 import { connect, isIP, type Socket } from 'node:net';
 import { connect as connectSecurely } from 'node:tls';
-import { retryBounds } from '../base/balance/retries.ts';
 import type { Clock } from '../base/clock.ts';
 import { formatHostPort } from '../daemon/config/config-fields.ts';
+import { setConnectTimer } from './connected.ts';
 import { http2Limits } from './listener/http2-server.ts';
 import type { RemoteHop } from './remote-gateways.ts';
 
@@ -70,7 +70,7 @@ export class InstanceConnection {
       createConnection: () => this.#socket,
       settings: { enablePush: false, initialWindowSize: http2Limits.streamWindowBytes },
     }));
-    const late = clock.setTimer(retryBounds.connectMsMax, () => session.destroy(new Error('no connection in time')));
+    const late = setConnectTimer(clock, session);
     this.ready = new Promise((resolve, reject) => {
       session.once('connect', () => {
         late.cancel();
