@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { root } from '../../kit/project/project.ts';
 
 function run(script: string, ...options: readonly string[]) {
-  const args = ['--import', 'tsx', join(root, 'scripts', script), ...options];
+  const args = ['--import', 'tsx', join(root, 'scripts/test', script), ...options];
   return spawnSync(process.execPath, args, { cwd: root, encoding: 'utf8', timeout: 60_000 });
 }
 
