@@ -82,35 +82,35 @@ describe('the aggregate status', () => {
 });
 
 describe('the delta buffer', () => {
-  const sayings = (): DeltaBuffer<number> => new DeltaBuffer<number>((a, b) => a === b);
+  const newBuffer = (): DeltaBuffer<number> => new DeltaBuffer<number>((a, b) => a === b);
 
   it('resends changes until they are acknowledged', () => {
-    const said = sayings();
-    for (const key of ['a', 'b', 'c']) said.say(key, 1);
-    expect(said.next(2).map(({ key }) => key)).toEqual(['a', 'b']);
-    expect(said.hasMore).toBe(true);
-    expect(said.next(2).map(({ key }) => key)).toEqual(['a', 'b']);
-    said.say('a', 2);
-    said.heard();
-    expect(said.next(9)).toEqual([
+    const buffer = newBuffer();
+    for (const key of ['a', 'b', 'c']) buffer.say(key, 1);
+    expect(buffer.next(2).map(({ key }) => key)).toEqual(['a', 'b']);
+    expect(buffer.hasMore).toBe(true);
+    expect(buffer.next(2).map(({ key }) => key)).toEqual(['a', 'b']);
+    buffer.say('a', 2);
+    buffer.heard();
+    expect(buffer.next(9)).toEqual([
       { key: 'c', value: 1 },
       { key: 'a', value: 2 },
     ]);
-    said.heard();
-    said.say('a', 2);
-    expect(said.next(9)).toEqual([]);
+    buffer.heard();
+    buffer.say('a', 2);
+    expect(buffer.next(9)).toEqual([]);
   });
 
   it('sends deletions, and resends everything after the peer loses its state', () => {
-    const said = sayings();
-    for (const key of ['a', 'b']) said.say(key, 1);
-    said.next(9);
-    said.heard();
-    said.say('a', undefined);
-    said.say('c', undefined);
-    expect(said.next(9)).toEqual([{ key: 'a', value: undefined }]);
-    said.startAnew();
-    expect(said.next(9)).toEqual([{ key: 'b', value: 1 }]);
+    const buffer = newBuffer();
+    for (const key of ['a', 'b']) buffer.say(key, 1);
+    buffer.next(9);
+    buffer.heard();
+    buffer.say('a', undefined);
+    buffer.say('c', undefined);
+    expect(buffer.next(9)).toEqual([{ key: 'a', value: undefined }]);
+    buffer.startAnew();
+    expect(buffer.next(9)).toEqual([{ key: 'b', value: 1 }]);
   });
 });
 

@@ -71,8 +71,8 @@ export class LeaseTime implements Observer {
     const livedMs = (nowMs - fromMs - ms) * clockRateMax + count * ticksAPauseMax * this.#pauses.tickMs;
     if (livedMs >= ttlMs) return;
     const text = `lease ${leaseId} of ${ttlMs} ms is ended by leader ${leader.member} of term ${term}`;
-    const since = fromMs === leader.sinceMs ? 'it leads' : 'a sign of life';
-    const seen = `of the ${nowMs - fromMs} ms since ${since} at ${fromMs} it stood still for ${ms}`;
+    const since = fromMs === leader.sinceMs ? 'it leads' : 'a renewal';
+    const seen = `of the ${nowMs - fromMs} ms since ${since} at ${fromMs} it was paused for ${ms}`;
     this.#view.breach(this.name, `${text}, ${seen}`);
   }
 }

@@ -105,7 +105,7 @@ export class Leases implements Observer {
     care.clients.add(client);
     care.lastMs = Math.max(care.lastMs, this.#view.nowMs);
     const ttlMs = this.#ledger.leases.get(leaseId)?.ttlMs ?? 0;
-    this.#safe(leaseId, care, sinceMs, ttlMs, `a sign of life of ${client}, sent at ${sinceMs}`);
+    this.#safe(leaseId, care, sinceMs, ttlMs, `a renewal from ${client}, sent at ${sinceMs}`);
   }
 
   #safe(leaseId: number, care: Care, sinceMs: number, ttlMs: number, by: string): void {

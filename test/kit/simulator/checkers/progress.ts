@@ -74,7 +74,7 @@ export class Progress implements Observer {
     const sinceMs = Math.max(operation.startMs, this.#livenessMs);
     if (nowMs - sinceMs <= responseMsMax) return;
     const openMs = nowMs - sinceMs;
-    this.#breach(`${callLine(operation)}: no answer in ${openMs} ms, all is well since ${this.#livenessMs}`);
+    this.#breach(`${callLine(operation)}: no answer in ${openMs} ms, fault-free since ${this.#livenessMs}`);
   }
 
   #breach(text: string): void {

@@ -86,7 +86,7 @@ export class SeedPool {
       };
       const expectWord = (): void => {
         clearTimeout(timer);
-        timer = setTimeout(() => end(`has stood still for ${seedMsMax} ms`), seedMsMax);
+        timer = setTimeout(() => end(`made no progress for ${seedMsMax} ms`), seedMsMax);
       };
       const give = (): void => {
         clearTimeout(timer);

@@ -69,7 +69,7 @@ describe('the pool of workers', () => {
       '1',
       '2 worker: the run has ended its process with 7',
       '3 worker: the run has ended its process with SIGKILL',
-      '4 worker: the run has stood still for 1500 ms',
+      '4 worker: the run made no progress for 1500 ms',
       '5 worker: the run has not ended in 1500 ms of processor time',
       '6',
       '7',

@@ -36,7 +36,7 @@ describe('the lease time checker', () => {
     story.wait(leastMs + 999);
     story.apply(expire);
     const text = 'lease 1 of 5500 ms is ended by leader a of term 1, of the 5979 ms since it leads at 1000';
-    expectViolation(story, 'lease-time', text, 'it stood still for 1000');
+    expectViolation(story, 'lease-time', text, 'it was paused for 1000');
   });
 
   it('counts from the last acknowledged renewal', () => {
@@ -56,7 +56,7 @@ describe('the lease time checker', () => {
     const early = renewed();
     early.wait(leastMs + 499);
     early.apply(expire);
-    expectViolation(early, 'lease-time', 'since a sign of life at 2500 it stood still for 1000');
+    expectViolation(early, 'lease-time', 'since a renewal at 2500 it was paused for 1000');
   });
 
   it('ignores pauses before the election and pauses of other members', () => {

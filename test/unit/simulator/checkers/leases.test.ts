@@ -126,7 +126,7 @@ describe('the lease checker', () => {
     told.tell({ kind: 'kept', client: 'x', leaseId: 1, sinceMs: 3_000 });
     told.wait(3_899);
     told.apply(expire());
-    expectViolation(told, 'leases', 'lease 1 ended at 7999', 'safe to 8000 by a sign of life of x, sent at 3000');
+    expectViolation(told, 'leases', 'lease 1 ended at 7999', 'safe to 8000 by a renewal from x, sent at 3000');
     const late = leased();
     late.wait(6_000);
     late.apply(expire());

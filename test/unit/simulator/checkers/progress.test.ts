@@ -30,7 +30,7 @@ describe('the progress checker', () => {
     const operation = late.invoke({ kind: 'grant', ttlMs: 1_000 });
     late.wait(30_001);
     late.return(operation, { kind: 'unknown', reason: 'DEADLINE' });
-    expectViolation(late, 'progress', 'grant of 1000 ms: no answer in 30001 ms, all is well since 1000');
+    expectViolation(late, 'progress', 'grant of 1000 ms: no answer in 30001 ms, fault-free since 1000');
     const never = new Story();
     never.invoke({ kind: 'grant', ttlMs: 1_000 });
     never.tell({ kind: 'phase', phase: 'liveness' });
