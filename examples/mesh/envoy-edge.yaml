@@ -27,22 +27,51 @@ static_resources:
                 stat_prefix: public
                 use_remote_address: true
                 normalize_path: true
+                upgrade_configs: [{ upgrade_type: websocket }]
+                http_protocol_options: { accept_http_10: true, ignore_http_11_upgrade: [{ prefix: TLS/ }] }
+                # Quiet streams may stay open, but not forever: visitors can vanish without closing them.
+                stream_idle_timeout: 3600s
+                request_headers_timeout: 60s
                 route_config:
                   virtual_hosts:
                     - name: public
                       domains: ["*"]
+                      # Retries calls that no instance has seen: first in this zone, then in the others.
                       retry_policy:
-                        retry_on: connect-failure
-                        num_retries: 2
+                        retry_on: connect-failure,refused-stream,reset-before-request
+                        num_retries: 3
                         host_selection_retry_max_attempts: 10
-                        retry_host_predicate:
+                        retry_host_predicate: &other-instance
                           - name: envoy.retry_host_predicates.previous_hosts
                             typed_config:
                               "@type": type.googleapis.com/envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate
+                        retry_priority: &other-zone
+                          name: envoy.retry_priorities.previous_priorities
+                          typed_config:
+                            "@type": type.googleapis.com/envoy.extensions.retry.priority.previous_priorities.v3.PreviousPrioritiesConfig
+                            update_frequency: 2
+                      # Without `timeout: 0s`, Envoy ends each call after 15 s.
                       routes:
-                        - { match: { prefix: /cart/ }, route: { cluster: cart.shop.svc@http } }
+                        - match:
+                            prefix: /cart/
+                            headers: &idempotent
+                              - name: ":method"
+                                string_match: { safe_regex: { regex: GET|HEAD|OPTIONS|TRACE|PUT|DELETE } }
+                          route:
+                            cluster: cart.shop.svc@http
+                            timeout: 0s
+                            # Idempotent calls are also retried if the connection closes before the response.
+                            retry_policy: &after-reset
+                              retry_on: connect-failure,refused-stream,reset
+                              num_retries: 3
+                              host_selection_retry_max_attempts: 10
+                              retry_host_predicate: *other-instance
+                              retry_priority: *other-zone
+                        - { match: { prefix: /cart/ }, route: { cluster: cart.shop.svc@http, timeout: 0s } }
                         - { match: { prefix: /, grpc: {} }, route: { cluster: web@grpc, timeout: 0s } }
-                        - { match: { prefix: / }, route: { cluster: web@http } }
+                        - match: { prefix: /, headers: *idempotent }
+                          route: { cluster: web@http, timeout: 0s, retry_policy: *after-reset }
+                        - { match: { prefix: / }, route: { cluster: web@http, timeout: 0s } }
                   # The clusters come later, from Rollcall.
                   validate_clusters: false
                 http_filters:

@@ -2,7 +2,8 @@ import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
 import type { TlsPolicy } from '../../core/state-machine/tables/policy-table.ts';
 import { any, configSource, joined, message, number, type Source, text, wrapped } from './fields.ts';
-import type { CallKind } from './names.ts';
+import { concurrencyMax } from './limits.ts';
+import { type CallKind, plaintextMark } from './names.ts';
 import type { XdsNode } from './node.ts';
 
 export interface ClusterSpec {
@@ -15,33 +16,65 @@ export interface ClusterSpec {
 
 const protocolOptions = 'extensions.upstreams.http.v3.HttpProtocolOptions';
 const byEndpointDiscovery = 3;
+const leastRequest = 1;
+/** A restarted instance may have the address of an ejected one, and must not wait for the default of five minutes. */
+const ejectionSecondsMax = 30;
 
 /** A Cluster without its name. Only the TLS policy of its service changes it. */
-export function clusterOf(wish: ClusterSpec): Uint8Array {
-  const { calls, name, node, source, tls } = wish;
+export function clusterOf(spec: ClusterSpec): Uint8Array {
+  const { calls, name, node, source, tls } = spec;
+  const connectTimeout = wrapped(4, 2);
+  // Connections, pending requests, requests and retries. The defaults are 1,024, and 3 for retries.
+  const thresholds = [2, 3, 4, 5].map((field) => wrapped(field, concurrencyMax));
+  // Envoy would otherwise apply new weights up to a second after it has acknowledged them.
+  const [localityWeights, noMergeWindow] = [message(3), wrapped(4, 0)];
   const settings = joined(
     number(2, byEndpointDiscovery),
-    // The connect timeout.
-    wrapped(4, 2),
-    node.isEnvoy && outlierDetection(),
-    tls && transportSocket(tls, wish),
-    // Use locality weights, and disable panic mode so that Envoy never calls ejected hosts.
-    message(27, message(1), message(3)),
-    node.isEnvoy &&
-      calls === 'grpc' &&
-      message(36, text(1, `envoy.${protocolOptions}`), any(2, protocolOptions, message(3, message(2)))),
+    connectTimeout,
+    message(10, message(1, thresholds)),
+    message(27, localityWeights, noMergeWindow),
+    node.isEnvoy ? proxySettings(calls) : libraryOutlierDetection(),
+    tls && transportSocket(tls, spec),
   );
   // Envoy waits for the endpoints of a changed cluster, but asks for them again only under a new name.
-  const mark = createHash('sha256').update(settings).digest('hex').slice(0, 8);
-  return joined(message(3, configSource(1, source), text(2, `${name}#${mark}`)), settings);
+  const hash = createHash('sha256').update(settings).digest('hex').slice(0, 8);
+  // A gRPC channel may have TLS credentials of its own.
+  const mark = node.isEnvoy && tls === undefined ? plaintextMark : '';
+  return joined(message(3, configSource(1, source), text(2, `${name}#${mark}${hash}`)), settings);
 }
 
-/** Like the client library, ejects instances that are unreachable or return 502 to 504, up to half of them. */
-function outlierDetection(): Uint8Array {
-  const [interval, ejectionTime, ejectedPercent] = [wrapped(2, 1), wrapped(3, 3), wrapped(4, 50)];
-  const [notFor500, notBySuccessRate] = [wrapped(5, 0), wrapped(6, 0)];
-  const afterThreeFailures = [wrapped(10, 3), wrapped(11, 100)];
-  return message(19, interval, ejectionTime, ejectedPercent, notFor500, notBySuccessRate, afterThreeFailures);
+function proxySettings(calls: CallKind): Uint8Array {
+  // Streams have no timeout, so only these probes detect a lost machine. gRPC servers reject frequent HTTP/2 pings.
+  const [probes, idleSeconds, intervalSeconds] = [wrapped(1, 3), wrapped(2, 30), wrapped(3, 10)];
+  // Many servers close an idle connection after 5 s, and a POST that is sent just then cannot be retried.
+  const http1 = [message(1, wrapped(1, 4)), message(3, message(1))];
+  const http2 = message(3, message(2));
+  return joined(
+    // Outlier detection ignores calls that the caller abandons. This sends fewer calls to an instance that hangs.
+    number(6, leastRequest),
+    proxyOutlierDetection(),
+    message(30, message(1, probes, idleSeconds, intervalSeconds)),
+    message(36, text(1, `envoy.${protocolOptions}`), any(2, protocolOptions, calls === 'grpc' ? http2 : http1)),
+  );
+}
+
+/** Like the client library, ejects up to half of the instances for consecutive failures. */
+function proxyOutlierDetection(): Uint8Array {
+  const [interval, ejectedPercent, notBySuccessRate] = [wrapped(2, 1), wrapped(4, 50), wrapped(6, 0)];
+  const ejectionTime = [wrapped(3, 3), wrapped(21, ejectionSecondsMax)];
+  const afterFiveErrors = [wrapped(1, 5), wrapped(5, 100)];
+  const afterThreeUnavailable = [wrapped(10, 3), wrapped(11, 100)];
+  return message(19, interval, ejectedPercent, notBySuccessRate, ejectionTime, afterFiveErrors, afterThreeUnavailable);
+}
+
+/** gRPC has only failure rates, and counts every status except OK (gRFC A50), so nearly all calls must fail. */
+function libraryOutlierDetection(): Uint8Array {
+  // gRPC compares the percentage before an ejection, so 50 would eject two of three instances.
+  const [interval, ejectedPercent, notBySuccessRate] = [wrapped(2, 2), wrapped(4, 33), wrapped(6, 0)];
+  const ejectionTime = [wrapped(3, 10), wrapped(21, ejectionSecondsMax)];
+  const failurePercent = [wrapped(16, 90), wrapped(17, 100)];
+  const [instancesMin, callsMin] = [wrapped(19, 2), wrapped(20, 5)];
+  return message(19, interval, ejectedPercent, notBySuccessRate, ejectionTime, failurePercent, instancesMin, callsMin);
 }
 
 function transportSocket(tls: TlsPolicy, { calls, node }: ClusterSpec): Uint8Array {

@@ -13,3 +13,6 @@ export const xdsLimits = {
   /** How long a new or restored cluster waits for registrations before it serves clients of another cluster. */
   newClusterMs: 60_000,
 } as const;
+
+/** Concurrent calls that a client may make to one service: in effect unlimited, as without xDS. */
+export const concurrencyMax = 1_000_000;

@@ -7,7 +7,12 @@ export type CallKind = 'grpc' | 'http' | '';
 
 export interface NamedCluster extends NamedService {
   readonly calls: CallKind;
+  /** The client is known to connect without TLS. */
+  readonly isPlaintext: boolean;
 }
+
+/** Starts the `#` suffix in the endpoints name of a cluster without TLS. */
+export const plaintextMark = 'plain';
 
 /** Name of the listener and the routes that Envoy gets for the services of its bootstrap. */
 export const proxyName = 'rollcall@services';
@@ -27,9 +32,9 @@ export function clusterName(target: string, calls: Exclude<CallKind, ''>): strin
   return `${hostOf(target)}@${calls}`;
 }
 
-/** Parses a cluster or endpoints name: `web@grpc`, `web@http` or `web`. A `#` suffix is ignored. */
+/** Parses a cluster or endpoints name: `web@grpc`, `web@http` or `web`, with an optional `#` suffix. */
 export function clusterOfName(name: string): NamedCluster | undefined {
   const [, target = '', calls = ''] = /^([^@#]+)(?:@(grpc|http))?(?:#\w+)?$/.exec(name) ?? [];
   const service = serviceOfTarget(target);
-  return service && { ...service, calls: calls as CallKind };
+  return service && { ...service, calls: calls as CallKind, isPlaintext: name.includes(`#${plaintextMark}`) };
 }
