@@ -15,6 +15,7 @@ export interface Registered {
   /** The Consul service id. */
   readonly id: string;
   readonly node: string;
+  readonly nodeAddress: string;
   /** The instance's address. */
   readonly address: string;
   readonly checkIds: readonly string[];
@@ -30,6 +31,7 @@ export function registeredOf(name: InstanceName, { spec, written }: FormerRegist
     name,
     id: written.id,
     node: written.node.name,
+    nodeAddress: written.node.address,
     address: spec.endpoints?.[0]?.address ?? '',
     checkIds: written.checks.map(({ id }) => id),
     aliases: written.checks.flatMap(({ alias }) => alias ?? []),
@@ -55,6 +57,8 @@ export class RegisteredInstances implements InstanceReader {
   readonly #byId = new Map<string, Set<Registered>>();
   readonly #byCheck = new Map<string, Set<Registered>>();
   readonly #byNode = new Map<string, Set<Registered>>();
+  readonly #byLowerCaseNode = new Map<string, Set<Registered>>();
+  readonly #byNodeAddress = new Map<string, Set<Registered>>();
   readonly #byAlias = new Map<string, Set<Registered>>();
   readonly #listeners: ((changed: Registered) => void)[] = [];
   readonly #records = new Map<string, Registered>();
@@ -64,6 +68,10 @@ export class RegisteredInstances implements InstanceReader {
 
   constructor(replica: Pick<Replica, 'state' | 'onApplied' | 'onReplaced'>, clock: Clock) {
     new StateFollower({ replica, clock, readers: [this], isOfInterest: hasConsulFields }).read();
+  }
+
+  get isWhole(): boolean {
+    return this.#isWhole;
   }
 
   /** Resolves once the index covers the whole applied state. */
@@ -111,6 +119,18 @@ export class RegisteredInstances implements InstanceReader {
 
   recordOf(namespace: string, node: string): StoredNode | undefined {
     return this.#records.get(keyOf(namespace, node))?.record;
+  }
+
+  /** Ignores case, as DNS does. */
+  nodeNamed(namespace: string, name: string): StoredNode | undefined {
+    const [first] = this.#byLowerCaseNode.get(keyOf(namespace, name.toLowerCase())) ?? [];
+    return first && (this.recordOf(namespace, first.node) ?? { name: first.node, address: first.nodeAddress });
+  }
+
+  nodesAt(namespace: string, address: string): readonly StoredNode[] {
+    const names = new Set(Array.from(this.#byNodeAddress.get(keyOf(namespace, address)) ?? [], ({ node }) => node));
+    const nodes = Array.from(names, (name) => this.recordOf(namespace, name) ?? { name, address });
+    return nodes.filter((node) => node.address === address);
   }
 
   /** One registration of each node. */
@@ -165,9 +185,11 @@ export class RegisteredInstances implements InstanceReader {
     for (const listener of this.#waiting) listener();
   }
 
-  *#places({ aliases, checkIds, id, name: { namespace }, node }: Registered) {
+  *#places({ aliases, checkIds, id, name: { namespace }, node, nodeAddress }: Registered) {
     yield [this.#byId, keyOf(namespace, id)] as const;
     yield [this.#byNode, keyOf(namespace, node)] as const;
+    yield [this.#byLowerCaseNode, keyOf(namespace, node.toLowerCase())] as const;
+    yield [this.#byNodeAddress, keyOf(namespace, nodeAddress)] as const;
     for (const alias of aliases) yield [this.#byAlias, JSON.stringify([namespace, node, alias])] as const;
     for (const check of new Set(checkIds)) yield [this.#byCheck, keyOf(namespace, check)] as const;
   }
