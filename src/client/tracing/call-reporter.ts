@@ -11,6 +11,25 @@ interface Name {
   readonly service: string;
 }
 
+interface Counts {
+  calls: number;
+  errors: number;
+  totalUs: number;
+  slowestUs: number;
+}
+
+/** Versions of one service in a report. Calls to further ones count without a version. */
+const versionsMax = 16;
+
+const noCalls = (): Counts => ({ calls: 0, errors: 0, totalUs: 0, slowestUs: 0 });
+
+function count(counts: Counts, durationUs: number, isError: boolean): void {
+  counts.calls += 1;
+  if (isError) counts.errors += 1;
+  counts.totalUs += durationUs;
+  if (durationUs > counts.slowestUs) counts.slowestUs = durationUs;
+}
+
 /**
  * Counts the calls to one service since the last report.
  * @internal
@@ -18,20 +37,27 @@ interface Name {
 export class CallMeter {
   /** Open resolvers. */
   users = 0;
-  #digest = { calls: 0, errors: 0, totalMs: 0, slowestMs: 0 };
+  #total = noCalls();
+  readonly #versions = new Map<string, Counts>();
 
-  add(durationMs: number, isError: boolean): void {
-    const digest = this.#digest;
-    digest.calls += 1;
-    if (isError) digest.errors += 1;
-    digest.totalMs += durationMs;
-    if (durationMs > digest.slowestMs) digest.slowestMs = durationMs;
+  /** @param version That of the instance; '' if it has none, or the call found no instance. */
+  add(durationMs: number, isError: boolean, version: string = ''): void {
+    const versions = this.#versions;
+    const key = versions.size < versionsMax || versions.has(version) ? version : '';
+    let counts = versions.get(key);
+    if (counts === undefined) versions.set(key, (counts = noCalls()));
+    const durationUs = Math.round(durationMs * 1_000);
+    count(counts, durationUs, isError);
+    count(this.#total, durationUs, isError);
   }
 
-  take(): { calls: number; errors: number; totalUs: number; slowestUs: number } {
-    const { calls, errors, slowestMs, totalMs } = this.#digest;
-    this.#digest = { calls: 0, errors: 0, totalMs: 0, slowestMs: 0 };
-    return { calls, errors, totalUs: Math.round(totalMs * 1_000), slowestUs: Math.round(slowestMs * 1_000) };
+  /** Resets the counts. `byVersion` is never empty, so that a service without calls stays on the map. */
+  take(): { total: Counts; byVersion: (Counts & { version?: string })[] } {
+    const total = this.#total;
+    const byVersion = [...this.#versions].map(([version, counts]) => (version ? { version, ...counts } : counts));
+    this.#total = noCalls();
+    this.#versions.clear();
+    return { total, byVersion: byVersion.length > 0 ? byVersion : [total] };
   }
 }
 
@@ -58,6 +84,8 @@ export class CallReporter {
   /** A new service must not move the timer: the report is due soon, or the last one has failed. */
   #isFixed = false;
   #isClosed = false;
+  /** Reports have no versions until this time, because an older member has rejected them. */
+  #totalsUntilMs = Number.NEGATIVE_INFINITY;
 
   /** @throws ClientError INVALID_FIELD for a wrong name. */
   constructor(options: CallReporterOptions) {
@@ -106,26 +134,41 @@ export class CallReporter {
   }
 
   async #report(): Promise<void> {
-    const { clock, send } = this.#options;
-    const { callReportMsMax, callReportMsMin, watchesMax } = clientLimits;
+    const { clock } = this.#options;
+    const { callReportMsMax, callReportMsMin } = clientLimits;
     const nowMs = clock.monotonicMs();
     const intervalMs = Math.max(1, Math.round(nowMs - this.#sinceMs));
     this.#sinceMs = nowMs;
     this.#isFixed = false;
-    const digests = [...this.#meters].map(([key, meter]) => {
-      const [namespace = '', service = ''] = key.split('/');
-      if (meter.users === 0) this.#meters.delete(key);
-      return { namespace, service, ...meter.take() };
-    });
-    const { namespace = '', service = '' } = this.#name ?? {};
     try {
-      const { nextMs } = await send({ namespace, service, intervalMs, digests: digests.slice(-watchesMax) });
+      const { nextMs } = await this.#send(intervalMs);
       if (!this.#isFixed) this.#reportAfter(Math.min(Math.max(nextMs, callReportMsMin), callReportMsMax), false);
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
       // An older member does not know the call.
       this.#reportAfter(error.retryable ? callReportMsMin : callReportMsMax, true);
     }
+  }
+
+  async #send(intervalMs: number): Promise<AnswerOf<'reportCalls'>> {
+    const { clock, send } = this.#options;
+    const { callReportMsMax, watchesMax } = clientLimits;
+    const taken = [...this.#meters].map(([key, meter]) => {
+      const [namespace = '', service = ''] = key.split('/');
+      if (meter.users === 0) this.#meters.delete(key);
+      return { name: { namespace, service }, ...meter.take() };
+    });
+    const report = { namespace: this.#name?.namespace ?? '', service: this.#name?.service ?? '', intervalMs };
+    const digests = taken.flatMap(({ byVersion, name }) => byVersion.map((counts) => ({ ...name, ...counts })));
+    if (digests.length <= watchesMax && clock.monotonicMs() >= this.#totalsUntilMs) {
+      try {
+        return await send({ ...report, digests });
+      } catch (error) {
+        if (!(error instanceof ClientError && error.code === 'INVALID_ARGUMENT')) throw error;
+        this.#totalsUntilMs = clock.monotonicMs() + callReportMsMax;
+      }
+    }
+    return send({ ...report, digests: taken.slice(-watchesMax).map(({ name, total }) => ({ ...name, ...total })) });
   }
 }
 
