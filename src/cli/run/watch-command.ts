@@ -20,6 +20,7 @@ const examples = `
 CMD gets all current instances on its standard input, as one line of JSON. Its
 environment has ROLLCALL_SERVICE, ROLLCALL_NAMESPACE, ROLLCALL_REVISION and
 ROLLCALL_SERVER. Changes during a run are in the input of the next run.
+A change is acknowledged once CMD has exited with 0; drains wait for that.
 
 Examples:
   rollcall watch web
@@ -37,6 +38,7 @@ interface WatchFlags extends FilterFlags {
   readonly once?: true;
   readonly stale?: true;
   readonly exitOnError?: true;
+  readonly obeysRoutes?: true;
   readonly grace?: number;
 }
 
@@ -74,6 +76,7 @@ export function addWatchCommand(
       '--exit-on-error',
       'exit if CMD fails, with its exit code; by default, report it and wait for the next change',
     )
+    .option('--obeys-routes', 'declare that you apply routes, so that `rollcall route` does not warn')
     .addOption(durationOption('--grace <duration>', 'time for CMD to exit after Ctrl-C, before SIGKILL; default: 10s'));
   withFilterOptions(watch)
     .addHelpText('after', examples)
@@ -140,6 +143,7 @@ async function* follow(
     since,
     clusterId,
     once,
+    obeysRoutes: flags.obeysRoutes,
     consistency: stale === true ? 'stale' : 'linearizable',
     firstBatchTimeoutMs: timeoutMs,
     onInterrupted: (error) => {
@@ -227,7 +231,15 @@ async function runAtChanges(client: RollcallClient, run: WatchRun): Promise<numb
     for await (const { watch, batch } of follow(client, run, ended.signal)) {
       const { member, clusterId } = batch.header;
       const of = { namespace, service, member, clusterId };
-      runner.changed(() => ({ ...of, revision: watch.revision, instances: sorted(watch) }));
+      watch.ackLimit = Math.min(watch.ackLimit, batch.from);
+      runner.changed({
+        state: () => ({ ...of, revision: watch.revision, instances: sorted(watch) }),
+        onApplied: ({ revision }, isLatest) => {
+          if (isLatest) watch.ackLimit = Number.POSITIVE_INFINITY;
+          // A new cluster counts its revisions from the start.
+          else if (clusterId === watch.clusterId) watch.ackLimit = revision;
+        },
+      });
     }
   } finally {
     await runner.drained();

@@ -6,6 +6,13 @@ import { jsonLine } from '../output/output.ts';
 
 export type WatchState = JsonFields<'rollcall.present.v1'>;
 
+interface Change {
+  /** The input of the run, read when it starts. */
+  readonly state: () => WatchState;
+  /** The command has succeeded. @param isLatest Nothing has changed since it started. */
+  readonly onApplied: (state: WatchState, isLatest: boolean) => void;
+}
+
 export interface ChangeRunnerOptions {
   readonly command: readonly string[];
   readonly environment: NodeJS.ProcessEnv;
@@ -26,8 +33,7 @@ export class ChangeRunner {
   readonly #options: ChangeRunnerOptions;
   #child: ChildCommand | undefined;
   #working: Promise<void> | undefined;
-  /** The input of the next run, read when that starts. */
-  #next: (() => WatchState) | undefined;
+  #next: Change | undefined;
   #over = false;
   #stopping = false;
   #exitCode: number = exitCodes.ok;
@@ -37,8 +43,8 @@ export class ChangeRunner {
     this.#options = options;
   }
 
-  changed(present: () => WatchState): void {
-    this.#next = present;
+  changed(change: Change): void {
+    this.#next = change;
     this.#working ??= this.#work();
   }
 
@@ -71,7 +77,7 @@ export class ChangeRunner {
 
   async #work(): Promise<void> {
     try {
-      while (this.#next !== undefined && !this.#over) await this.#run(this.#next());
+      while (this.#next !== undefined && !this.#over) await this.#run(this.#next);
     } catch (error) {
       this.#failure = error instanceof Error ? error : new Error(String(error));
       this.#end();
@@ -80,7 +86,8 @@ export class ChangeRunner {
     }
   }
 
-  async #run(present: WatchState): Promise<void> {
+  async #run({ onApplied, state }: Change): Promise<void> {
+    const present = state();
     this.#next = undefined;
     const { command, environment, endsWithFirst, endsWithFailure, graceMs, tell } = this.#options;
     const child = await ChildCommand.start({
@@ -96,6 +103,7 @@ export class ChangeRunner {
     const exitCode = await child.ended();
     this.#child = undefined;
     if (this.#stopping) return;
+    if (exitCode === 0) onApplied(present, this.#next === undefined);
     const last = endsWithFirst || (endsWithFailure && exitCode !== 0);
     if (exitCode !== 0) tell(`${command[0]} exited with ${exitCode}${last ? '' : '; waiting for the next change'}`);
     if (!last) return;

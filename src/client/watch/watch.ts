@@ -49,6 +49,7 @@ export class Watch implements AsyncIterableIterator<WatchBatch, undefined> {
   /** The reader has applied everything up to here: it has asked for the next batch. */
   #appliedTo = 0;
   #ackedTo = 0;
+  #ackLimit = Number.POSITIVE_INFINITY;
   /** The end of the first batch on this stream: the member accepts no lower acknowledgement. */
   #streamFrom = Number.POSITIVE_INFINITY;
   /** The end of the last complete batch; lower revisions are never accepted again. */
@@ -147,9 +148,24 @@ export class Watch implements AsyncIterableIterator<WatchBatch, undefined> {
    * @internal
    */
   takeAck(): number | undefined {
-    if (this.#appliedTo <= this.#ackedTo || this.#appliedTo < this.#streamFrom) return undefined;
-    this.#ackedTo = this.#appliedTo;
-    return this.#ackedTo;
+    const revision = Math.min(this.#appliedTo, this.#ackLimit);
+    if (revision <= this.#ackedTo || revision < this.#streamFrom) return undefined;
+    this.#ackedTo = revision;
+    return revision;
+  }
+
+  /**
+   * For a reader that applies batches in the background: no later revision is acknowledged.
+   * @internal
+   */
+  get ackLimit(): number {
+    return this.#ackLimit;
+  }
+
+  /** @internal */
+  set ackLimit(revision: number) {
+    this.#ackLimit = revision;
+    if (!this.#ended) this.#feed.applied(this);
   }
 
   /**

@@ -103,6 +103,28 @@ describe('rollcall watch -- CMD', () => {
     expect(each.running).toBe(true);
   });
 
+  it('acknowledges only the changes for which CMD has succeeded', async () => {
+    // Each run waits for a file that names its exit code.
+    const more = `const gate = ${JSON.stringify(scratch.file('code-'))} + told.instances.length;
+      setInterval(() => [0, 1].forEach((code) => existsSync(gate + '-' + code) && process.exit(code)), 10);`;
+    const last = `readFileSync(${JSON.stringify(scratch.file('acked'))}, 'utf8').trim().split('\\n').at(-1)`;
+    const finish = (run: number, code: number): void => writeFileSync(scratch.file(`code-${run}-${code}`), '');
+    const acknowledged = async () => (await client.listWatchers('acked')).watchers[0]?.acknowledgedRevision;
+    const first = await register('acked', 'a');
+    const each = watch('acked', '--obeys-routes', ...taking('acked', `const told = JSON.parse(${last}); ${more}`));
+    await until(() => told('acked').length === 1, 'the first run', 50_000);
+    const second = await register('acked', 'b');
+    expect((await client.listWatchers('acked')).watchers).toMatchObject([{ acknowledgedRevision: 0, obeysRoutes: true }]);
+    finish(1, 0);
+    await expect.poll(acknowledged, { timeout: 50_000 }).toBeGreaterThanOrEqual(first);
+    finish(2, 1);
+    await each.says('exited with 1');
+    expect(await acknowledged()).toBeLessThan(second);
+    finish(3, 0);
+    const third = await register('acked', 'c');
+    await expect.poll(acknowledged, { timeout: 50_000 }).toBeGreaterThanOrEqual(third);
+  });
+
   it('exits with the code of CMD, given --exit-on-error or --once', async () => {
     const failing = watch('once', '--exit-on-error', ...taking('exit', 'process.exit(3)'));
     const once = watch('once', '--once', ...taking('once', 'process.exit(4)'));
