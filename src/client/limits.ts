@@ -31,6 +31,10 @@ export const clientLimits = {
   callsInFlightMax: 2_048,
   /** The maximum response size; exceeds a 4 MiB page plus its header. */
   receiveBytesMax: 8 * mib,
+  /** The HTTP/2 receive window. The default of 64 KiB allows only 0.8 MB/s at a round trip of 80 ms. */
+  receiveWindowBytes: 4 * mib,
+  /** The wait for the first answer of a view or resolver; settable. */
+  startTimeoutMs: 10_000,
   /** Pages per result. */
   pagesMax: 10_000,
 

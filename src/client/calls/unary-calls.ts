@@ -60,6 +60,14 @@ interface Progress {
   told: ClientError | undefined;
 }
 
+interface AttemptOptions {
+  readonly timeoutMs: number;
+  /** The timeout is extended up to this while the response is arriving: another attempt would be no faster. */
+  readonly totalMs?: number;
+  readonly signal: AbortSignal | undefined;
+  readonly span?: CallSpan | undefined;
+}
+
 /**
  * Unary calls with retries. Each attempt sends the same bytes, so that a write keeps its request id. A failure leads to
  * the next member, after a pause if the error asks for one on behalf of all members.
@@ -147,7 +155,7 @@ export class UnaryCalls {
       if (span?.isRecording) describe(span, member, progress.attempts);
       try {
         const timeoutMs = Math.min(leftMs, attemptTimeoutMs);
-        return await this.#attempt(member, method, request, { timeoutMs, signal: kind.signal, span });
+        return await this.#attempt(member, method, request, { timeoutMs, totalMs: leftMs, signal: kind.signal, span });
       } catch (thrown) {
         if (!(thrown instanceof ClientError)) throw thrown;
         // The leader has decided: the caller chooses whether to retry, perhaps with another member.
@@ -224,7 +232,7 @@ export class UnaryCalls {
     member: PooledMember,
     method: MethodName,
     request: Buffer,
-    { signal, span, timeoutMs }: { timeoutMs: number; signal: AbortSignal | undefined; span?: CallSpan | undefined },
+    { signal, span, timeoutMs, totalMs = timeoutMs }: AttemptOptions,
   ): Promise<Buffer> {
     return new Promise((resolve, reject) => {
       let late: ClientError | undefined;
@@ -240,11 +248,24 @@ export class UnaryCalls {
       this.#running.add(call);
       const cancel = (): void => call.cancel();
       signal?.addEventListener('abort', cancel);
-      const timer: Timer = this.#options.clock.setTimer(timeoutMs, () => {
-        const message = `${member.address} did not answer within ${Math.round(timeoutMs)} ms`;
+      const { clock } = this.#options;
+      let grantedMs = timeoutMs;
+      let received = 0;
+      const expire = (): void => {
+        const before = received;
+        received = call.progress?.() ?? 0;
+        const moreMs = Math.min(timeoutMs, totalMs - grantedMs);
+        if (received > before && moreMs >= 1) {
+          grantedMs += moreMs;
+          timer = clock.setTimer(moreMs, expire);
+          return;
+        }
+        const problem = received === 0 ? 'did not answer' : 'did not finish its response';
+        const message = `${member.address} ${problem} within ${Math.round(grantedMs)} ms`;
         late = new ClientError('DEADLINE_EXCEEDED', 'TIMEOUT', message, { address: member.address });
         call.cancel();
-      });
+      };
+      let timer: Timer = clock.setTimer(timeoutMs, expire);
     });
   }
 

@@ -9,6 +9,8 @@ export type CallHeaders = Readonly<Record<string, string>>;
 /** A unary call that was sent. Its callback is called once, even if it is cancelled. */
 export interface RunningCall {
   cancel(): void;
+  /** 0 until the response begins, then a number that grows while its connection receives data. */
+  progress?(): number;
 }
 
 /** A bidirectional stream of encoded messages. It ends with one `status`, after an `error` if it failed. */

@@ -6,11 +6,13 @@ import type { ClientOptions } from '../client-options.ts';
 import { type ClientTls, TlsCredentials, tlsFrom } from './client-tls.ts';
 import { checkTokenIsSafe, ClientToken, tokenFrom } from './client-token.ts';
 import { HeldSockets, heldTarget } from './held-sockets.ts';
+import { MeteredCredentials } from './metered-credentials.ts';
 import { clientLimits } from '../limits.ts';
 
 const channelOptions = {
   'grpc.max_receive_message_length': clientLimits.receiveBytesMax,
   'grpc.max_send_message_length': clientLimits.receiveBytesMax,
+  'grpc-node.flow_control_window': clientLimits.receiveWindowBytes,
   // Only calls connect. Otherwise every client would have a connection to each member after an outage of all.
   'grpc.initial_reconnect_backoff_ms': 3_600_000,
   'grpc.max_reconnect_backoff_ms': 3_600_000,
@@ -79,6 +81,7 @@ function withToken(channel: PlainChannel, token: ClientToken): Channel {
           isCancelled = true;
           running.cancel();
         },
+        progress: () => running.progress?.() ?? 0,
       };
     },
     stream: (path) => {
@@ -138,6 +141,7 @@ function grpcChannel(address: string, tls: ClientTls | undefined): PlainChannel 
 class Connection {
   readonly #sockets = new HeldSockets();
   readonly #client: Client;
+  readonly #credentials: MeteredCredentials;
   #callsInFlight = 0;
   #isLast = false;
 
@@ -145,7 +149,8 @@ class Connection {
     const { target, options } = heldTarget(address, this.#sockets);
     const secured = tls && new TlsCredentials(tls, address);
     const all = { ...channelOptions, ...options, ...secured?.channelOptions };
-    this.#client = new Client(target, secured ?? credentials.createInsecure(), all);
+    this.#credentials = new MeteredCredentials(secured ?? credentials.createInsecure());
+    this.#client = new Client(target, this.#credentials, all);
   }
 
   /** The time from the start of connecting until this connection may be replaced; undefined: keep it. */
@@ -156,7 +161,12 @@ class Connection {
   }
 
   call(path: string, request: Buffer, callback: AnswerCallback, metadata: Metadata): RunningCall {
-    return this.#counted(this.#client.makeUnaryRequest(path, same, same, request, metadata, callOptions, callback));
+    const call = this.#counted(
+      this.#client.makeUnaryRequest(path, same, same, request, metadata, callOptions, callback),
+    );
+    let hasBegun = false;
+    call.on('metadata', () => (hasBegun = true));
+    return { cancel: () => call.cancel(), progress: () => (hasBegun ? this.#credentials.receivedBytes : 0) };
   }
 
   stream(path: string, metadata: Metadata): ByteStream {

@@ -1,0 +1,83 @@
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { RollcallClient } from '../../../src/client/client.ts';
+import type { ClientOptions } from '../../../src/client/client-options.ts';
+import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
+
+const count = 5_000;
+let registry: TestRegistry;
+
+beforeAll(async () => {
+  registry = await startRegistry();
+  const client = new RollcallClient({ servers: registry.address, callTimeoutMs: 45_000 });
+  const metadata = { note: 'x'.repeat(500) };
+  for (let first = 1; first <= count; first += 500) {
+    const instances = Array.from({ length: 500 }, (_, i) => {
+      return {
+        service: 'big',
+        id: `big-${first + i}`,
+        metadata,
+        endpoints: [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: first + i }],
+      };
+    });
+    await client.batchRegister({ instances, lifetime: { persistent: true } });
+  }
+  client.close();
+}, 60_000);
+
+afterAll(() => registry.stop());
+
+/** A client behind a link that delivers up to `bytesMax` in each direction every 40 ms, and then calls `onStep`. */
+async function distantClient(options: ClientOptions, bytesMax: number, onStep: (bytes: number) => void) {
+  const relay = (from: Socket, to: Socket): void => {
+    let queued = Buffer.alloc(0);
+    const timer = setInterval(() => {
+      const part = queued.subarray(0, bytesMax);
+      queued = queued.subarray(part.length);
+      to.write(part);
+      onStep(part.length);
+    }, 40);
+    from.on('data', (bytes: Buffer) => (queued = Buffer.concat([queued, bytes])));
+    from.on('error', () => undefined);
+    from.on('close', () => {
+      clearInterval(timer);
+      to.destroy();
+    });
+  };
+  const server = createServer((near) => {
+    const far = connect(Number(registry.address.split(':')[1]), '127.0.0.1');
+    relay(near, far);
+    relay(far, near);
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const client = new RollcallClient({ servers: `127.0.0.1:${(server.address() as AddressInfo).port}`, ...options });
+  onTestFinished(() => {
+    client.close();
+    server.close();
+  });
+  return client;
+}
+
+it('receives a large service without waiting a round trip for every 64 KiB', async () => {
+  let largest = 0;
+  const client = await distantClient({ clock: new ManualClock() }, Infinity, (bytes) => {
+    largest = Math.max(largest, bytes);
+  });
+  expect((await client.discover({ service: 'big' })).instances).toHaveLength(count);
+  expect(largest).toBeGreaterThan(128 * 1024);
+  const resolver = client.resolver('big');
+  await resolver.ready();
+  expect(resolver.endpoints).toHaveLength(count);
+}, 60_000);
+
+it('continues an attempt while its response is arriving', async () => {
+  const clock = new ManualClock();
+  const retries: string[] = [];
+  const options = { clock, callTimeoutMs: 600_000, onRetry: ({ message }: Error) => retries.push(message) };
+  // For the client, 100 kB take a second.
+  const client = await distantClient(options, 100_000, (bytes) => clock.advance(Math.floor(bytes / 100)));
+  expect((await client.discover({ service: 'big' })).instances).toHaveLength(count);
+  expect(retries).toEqual([]);
+}, 60_000);
