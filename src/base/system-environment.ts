@@ -2,3 +2,8 @@
 export function environmentValue(name: string): string | undefined {
   return process.env[name] || undefined;
 }
+
+/** Prints a warning the way Node does, so that `--no-warnings` and `process.on('warning')` apply. */
+export function emitWarning(message: string): void {
+  process.emitWarning(message, 'RollcallWarning');
+}

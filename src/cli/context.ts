@@ -176,6 +176,7 @@ export async function withClient<R>(
   { patient = false, onRetry }: RetryOptions = {},
 ): Promise<R> {
   const client = new RollcallClient({
+    namespace: 'default',
     servers: context.servers,
     tls: context.tls,
     tokenFile: context.tokenFile,

@@ -246,6 +246,11 @@ const changing = { force: flag, reason: text, signal };
 export const checkArguments = {
   client: objectOf({
     servers: anything,
+    namespace: text,
+    zone: text,
+    id: text,
+    startTimeoutMs: whole,
+    onWarning: callback,
     clock: anything,
     random: anything,
     callTimeoutMs: whole,

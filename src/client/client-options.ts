@@ -13,6 +13,19 @@ export interface ClientOptions {
    * the environment variable ROLLCALL_SERVER, else the members that `rollcall dev` and `npm start` run on this machine.
    */
   readonly servers?: string | readonly string[] | undefined;
+  /** The namespace of every call that names none. Default `default`. */
+  readonly namespace?: string | undefined;
+  /** This program's zone: calls prefer instances there, and instances that it registers get it. Default: none. */
+  readonly zone?: string | undefined;
+  /** This program's instance id. It decides which gradual releases reach its views, and its subset under a `limit`. */
+  readonly id?: string | undefined;
+  /**
+   * How long `config.view` and `resolver.ready` wait for their first answer, ms. Default: 10,000 with
+   * `fromEnvironment`, otherwise no limit.
+   */
+  readonly startTimeoutMs?: number | undefined;
+  /** Receives problems that fail no call. Default: Node prints them as warnings. */
+  readonly onWarning?: ((message: string) => void) | undefined;
   /** Default: from the environment (see ClientTls), otherwise plaintext. */
   readonly tls?: ClientTls | undefined;
   /**
@@ -27,7 +40,7 @@ export interface ClientOptions {
   readonly tokenFile?: string | undefined;
   /** Timeout for a call with its retries, ms; 1 to 600,000, default 10,000. At most 45,000 for writes. */
   readonly callTimeoutMs?: number | undefined;
-  /** The timeout per attempt, ms; default 3,000. A live member responds within two election timeouts. */
+  /** The timeout per attempt, ms; default 3,000. It starts again while a response is still arriving. */
   readonly attemptTimeoutMs?: number | undefined;
   /**
    * Try members in random order, to spread clients across them; false: in the given order. Default true. The default

@@ -6,7 +6,8 @@ import { SystemRandom } from '../base/system-random.ts';
 import { checkedAddress, checkedAddresses, localServers, splitAddresses } from './connection/addresses.ts';
 import { checkArguments } from './arguments.ts';
 import type { Connect } from './connection/channel.ts';
-import { type AnswerOf, answerIn, requestBytes, type RequestOf } from './calls/answers.ts';
+import { type AnswerOf, answerIn, requestBytes, type RequestOf, type SendOrder } from './calls/answers.ts';
+import { ClientDefaults, withEnvironment } from './client-defaults.ts';
 import { ClientError } from './client-error.ts';
 import type { ClientOptions, KeepAliveOptions } from './client-options.ts';
 import { AccessOrders } from './admin/access-orders.ts';
@@ -44,7 +45,7 @@ import {
   updateInstance,
 } from './calls/registrations.ts';
 import { RepeatableWrites } from './calls/repeatable-writes.ts';
-import type { FetchOptions, ResolverOptions } from './resolve/resolver-types.ts';
+import type { ClientFetchOptions, ResolverOptions } from './resolve/resolver-types.ts';
 import { ServiceResolver } from './resolve/service-resolver.ts';
 import type { Session, SessionOptions } from './session/session-types.ts';
 import { Sessions } from './session/sessions.ts';
@@ -92,11 +93,24 @@ export class RollcallClient {
   readonly #fetched: KeptResolvers;
   readonly #spans: ClientSpans | undefined;
   readonly #reporter: CallReporter | undefined;
+  readonly #defaults: ClientDefaults;
+  readonly #send: SendOrder = (...call) => this.#call(...call);
   #closed = false;
+
+  /**
+   * Creates a client that knows where it runs: ROLLCALL_NAMESPACE, ROLLCALL_ZONE and ROLLCALL_ID, which `rollcall run`
+   * sets, are the defaults of its options. Every client takes servers and credentials from the environment.
+   *
+   * @throws ClientError INVALID_FIELD for an invalid option or variable.
+   */
+  static fromEnvironment(options: ClientOptions = {}): RollcallClient {
+    return new RollcallClient(withEnvironment(options));
+  }
 
   /** @throws ClientError INVALID_FIELD for an invalid address or time. */
   constructor(options: ClientOptions = {}) {
     checkArguments.client('', options);
+    const defaults = (this.#defaults = new ClientDefaults(options));
     const { callTimeoutMs = clientLimits.callTimeoutMs, failFast = false } = options;
     const { attemptTimeoutMs = clientLimits.attemptTimeoutMs } = options;
     checkWithin('callTimeoutMs', callTimeoutMs, 1, clientLimits.callTimeoutMsMax);
@@ -105,7 +119,7 @@ export class RollcallClient {
     const given = checkedAddresses(typeof servers === 'string' ? splitAddresses(servers) : servers);
     const clock = (this.#clock = options.clock ?? new SystemClock());
     const random = (this.#random = options.random ?? new SystemRandom());
-    this.access = new AccessOrders((...call) => this.#call(...call), random);
+    this.access = new AccessOrders(this.#send, random);
     const connect = (this.#connect = options.connect ?? grpcChannels(options, given));
     this.#callTimeoutMs = callTimeoutMs;
     this.#attemptTimeoutMs = attemptTimeoutMs;
@@ -116,62 +130,60 @@ export class RollcallClient {
     const { sessionStreamsPerConnection } = clientLimits;
     const routes = addresses.map((each) => new StreamLanes(each, sessionStreamsPerConnection, connect));
     const pool = (this.#pool = new MemberPool(addresses, connect));
-    const { openTelemetry, reportCalls = true, serviceName } = options;
+    const { openTelemetry, reportCalls = true } = options;
+    const { serviceName } = defaults;
     this.#spans = openTelemetry && new ClientSpans(openTelemetry, clock);
     const reporter = new CallReporter({ serviceName, clock, send: (report) => this.#report(report) });
     this.#reporter = reportCalls ? reporter : undefined;
     const onRegistered = reporter.registered.bind(reporter);
-    this.#sessions = new Sessions({ routes, spread, failFast, callTimeoutMs, clock, random, onRegistered });
-    const writes = (this.#writes = new RepeatableWrites((...call) => this.#call(...call), random));
+    const shared = { clock, random, failFast, defaults };
+    this.#sessions = new Sessions({ routes, spread, callTimeoutMs, onRegistered, ...shared });
+    const writes = (this.#writes = new RepeatableWrites(this.#send, random));
     this.#keepers = new LeaseKeepers({ pool, routes, clock, random, clusterId: () => writes.clusterId });
     const { onRetry } = options;
     this.#calls = new UnaryCalls({ pool, clock, random, callTimeoutMs, attemptTimeoutMs, failFast, onRetry });
     const backups = (this.#backups = new Backups({ pool, clock, random, callTimeoutMs, failFast, onRetry }));
-    this.cluster = new ClusterOrders(
-      (...call) => this.#call(...call),
-      (reading) => backups.read(reading),
-    );
-    const open = (service: string): ServiceResolver => this.resolver(service, { prefer: ['http', 'https'] });
+    this.cluster = new ClusterOrders(this.#send, (reading) => backups.read(reading));
+    const open = (name: string): ServiceResolver => {
+      const slash = name.indexOf('/');
+      const namespace = slash === -1 ? undefined : name.slice(0, slash);
+      return this.resolver(name.slice(slash + 1), { namespace, prefer: ['http', 'https'] });
+    };
     this.#fetched = new KeptResolvers(open, clock, callTimeoutMs);
-    this.config = new ConfigOrders((...call) => this.#call(...call), { pool, clock, random, failFast });
+    this.config = new ConfigOrders(this.#send, { pool, ...shared });
     this.#watchStream = new WatchStream({ pool, clock, random, failFast });
-    this.#locks = new Locks({
-      client: this,
-      send: (...call) => this.#call(...call),
-      pool,
-      clock,
-      random,
-      callTimeoutMs,
-    });
+    this.#locks = new Locks({ client: this, send: this.#send, pool, clock, random, callTimeoutMs });
   }
 
   /** Registers an instance, and takes over its id if necessary. Resolves once that is on a majority of disks. */
   async register(options: types.RegistrationOptions): Promise<types.Registered> {
-    const registered = await registerInstance(this.#writes, options);
-    this.#reporter?.registered(options.instance);
+    const registration = this.#defaults.registration(options);
+    const registered = await registerInstance(this.#writes, registration);
+    this.#reporter?.registered(registration.instance);
     return registered;
   }
 
   /** Registers many instances: all of them at one revision, or none. */
   async batchRegister(options: types.BatchRegisterOptions): Promise<types.BatchRegistered> {
-    const registered = await registerBatch(this.#writes, options);
-    this.#reporter?.registered(options.instances[0]);
+    const batch = this.#defaults.batch(options);
+    const registered = await registerBatch(this.#writes, batch);
+    this.#reporter?.registered(batch.instances[0]);
     return registered;
   }
 
   /** Replaces the spec of one incarnation; SUPERSEDED if the id has been registered again since. */
   update(options: types.UpdateOptions): Promise<types.Updated> {
-    return updateInstance(this.#writes, options);
+    return updateInstance(this.#writes, this.#defaults.registration(options));
   }
 
   /** Changes only the status of an instance. */
   setStatus(options: types.SetStatusOptions): Promise<types.Updated> {
-    return setInstanceStatus(this.#writes, options);
+    return setInstanceStatus(this.#writes, this.#defaults.scoped(options));
   }
 
   /** Removes an instance. Resolves with `existed: false` if it was not registered. */
   deregister(options: types.DeregisterOptions): Promise<types.Deregistered> {
-    return deregisterInstance(this.#writes, options);
+    return deregisterInstance(this.#writes, this.#defaults.scoped(options));
   }
 
   /** Creates a lease for several instances. Keep it alive: they are removed when it ends. */
@@ -186,12 +198,12 @@ export class RollcallClient {
 
   /** Renews a lease once; UNKNOWN_LEASE if it has ended. `keepAlive` does so for as long as the program runs. */
   renewLease(options: types.RenewLeaseOptions): Promise<types.LeaseRenewed> {
-    return renewLease((...call) => this.#call(...call), options);
+    return renewLease(this.#send, options);
   }
 
   /** All instances of one service, page by page. */
   discover(options: types.DiscoverOptions): Promise<types.Discovered> {
-    return discover((...call) => this.#call(...call), options);
+    return discover(this.#send, this.#defaults.scoped(options));
   }
 
   /**
@@ -215,17 +227,17 @@ export class RollcallClient {
 
   /** The services of a namespace, by name. */
   listServices(options: types.ListServicesOptions = {}): Promise<types.ServicesListed> {
-    return listServices((...call) => this.#call(...call), options);
+    return listServices(this.#send, this.#defaults.scoped(options));
   }
 
   /** The namespaces that have instances, by name. */
   listNamespaces(options: types.ListNamespacesOptions = {}): Promise<types.NamespacesListed> {
-    return listNamespaces((...call) => this.#call(...call), options);
+    return listNamespaces(this.#send, options);
   }
 
   /** The last changes of a service: who made them, when, from where and why. */
   history(options: HistoryOptions): Promise<History> {
-    return readHistory((...call) => this.#call(...call), options);
+    return readHistory(this.#send, this.#defaults.scoped(options));
   }
 
   /**
@@ -233,12 +245,12 @@ export class RollcallClient {
    * returns those excluded only by a failing check and marks the result `degraded`.
    */
   async resolve(service: string, options: types.ResolveOptions = {}): Promise<types.Resolved> {
-    return traffic.resolve((...call) => this.#call(...call), service, options);
+    return traffic.resolve(this.#send, service, this.#defaults.instance(options));
   }
 
   /** For each instance of a service: whether it is called, and why. */
   async explain(service: string, options: types.ExplainOptions = {}): Promise<types.Explained> {
-    return traffic.explain((...call) => this.#call(...call), service, options);
+    return traffic.explain(this.#send, service, this.#defaults.scoped(options));
   }
 
   /**
@@ -246,22 +258,22 @@ export class RollcallClient {
    * drain. Every watcher has seen the drain once `listWatchers` with the response's revision returns none.
    */
   async drain(service: string, options: types.DrainOptions): Promise<types.Drained> {
-    return traffic.drain((...call) => this.#call(...call), service, options);
+    return traffic.drain(this.#send, service, this.#defaults.scoped(options));
   }
 
   /** Ends a drain. Resolves with `existed: false` if there was none. */
   async undrain(service: string, options: types.UndrainOptions): Promise<types.Undrained> {
-    return traffic.undrain((...call) => this.#call(...call), service, options);
+    return traffic.undrain(this.#send, service, this.#defaults.scoped(options));
   }
 
   /** Sets or removes the route of a service, its fallback, or the secrets for calls to it. */
   async setPolicy(service: string, options: types.SetPolicyOptions): Promise<types.PolicySet> {
-    return setPolicy((...call) => this.#call(...call), service, options);
+    return setPolicy(this.#send, service, this.#defaults.scoped(options));
   }
 
   /** The policies of one service or of all, or the history of one service. */
   async listPolicies(options: types.ListPoliciesOptions = {}): Promise<types.PoliciesListed> {
-    return listPolicies((...call) => this.#call(...call), options);
+    return listPolicies(this.#send, this.#defaults.scoped(options));
   }
 
   /** Adds or updates a remote cluster. `null` removes it. */
@@ -270,27 +282,27 @@ export class RollcallClient {
     remote: types.Remote | null,
     options: types.SetRemoteOptions = {},
   ): Promise<types.PolicySet> {
-    return setRemote((...call) => this.#call(...call), name, remote, options);
+    return setRemote(this.#send, name, remote, options);
   }
 
   /** Returns the current member's connection status for each remote cluster, and the active fallbacks. */
   async listRemotes(options: types.CallOptions = {}): Promise<types.RemotesListed> {
-    return listRemotes((...call) => this.#call(...call), options);
+    return listRemotes(this.#send, options);
   }
 
   /** Lists a service's watchers and the revision that each has acknowledged. */
   async listWatchers(service: string, options: types.ListWatchersOptions = {}): Promise<types.WatchersListed> {
-    return traffic.listWatchers((...call) => this.#call(...call), service, options);
+    return traffic.listWatchers(this.#send, service, this.#defaults.scoped(options));
   }
 
   /** Returns the service map with call statistics. With `service`: only its callers and dependencies. */
   async map(options: types.MapOptions = {}): Promise<types.MapRead> {
-    return readMap((...call) => this.#call(...call), options);
+    return readMap(this.#send, this.#defaults.scoped(options));
   }
 
   /** Reports a pass or failure for an instance with a `ttl` check. */
   async reportHealth(options: types.ReportHealthOptions): Promise<types.HealthReported> {
-    return traffic.reportHealth((...call) => this.#call(...call), options);
+    return traffic.reportHealth(this.#send, this.#defaults.scoped(options));
   }
 
   /** Returns the current member's view of the cluster. Works without a leader. */
@@ -341,7 +353,7 @@ export class RollcallClient {
     if (this.#watchStream.watches >= max) {
       throw new ClientError('RESOURCE_EXHAUSTED', 'TOO_MANY', `${max} watches are open, at most ${max} are allowed`);
     }
-    const watch = new Watch(options, this.#watchStream, this.#clock);
+    const watch = new Watch(this.#defaults.scoped(options), this.#watchStream, this.#clock);
     this.#watchStream.add(watch);
     return watch;
   }
@@ -361,15 +373,19 @@ export class RollcallClient {
   resolver(service: string, options: ResolverOptions = {}): ServiceResolver {
     const watchSet = (wanted: types.WatchedSetOptions): WatchedSet => this.watchSet(wanted);
     const parts = { watchSet, clock: this.#clock, random: this.#random, spans: this.#spans, reporter: this.#reporter };
-    return new ServiceResolver(service, options, parts);
+    return new ServiceResolver(service, this.#defaults.instance(options), parts);
   }
 
   /**
    * Calls a service over HTTP: `ServiceResolver.fetch` with a resolver that the client keeps. The first call waits
    * until the instances are known.
+   *
+   * @param service `stock`, or `staging/stock` for another namespace than the client's.
    */
-  async fetch(service: string, path: string, options: FetchOptions = {}): Promise<Response> {
-    return this.#fetched.fetch(service, path, options);
+  async fetch(service: string, path: string, options: ClientFetchOptions = {}): Promise<Response> {
+    checkArguments.name('service', service);
+    const { namespace } = options;
+    return this.#fetched.fetch(namespace ? `${namespace}/${service}` : service, path, options);
   }
 
   /** Keeps leases alive until the keeper or the client is closed. One keeper is enough for all leases of a process. */
@@ -393,12 +409,12 @@ export class RollcallClient {
    */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
     this.#assertOpen();
-    return this.#locks.lock(name, options);
+    return this.#locks.lock(name, this.#defaults.scoped(options));
   }
 
   /** Lists locks with their holders and waiters. */
   listLocks(options: ListLocksOptions = {}): Promise<LocksListed> {
-    return this.#locks.list(options);
+    return this.#locks.list(this.#defaults.scoped(options));
   }
 
   /**

@@ -37,6 +37,11 @@ export function checkService(field: string, name: string): void {
   if (!isService(name)) throw wrongName(field, name, 'a-z, 0-9, "-", "." and "_"');
 }
 
+export function checkZone(field: string, zone: string): void {
+  if (Buffer.byteLength(zone) <= localityBytesMax) return;
+  throw ClientError.invalidField(field, `is "${zone}", must have at most ${localityBytesMax} bytes`);
+}
+
 // Released names: programs may import them.
 export { checkNamespace as checkName, isNamespace as isName };
 

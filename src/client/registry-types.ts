@@ -22,7 +22,7 @@ export interface Endpoint {
 
 /** Identifies an instance. */
 export interface InstanceKey {
-  /** Default `default`. */
+  /** Default: the client's. */
   readonly namespace?: string | undefined;
   readonly service: string;
   readonly id: string;
@@ -253,7 +253,7 @@ export interface LeaseRevoked {
 }
 
 export interface ReadOptions extends CallOptions {
-  /** Default `default`. */
+  /** Default: the client's. */
   readonly namespace?: string | undefined;
   /** Default `linearizable`. */
   readonly consistency?: Consistency | undefined;
@@ -320,7 +320,7 @@ export interface Discovered extends Paged {
 }
 
 export interface DiscoverStreamOptions extends CallOptions {
-  /** Default `default`. */
+  /** Default: the client's. */
   readonly namespace?: string | undefined;
   /** Default: all services of the namespace. */
   readonly service?: string | undefined;
@@ -368,7 +368,7 @@ export interface NamespacesListed extends Paged {
 }
 
 export interface WatchOptions extends CallOptions {
-  /** Default `default`. */
+  /** Default: the client's. */
   readonly namespace?: string | undefined;
   /** Default: all services of the namespace. */
   readonly service?: string | undefined;
@@ -457,7 +457,7 @@ export interface WatchedSetOptions extends CallOptions, Pick<WatchOptions, 'clus
    * @internal
    */
   readonly onFallbacks?: (() => void) | undefined;
-  /** Default `default`. */
+  /** Default: the client's. */
   readonly namespace?: string | undefined;
   /** Default: all services of the namespace. */
   readonly service?: string | undefined;

@@ -66,6 +66,7 @@ export class Gateway {
     const { ca, certificate, key, servers, tokenFile } = options.config.registry;
     const tls = { ca, certificate, key };
     this.#client = new RollcallClient({
+      namespace: 'default',
       servers,
       serviceName: 'gateway',
       ...(ca === '' && certificate === '' ? {} : { tls }),

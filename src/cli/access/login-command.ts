@@ -29,6 +29,7 @@ export function addLoginCommands(program: Command, io: CliIo): void {
       const token = await givenToken(context);
       const { servers, timeoutMs, tls } = context;
       const client = new RollcallClient({
+        namespace: 'default',
         servers,
         token,
         ...(tls === undefined ? {} : { tls }),

@@ -107,6 +107,7 @@ async function reportsOfOthers(context: CliContext, config: MemberConfig): Promi
   const servers = context.serversGiven ? context.servers : known;
   if (servers.length === 0) return [];
   const client = new RollcallClient({
+    namespace: 'default',
     servers,
     ...(tls === undefined ? {} : { tls: { ca: tls.memberCa, certificate: tls.certificate, key: tls.key } }),
   });

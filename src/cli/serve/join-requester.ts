@@ -39,7 +39,12 @@ export class JoinRequester {
   /** @throws ClientError INVALID_FIELD for an invalid address. */
   constructor(options: JoinRequesterOptions) {
     this.#options = options;
-    this.#client = new RollcallClient({ callTimeoutMs: tellAfterMs, ...options.client, servers: options.servers });
+    this.#client = new RollcallClient({
+      namespace: 'default',
+      callTimeoutMs: tellAfterMs,
+      ...options.client,
+      servers: options.servers,
+    });
   }
 
   /** Rejects with RollcallError if the cluster permanently rejects the member, and after `close`. */

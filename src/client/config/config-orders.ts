@@ -2,6 +2,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
 import type { rollcall } from '../../gen/rollcall.js';
 import { checkArguments } from '../arguments.ts';
+import type { ClientDefaults } from '../client-defaults.ts';
 import { ClientError } from '../client-error.ts';
 import type { SendOrder } from '../calls/answers.ts';
 import type * as types from './config-types.ts';
@@ -13,6 +14,7 @@ import { defaultNamespace, fromHeader, toConsistency } from '../convert.ts';
 import { withWholeNumbers } from '../input-checks.ts';
 import { clientLimits } from '../limits.ts';
 import type { NewValue } from './schema-check.ts';
+import { startTimer } from '../start-timer.ts';
 import { TableWatches, type TableWatchesOptions } from '../watch/table-watch.ts';
 import type { ReadOptions } from '../types.ts';
 
@@ -25,9 +27,11 @@ export class ConfigOrders {
   readonly #clock: Clock;
   readonly #watches: TableWatches;
   readonly #schemas: ConfigSchemas;
+  readonly #defaults: ClientDefaults | undefined;
 
   /** @internal */
-  constructor(send: SendOrder, options: TableWatchesOptions) {
+  constructor(send: SendOrder, options: TableWatchesOptions & { readonly defaults?: ClientDefaults }) {
+    this.#defaults = options.defaults;
     this.#send = send;
     this.#random = options.random;
     this.#clock = options.clock;
@@ -43,7 +47,7 @@ export class ConfigOrders {
   async get(key: string, options: ReadOptions = {}): Promise<types.ConfigFound> {
     checkArguments.name('key', key);
     checkArguments.read('', options);
-    const { consistency, minRevision = 0, namespace = defaultNamespace, signal } = options;
+    const { consistency, minRevision = 0, namespace = defaultNamespace, signal } = this.#scoped(options);
     const query = { namespace, key, consistency: toConsistency(consistency), minRevision };
     const { entry, header } = await this.#send('getConfig', withWholeNumbers(query), { write: false, signal });
     return { header: fromHeader(header), entry: entry ? fromEntry(entry) : undefined };
@@ -52,7 +56,7 @@ export class ConfigOrders {
   /** All keys that begin with the prefix, in byte order. Later pages are never older than the first. */
   async list(options: types.ListConfigOptions = {}): Promise<types.ConfigListed> {
     checkArguments.listConfig('', options);
-    const { consistency, keysOnly = false, namespace = defaultNamespace, prefix = '', signal } = options;
+    const { consistency, keysOnly = false, namespace = defaultNamespace, prefix = '', signal } = this.#scoped(options);
     const query = { namespace, prefix, keysOnly, consistency: toConsistency(consistency) };
     const entries: types.ConfigEntry[] = [];
     let { minRevision = 0 } = options;
@@ -115,7 +119,7 @@ export class ConfigOrders {
   async history(key: string, options: Omit<ReadOptions, 'minRevision'> = {}): Promise<types.ConfigListed> {
     checkArguments.name('key', key);
     checkArguments.read('', options);
-    const { consistency, namespace = defaultNamespace, signal } = options;
+    const { consistency, namespace = defaultNamespace, signal } = this.#scoped(options);
     const query = { namespace, key, consistency: toConsistency(consistency) };
     const entries: types.ConfigEntry[] = [];
     let beforeVersion = 0;
@@ -150,22 +154,40 @@ export class ConfigOrders {
    */
   watch(options: types.WatchConfigOptions = {}): AsyncIterableIterator<types.ConfigChange> {
     checkArguments.watchConfig('', options);
-    return this.#watches.open(watchedKeys(options), options);
+    return this.#watches.open(watchedKeys(this.#scoped(options)), options);
   }
 
   /**
    * Keeps the keys with a prefix in memory, converted by `parse`. Resolves after the initial load; rejects if `parse`
-   * throws or the caller lacks read permission.
+   * throws, if the caller lacks read permission, or after the client's `startTimeoutMs`.
    */
   async view<T>(options: types.ViewConfigOptions<T>): Promise<ConfigView<T>> {
     checkArguments.viewConfig('', options);
-    const { signal } = options;
+    const { instance = this.#defaults?.id, prefix = '', signal } = options;
+    const late = new AbortController();
+    let cause: ClientError | undefined;
+    const timer = startTimer(this.#clock, this.#defaults, {
+      subject: `the settings under "${prefix}"`,
+      cause: () => cause,
+      fail: (error) => late.abort(error),
+    });
     const follow = (closed: AbortSignal) => (onHeard: (ageMs: number) => void) =>
-      this.#watches.open(watchedKeys(options), {
-        signal: signal === undefined ? closed : AbortSignal.any([signal, closed]),
+      this.#watches.open(watchedKeys(this.#scoped(options)), {
+        signal: AbortSignal.any([closed, late.signal, ...(signal ? [signal] : [])]),
         onHeard,
+        onInterrupted: (error) => (cause = error),
       });
-    return ConfigView.open(follow, this.#clock, options);
+    try {
+      return await ConfigView.open(
+        follow,
+        this.#clock,
+        instance === options.instance ? options : { ...options, instance },
+      );
+    } catch (error) {
+      throw late.signal.reason ?? error;
+    } finally {
+      timer.cancel();
+    }
   }
 
   /**
@@ -185,18 +207,21 @@ export class ConfigOrders {
     );
   }
 
-  async #check(
-    values: readonly NewValue[],
-    { checkSchema = true, namespace = defaultNamespace, signal }: types.CheckConfigOptions,
-  ): Promise<void> {
+  async #check(values: readonly NewValue[], options: types.CheckConfigOptions): Promise<void> {
+    const { checkSchema = true, namespace = defaultNamespace, signal } = this.#scoped(options);
     if (checkSchema) await this.#schemas.check(values, { namespace, signal });
   }
 
-  #cause({ namespace = defaultNamespace, reason = '' }: types.ChangeConfigOptions): {
+  #scoped<Options extends Pick<ReadOptions, 'namespace'>>(options: Options): Options {
+    return this.#defaults?.scoped(options) ?? options;
+  }
+
+  #cause(options: types.ChangeConfigOptions): {
     readonly namespace: string;
     readonly reason: string;
     readonly requestId: string;
   } {
+    const { namespace = defaultNamespace, reason = '' } = this.#scoped(options);
     const requestId = Buffer.from(this.#random.bytes('request-id', requestIdBytes)).toString('hex');
     return { namespace, reason, requestId };
   }

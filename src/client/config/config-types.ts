@@ -51,7 +51,7 @@ export interface ConfigListed {
 
 /** Options common to all writes. */
 export interface ChangeConfigOptions extends CallOptions {
-  /** Default `default`. */
+  /** Default: the client's. */
   readonly namespace?: string | undefined;
   /** Shown in the history; at most 256 bytes. */
   readonly reason?: string | undefined;
@@ -59,7 +59,7 @@ export interface ChangeConfigOptions extends CallOptions {
 
 /** How values are checked before they are written. */
 export interface CheckConfigOptions extends CallOptions {
-  /** Default `default`. */
+  /** Default: the client's. */
   readonly namespace?: string | undefined;
   /**
    * Validate against the `.schema` keys at the same and higher levels. Default true; schemas are cached for up to 10 s.
@@ -129,7 +129,7 @@ export interface RollbackConfigOptions extends DeleteConfigOptions {
 }
 
 export interface WatchConfigOptions extends CallOptions {
-  /** Default `default`. */
+  /** Default: the client's. */
   readonly namespace?: string | undefined;
   /** A key or key prefix. Default: all keys. */
   readonly prefix?: string | undefined;
@@ -138,11 +138,11 @@ export interface WatchConfigOptions extends CallOptions {
 }
 
 export interface ViewConfigOptions<T> extends CallOptions {
-  /** Default `default`. */
+  /** Default: the client's. */
   readonly namespace?: string | undefined;
   /** The key prefix. Default: all keys. */
   readonly prefix?: string | undefined;
-  /** This instance's id. Without it, the view ignores gradual releases. */
+  /** This instance's id; default: the client's. Without one, the view ignores gradual releases. */
   readonly instance?: string | undefined;
   /** Converts the values, keyed without the prefix, to the program's settings. Throws if they are invalid. */
   readonly parse: (values: Readonly<Record<string, string>>) => T;

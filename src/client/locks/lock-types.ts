@@ -1,7 +1,7 @@
 import type { CallOptions, Header, ReadOptions } from '../types.ts';
 
 export interface LockOptions extends CallOptions {
-  /** Default `default`. */
+  /** Default: the client's. */
   readonly namespace?: string | undefined;
   /** How long the lock stays held if this process dies; 1 s to 24 h. Default 15 s. */
   readonly ttlMs?: number | undefined;

@@ -35,6 +35,11 @@ export interface FetchOptions extends RequestInit {
   readonly key?: string | undefined;
 }
 
+export interface ClientFetchOptions extends FetchOptions {
+  /** Default: the client's. */
+  readonly namespace?: string | undefined;
+}
+
 /** Where to send the next call. */
 export interface PickedEndpoint extends ResolvedEndpoint {
   /**

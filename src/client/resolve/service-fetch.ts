@@ -54,12 +54,12 @@ export class ServiceFetch {
       const attempt = await attemptAt(server, path, request);
       const { error, response } = attempt;
       if (response !== undefined && !attempt.failed) return response;
-      const mayGoOn = attempt.failed && request.signal?.aborted !== true && mayRepeat(request, error);
+      const mayGoOn = attempt.failed && request.signal?.aborted !== true && mayRepeat(request, attempt);
       if (mayGoOn && attempts.takeRetry(response === undefined ? codeOf(error) : `${response.status}`)) {
         // Frees its connection.
         await response?.body?.cancel();
       } else if (response !== undefined) return response;
-      else throw attempt.failed ? named(error, server, this.#nameOf()) : error;
+      else throw attempt.failed ? named(attempt, server, this.#nameOf()) : error;
     }
   }
 }
@@ -85,6 +85,18 @@ interface Attempt {
   readonly error?: unknown;
   /** The instance was unreachable or unavailable. */
   readonly failed: boolean;
+  /** The origin that failed after the instance had responded with a redirect. */
+  readonly redirect?: string | undefined;
+}
+
+/** Records the origin of each request of one `fetch`, which follows redirects without reporting them in its errors. */
+function recording(dispatcher: RequestInit['dispatcher'], origins: string[]): RequestInit['dispatcher'] {
+  const inner = (dispatcher ?? agent) as unknown as Agent & { readonly isMockActive?: boolean };
+  const dispatch: Agent['dispatch'] = (options, handler) => {
+    origins.push(String(options.origin));
+    return inner.dispatch(options, handler);
+  };
+  return { dispatch, isMockActive: inner.isMockActive } as unknown as RequestInit['dispatcher'];
 }
 
 async function attemptAt(server: PickedEndpoint, path: string, request: RequestInit): Promise<Attempt> {
@@ -96,17 +108,20 @@ async function attemptAt(server: PickedEndpoint, path: string, request: RequestI
   const onCut = (): void => line?.abort(server.cut?.reason);
   server.cut?.addEventListener('abort', onCut);
   const signals = [line?.signal ?? [], request.signal ?? []].flat();
+  const origins: string[] = [];
+  const sent = { ...request, dispatcher: recording(request.dispatcher, origins) } as RequestInit;
+  if (line) sent.signal = AbortSignal.any(signals);
   let attempt: Attempt;
   try {
-    const response = await fetch(
-      `${scheme}://${host}:${port}${path}`,
-      line ? { ...request, signal: AbortSignal.any(signals) } : request,
-    );
+    const response = await fetch(`${scheme}://${host}:${port}${path}`, sent);
     attempt = { response, failed: isUnavailable(response.status) };
   } catch (error) {
-    attempt = isPortBlocked(error)
-      ? { error: new TypeError(blockedText(server), { cause: error }), failed: true }
-      : { error, failed: line?.signal.aborted === true || isOfInstance(error, request) };
+    const isBlocked = isPortBlocked(error);
+    const redirect = isBlocked ? 'a port that fetch never calls' : origins.slice(1).at(-1);
+    attempt =
+      isBlocked && origins.length === 0
+        ? { error: new TypeError(blockedText(server), { cause: error }), failed: true }
+        : { error, redirect, failed: isBlocked || line?.signal.aborted === true || isOfInstance(error, request) };
   }
   server.cut?.removeEventListener('abort', onCut);
   done({ failed: attempt.failed, erred: (attempt.response?.status ?? 0) >= 500 });
@@ -114,13 +129,17 @@ async function attemptAt(server: PickedEndpoint, path: string, request: RequestI
 }
 
 /** Adds an explanation to the cause. Programs compare the message, and the class and fields of the cause, so these stay. */
-function named(error: unknown, { address, id, port }: PickedEndpoint, service: string): unknown {
+function named({ error, redirect }: Attempt, { address, id, port }: PickedEndpoint, service: string): unknown {
   if (!(error instanceof TypeError) || error.message !== 'fetch failed') return error;
   const original = error.cause;
   if (!(original instanceof Error) || original instanceof DOMException) return error;
   const { next, what } = callFailure(original);
+  const problem =
+    redirect === undefined
+      ? `${what}; ${next}`
+      : `it redirects to ${redirect}, which fails: ${what}; correct its Location header`;
   // A copy, because requests on one connection may fail with the same error object.
-  const cause = new Error(`instance ${id} of ${service} at ${address}:${port}: ${what}; ${next}`, { cause: original });
+  const cause = new Error(`instance ${id} of ${service} at ${address}:${port}: ${problem}`, { cause: original });
   for (const key of Reflect.ownKeys(original)) {
     if (!Object.hasOwn(cause, key)) Reflect.set(cause, key, Reflect.get(original, key));
   }
@@ -162,10 +181,13 @@ function causeOf(error: unknown): Cause {
   return Object((Object(error) as { readonly cause?: unknown }).cause) as Cause;
 }
 
-function mayRepeat({ body, headers, method = 'GET' }: RequestInit, error: unknown): boolean {
+function mayRepeat({ body, headers, method = 'GET' }: RequestInit, { error, redirect }: Attempt): boolean {
   // A streamed body cannot be replayed.
   const isThere = !(body instanceof ReadableStream) && !(Symbol.asyncIterator in Object(body));
-  return isThere && (isIdempotent(method, new Headers(headers).has('idempotency-key')) || wasNotSent(error));
+  return (
+    isThere &&
+    (isIdempotent(method, new Headers(headers).has('idempotency-key')) || (redirect === undefined && wasNotSent(error)))
+  );
 }
 
 /** Whether the request failed before a connection was established. */

@@ -1,7 +1,7 @@
 import type { CallOptions, Header } from '../registry-types.ts';
 
 export interface MapOptions extends CallOptions {
-  /** The namespace of `service`. Default `default`. */
+  /** The namespace of `service`. Default: the client's. */
   readonly namespace?: string | undefined;
   /** Only the edges from and to this service. Default: all, of all namespaces. */
   readonly service?: string | undefined;

@@ -23,7 +23,7 @@ export interface ServiceTls {
 
 /** Give exactly one policy. `null` removes it. */
 export interface SetPolicyOptions extends CallOptions {
-  /** Default `default`. */
+  /** Default: the client's. */
   readonly namespace?: string | undefined;
   readonly route?: Route | null | undefined;
   readonly tls?: ServiceTls | null | undefined;
@@ -41,7 +41,7 @@ export interface PolicySet {
 }
 
 export interface ListPoliciesOptions extends CallOptions {
-  /** The namespace of `service`. Default `default`. */
+  /** The namespace of `service`. Default: the client's. */
   readonly namespace?: string | undefined;
   /** Default: all services of all namespaces that you may read. */
   readonly service?: string | undefined;

@@ -95,7 +95,7 @@ export interface Explained {
 }
 
 export interface DrainOptions extends CallOptions {
-  /** Default `default`. */
+  /** Default: the client's. */
   readonly namespace?: string | undefined;
   readonly selector: DrainSelector;
   /** Why; at most 256 bytes. */
@@ -119,7 +119,7 @@ export interface Undrained {
 }
 
 export interface ListWatchersOptions extends CallOptions {
-  /** Default `default`. */
+  /** Default: the client's. */
   readonly namespace?: string | undefined;
   /** Only watchers that have not acknowledged this revision yet. Default: all. */
   readonly behindRevision?: number | undefined;

@@ -1,8 +1,10 @@
 import { once } from 'node:events';
 import { createServer, type RequestListener, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
+import { RollcallClient } from '../../../src/client/client.ts';
 import { ServiceFetch } from '../../../src/client/resolve/service-fetch.ts';
+import { startRegistry } from '../../../src/testkit/index.ts';
 import { PickedService } from '../../kit/doubles/picked-service.ts';
 
 const servers: Server[] = [];
@@ -54,6 +56,35 @@ describe('an HTTP request to a service', () => {
       message: 'fetch failed',
       cause: { code: 'ECONNREFUSED', syscall: 'connect', port, message, stack: message },
     });
+  });
+
+  it('names a redirect that fails, and does not repeat the POST that led to it', async () => {
+    let posts = 0;
+    const redirect: RequestListener = (_, response) => {
+      posts += 1;
+      response.writeHead(303, { location }).end();
+    };
+    const { fetch } = serviceAt(await serve(redirect), await serve(redirect));
+    const location = `http://127.0.0.1:${await closedPort()}`;
+    const message = expect.stringContaining(`it redirects to ${location}, which fails`);
+    await expect(fetch.call('/', { method: 'POST', body: 'pay' })).rejects.toMatchObject({ cause: { message } });
+    expect(posts).toBe(1);
+  });
+
+  it("goes to the client's namespace, unless it names another", async () => {
+    const registry = await startRegistry();
+    const client = new RollcallClient({ servers: registry.address, namespace: 'staging' });
+    onTestFinished(() => {
+      client.close();
+      return registry.stop();
+    });
+    for (const namespace of ['default', 'staging']) {
+      const endpoints = [{ address: '127.0.0.1', port: await serve((_, response) => response.end(namespace)) }];
+      await client.register({ instance: { namespace, service: 'web', endpoints }, lifetime: { persistent: true } });
+    }
+    expect(await (await client.fetch('web', '/')).text()).toBe('staging');
+    expect(await (await client.fetch('default/web', '/')).text()).toBe('default');
+    expect(await (await client.fetch('web', '/', { namespace: 'default' })).text()).toBe('default');
   });
 
   it('is retried after a broken connection only if it is idempotent', async () => {
