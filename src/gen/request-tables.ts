@@ -228,12 +228,22 @@ export function requestTables(max: CountsMax) {
       reason: { number: 3, type: 'string' },
     },
   } as const;
+  const SessionRetire = {
+    name: 'SessionRetire',
+    fields: {
+      key: { number: 1, type: 'message', table: InstanceKey },
+      incarnation: { number: 2, type: 'uint64' },
+      reason: { number: 3, type: 'string' },
+      timeout_ms: { number: 4, type: 'uint64' },
+    },
+  } as const;
   const SessionOperation = {
     name: 'SessionOperation',
     fields: {
       register: { number: 1, type: 'message', table: SessionRegister },
       update: { number: 2, type: 'message', table: SessionUpdate },
       deregister: { number: 3, type: 'message', table: SessionDeregister },
+      retire: { number: 4, type: 'message', table: SessionRetire },
     },
   } as const;
   const SessionWrite = {
@@ -254,6 +264,11 @@ export function requestTables(max: CountsMax) {
     fields: {
     },
   } as const;
+  const SessionEndWait = {
+    name: 'SessionEndWait',
+    fields: {
+    },
+  } as const;
   const SessionRequest = {
     name: 'SessionRequest',
     fields: {
@@ -261,6 +276,7 @@ export function requestTables(max: CountsMax) {
       write: { number: 2, type: 'message', table: SessionWrite },
       ping: { number: 3, type: 'message', table: SessionPing },
       leave: { number: 4, type: 'message', table: SessionLeave },
+      end_wait: { number: 5, type: 'message', table: SessionEndWait },
     },
   } as const;
   const MetadataCondition = {
@@ -633,6 +649,7 @@ export function requestTables(max: CountsMax) {
       prefix: { number: 2, type: 'string' },
       resume_revision: { number: 3, type: 'uint64' },
       cluster_id: { number: 4, type: 'string' },
+      instance: { number: 5, type: 'string' },
     },
   } as const;
   const ConfigHistoryRequest = {
@@ -833,10 +850,12 @@ export function requestTables(max: CountsMax) {
     SessionRegister,
     SessionUpdate,
     SessionDeregister,
+    SessionRetire,
     SessionOperation,
     SessionWrite,
     SessionPing,
     SessionLeave,
+    SessionEndWait,
     SessionRequest,
     MetadataCondition,
     InstanceFilter,

@@ -7432,6 +7432,9 @@ export namespace rollcall {
             /** WatchConfigRequest clusterId. */
             clusterId: string;
 
+            /** WatchConfigRequest instance. */
+            instance: string;
+
             /**
              * Creates a new WatchConfigRequest instance using the specified properties.
              * @param [properties] Properties to set
@@ -7475,6 +7478,9 @@ export namespace rollcall {
 
                 /** WatchConfigRequest clusterId */
                 clusterId?: (string|null);
+
+                /** WatchConfigRequest instance */
+                instance?: (string|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -9907,8 +9913,11 @@ export namespace rollcall {
             /** SessionRequest leave. */
             leave?: (rollcall.v1.SessionLeave.$Properties|null);
 
+            /** SessionRequest endWait. */
+            endWait?: (rollcall.v1.SessionEndWait.$Properties|null);
+
             /** SessionRequest request. */
-            request?: ("open"|"write"|"ping"|"leave");
+            request?: ("open"|"write"|"ping"|"leave"|"endWait");
 
             /**
              * Creates a new SessionRequest instance using the specified properties.
@@ -9954,8 +9963,11 @@ export namespace rollcall {
                 /** SessionRequest leave */
                 leave?: (rollcall.v1.SessionLeave.$Properties|null);
 
+                /** SessionRequest endWait */
+                endWait?: (rollcall.v1.SessionEndWait.$Properties|null);
+
                 /** SessionRequest request */
-                request?: ("open"|"write"|"ping"|"leave");
+                request?: ("open"|"write"|"ping"|"leave"|"endWait");
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -9967,9 +9979,10 @@ export namespace rollcall {
               write?: rollcall.v1.SessionWrite.$Shape|null;
               ping?: rollcall.v1.SessionPing.$Shape|null;
               leave?: rollcall.v1.SessionLeave.$Shape|null;
+              endWait?: rollcall.v1.SessionEndWait.$Shape|null;
               $unknowns?: Uint8Array[];
             } & (
-              ({ request?: undefined; open?: null; write?: null; ping?: null; leave?: null }|{ request?: "open"; open: rollcall.v1.SessionOpen.$Shape; write?: null; ping?: null; leave?: null }|{ request?: "write"; open?: null; write: rollcall.v1.SessionWrite.$Shape; ping?: null; leave?: null }|{ request?: "ping"; open?: null; write?: null; ping: rollcall.v1.SessionPing.$Shape; leave?: null }|{ request?: "leave"; open?: null; write?: null; ping?: null; leave: rollcall.v1.SessionLeave.$Shape })
+              ({ request?: undefined; open?: null; write?: null; ping?: null; leave?: null; endWait?: null }|{ request?: "open"; open: rollcall.v1.SessionOpen.$Shape; write?: null; ping?: null; leave?: null; endWait?: null }|{ request?: "write"; open?: null; write: rollcall.v1.SessionWrite.$Shape; ping?: null; leave?: null; endWait?: null }|{ request?: "ping"; open?: null; write?: null; ping: rollcall.v1.SessionPing.$Shape; leave?: null; endWait?: null }|{ request?: "leave"; open?: null; write?: null; ping?: null; leave: rollcall.v1.SessionLeave.$Shape; endWait?: null }|{ request?: "endWait"; open?: null; write?: null; ping?: null; leave?: null; endWait: rollcall.v1.SessionEndWait.$Shape })
             );
         }
 
@@ -10165,8 +10178,11 @@ export namespace rollcall {
             /** SessionOperation deregister. */
             deregister?: (rollcall.v1.SessionDeregister.$Properties|null);
 
+            /** SessionOperation retire. */
+            retire?: (rollcall.v1.SessionRetire.$Properties|null);
+
             /** SessionOperation operation. */
-            operation?: ("register"|"update"|"deregister");
+            operation?: ("register"|"update"|"deregister"|"retire");
 
             /**
              * Creates a new SessionOperation instance using the specified properties.
@@ -10209,8 +10225,11 @@ export namespace rollcall {
                 /** SessionOperation deregister */
                 deregister?: (rollcall.v1.SessionDeregister.$Properties|null);
 
+                /** SessionOperation retire */
+                retire?: (rollcall.v1.SessionRetire.$Properties|null);
+
                 /** SessionOperation operation */
-                operation?: ("register"|"update"|"deregister");
+                operation?: ("register"|"update"|"deregister"|"retire");
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -10221,9 +10240,10 @@ export namespace rollcall {
               register?: rollcall.v1.SessionRegister.$Shape|null;
               update?: rollcall.v1.SessionUpdate.$Shape|null;
               deregister?: rollcall.v1.SessionDeregister.$Shape|null;
+              retire?: rollcall.v1.SessionRetire.$Shape|null;
               $unknowns?: Uint8Array[];
             } & (
-              ({ operation?: undefined; register?: null; update?: null; deregister?: null }|{ operation?: "register"; register: rollcall.v1.SessionRegister.$Shape; update?: null; deregister?: null }|{ operation?: "update"; register?: null; update: rollcall.v1.SessionUpdate.$Shape; deregister?: null }|{ operation?: "deregister"; register?: null; update?: null; deregister: rollcall.v1.SessionDeregister.$Shape })
+              ({ operation?: undefined; register?: null; update?: null; deregister?: null; retire?: null }|{ operation?: "register"; register: rollcall.v1.SessionRegister.$Shape; update?: null; deregister?: null; retire?: null }|{ operation?: "update"; register?: null; update: rollcall.v1.SessionUpdate.$Shape; deregister?: null; retire?: null }|{ operation?: "deregister"; register?: null; update?: null; deregister: rollcall.v1.SessionDeregister.$Shape; retire?: null }|{ operation?: "retire"; register?: null; update?: null; deregister?: null; retire: rollcall.v1.SessionRetire.$Shape })
             );
         }
 
@@ -10460,6 +10480,148 @@ export namespace rollcall {
 
             /** Shape of a SessionDeregister. */
             type $Shape = rollcall.v1.SessionDeregister.$Properties;
+        }
+
+        /**
+         * Properties of a SessionRetire.
+         * @deprecated Use rollcall.v1.SessionRetire.$Properties instead.
+         */
+        interface ISessionRetire extends rollcall.v1.SessionRetire.$Properties {
+        }
+
+        /** Represents a SessionRetire. */
+        class SessionRetire {
+
+            /**
+             * Constructs a new SessionRetire.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.SessionRetire.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** SessionRetire key. */
+            key?: (rollcall.v1.InstanceKey.$Properties|null);
+
+            /** SessionRetire incarnation. */
+            incarnation: number;
+
+            /** SessionRetire reason. */
+            reason: string;
+
+            /** SessionRetire timeoutMs. */
+            timeoutMs: number;
+
+            /**
+             * Creates a new SessionRetire instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns SessionRetire instance
+             */
+            static create(properties: rollcall.v1.SessionRetire.$Shape): rollcall.v1.SessionRetire & rollcall.v1.SessionRetire.$Shape;
+            static create(properties?: rollcall.v1.SessionRetire.$Properties): rollcall.v1.SessionRetire;
+
+            /**
+             * Encodes the specified SessionRetire message. Does not implicitly {@link rollcall.v1.SessionRetire.verify|verify} messages.
+             * @param message SessionRetire message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.SessionRetire.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a SessionRetire message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.SessionRetire & rollcall.v1.SessionRetire.$Shape} SessionRetire
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.SessionRetire & rollcall.v1.SessionRetire.$Shape;
+        }
+
+        namespace SessionRetire {
+
+            /** Properties of a SessionRetire. */
+            interface $Properties {
+
+                /** SessionRetire key */
+                key?: (rollcall.v1.InstanceKey.$Properties|null);
+
+                /** SessionRetire incarnation */
+                incarnation?: (number|null);
+
+                /** SessionRetire reason */
+                reason?: (string|null);
+
+                /** SessionRetire timeoutMs */
+                timeoutMs?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a SessionRetire. */
+            type $Shape = rollcall.v1.SessionRetire.$Properties;
+        }
+
+        /**
+         * Properties of a SessionEndWait.
+         * @deprecated Use rollcall.v1.SessionEndWait.$Properties instead.
+         */
+        interface ISessionEndWait extends rollcall.v1.SessionEndWait.$Properties {
+        }
+
+        /** Represents a SessionEndWait. */
+        class SessionEndWait {
+
+            /**
+             * Constructs a new SessionEndWait.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.SessionEndWait.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /**
+             * Creates a new SessionEndWait instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns SessionEndWait instance
+             */
+            static create(properties: rollcall.v1.SessionEndWait.$Shape): rollcall.v1.SessionEndWait & rollcall.v1.SessionEndWait.$Shape;
+            static create(properties?: rollcall.v1.SessionEndWait.$Properties): rollcall.v1.SessionEndWait;
+
+            /**
+             * Encodes the specified SessionEndWait message. Does not implicitly {@link rollcall.v1.SessionEndWait.verify|verify} messages.
+             * @param message SessionEndWait message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.SessionEndWait.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a SessionEndWait message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.SessionEndWait & rollcall.v1.SessionEndWait.$Shape} SessionEndWait
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.SessionEndWait & rollcall.v1.SessionEndWait.$Shape;
+        }
+
+        namespace SessionEndWait {
+
+            /** Properties of a SessionEndWait. */
+            interface $Properties {
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a SessionEndWait. */
+            type $Shape = rollcall.v1.SessionEndWait.$Properties;
         }
 
         /**
@@ -10924,6 +11086,12 @@ export namespace rollcall {
             /** SessionResult errorStatus. */
             errorStatus: Uint8Array;
 
+            /** SessionResult instance. */
+            instance?: (rollcall.v1.InstanceSpec.$Properties|null);
+
+            /** SessionResult unacknowledgedWatchers. */
+            unacknowledgedWatchers: number;
+
             /**
              * Creates a new SessionResult instance using the specified properties.
              * @param [properties] Properties to set
@@ -10970,6 +11138,12 @@ export namespace rollcall {
 
                 /** SessionResult errorStatus */
                 errorStatus?: (Uint8Array|null);
+
+                /** SessionResult instance */
+                instance?: (rollcall.v1.InstanceSpec.$Properties|null);
+
+                /** SessionResult unacknowledgedWatchers */
+                unacknowledgedWatchers?: (number|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

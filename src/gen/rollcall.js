@@ -10545,6 +10545,7 @@ export const rollcall = $root.rollcall = (() => {
             WatchConfigRequest.prototype.prefix = "";
             WatchConfigRequest.prototype.resumeRevision = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             WatchConfigRequest.prototype.clusterId = "";
+            WatchConfigRequest.prototype.instance = "";
 
             WatchConfigRequest.create = function(properties) {
                 return new WatchConfigRequest(properties);
@@ -10565,6 +10566,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(24).uint64(message.resumeRevision);
                 if (message.clusterId != null && $Object.hasOwnProperty.call(message, "clusterId") && message.clusterId !== "")
                     writer.uint32(34).string(message.clusterId);
+                if (message.instance != null && $Object.hasOwnProperty.call(message, "instance") && message.instance !== "")
+                    writer.uint32(42).string(message.instance);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -10632,6 +10635,15 @@ export const rollcall = $root.rollcall = (() => {
                                 message.clusterId = value;
                             else
                                 delete message.clusterId;
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.instance = value;
+                            else
+                                delete message.instance;
                             continue;
                         }
                     }
@@ -13986,11 +13998,12 @@ export const rollcall = $root.rollcall = (() => {
             SessionRequest.prototype.write = null;
             SessionRequest.prototype.ping = null;
             SessionRequest.prototype.leave = null;
+            SessionRequest.prototype.endWait = null;
 
             let $oneOfFields;
 
             $Object.defineProperty(SessionRequest.prototype, "request", {
-                get: $util.oneOfGetter($oneOfFields = ["open", "write", "ping", "leave"]),
+                get: $util.oneOfGetter($oneOfFields = ["open", "write", "ping", "leave", "endWait"]),
                 set: $util.oneOfSetter($oneOfFields)
             });
 
@@ -14013,6 +14026,8 @@ export const rollcall = $root.rollcall = (() => {
                     $root.rollcall.v1.SessionPing.encode(message.ping, writer.uint32(26).fork(), _depth + 1).ldelim();
                 if (message.leave != null && $Object.hasOwnProperty.call(message, "leave"))
                     $root.rollcall.v1.SessionLeave.encode(message.leave, writer.uint32(34).fork(), _depth + 1).ldelim();
+                if (message.endWait != null && $Object.hasOwnProperty.call(message, "endWait"))
+                    $root.rollcall.v1.SessionEndWait.encode(message.endWait, writer.uint32(42).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -14072,6 +14087,13 @@ export const rollcall = $root.rollcall = (() => {
                                 break;
                             message.leave = $root.rollcall.v1.SessionLeave.decode(reader, reader.size(), $undefined, _depth + 1, message.leave);
                             message.request = "leave";
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 2)
+                                break;
+                            message.endWait = $root.rollcall.v1.SessionEndWait.decode(reader, reader.size(), $undefined, _depth + 1, message.endWait);
+                            message.request = "endWait";
                             continue;
                         }
                     }
@@ -14339,11 +14361,12 @@ export const rollcall = $root.rollcall = (() => {
             SessionOperation.prototype.register = null;
             SessionOperation.prototype.update = null;
             SessionOperation.prototype.deregister = null;
+            SessionOperation.prototype.retire = null;
 
             let $oneOfFields;
 
             $Object.defineProperty(SessionOperation.prototype, "operation", {
-                get: $util.oneOfGetter($oneOfFields = ["register", "update", "deregister"]),
+                get: $util.oneOfGetter($oneOfFields = ["register", "update", "deregister", "retire"]),
                 set: $util.oneOfSetter($oneOfFields)
             });
 
@@ -14364,6 +14387,8 @@ export const rollcall = $root.rollcall = (() => {
                     $root.rollcall.v1.SessionUpdate.encode(message.update, writer.uint32(18).fork(), _depth + 1).ldelim();
                 if (message.deregister != null && $Object.hasOwnProperty.call(message, "deregister"))
                     $root.rollcall.v1.SessionDeregister.encode(message.deregister, writer.uint32(26).fork(), _depth + 1).ldelim();
+                if (message.retire != null && $Object.hasOwnProperty.call(message, "retire"))
+                    $root.rollcall.v1.SessionRetire.encode(message.retire, writer.uint32(34).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -14416,6 +14441,13 @@ export const rollcall = $root.rollcall = (() => {
                                 break;
                             message.deregister = $root.rollcall.v1.SessionDeregister.decode(reader, reader.size(), $undefined, _depth + 1, message.deregister);
                             message.operation = "deregister";
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 2)
+                                break;
+                            message.retire = $root.rollcall.v1.SessionRetire.decode(reader, reader.size(), $undefined, _depth + 1, message.retire);
+                            message.operation = "retire";
                             continue;
                         }
                     }
@@ -14752,6 +14784,195 @@ export const rollcall = $root.rollcall = (() => {
             };
 
             return SessionDeregister;
+        });
+
+        $late(v1, 'SessionRetire', function() {
+
+            const SessionRetire = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            SessionRetire.prototype.key = null;
+            SessionRetire.prototype.incarnation = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            SessionRetire.prototype.reason = "";
+            SessionRetire.prototype.timeoutMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+
+            SessionRetire.create = function(properties) {
+                return new SessionRetire(properties);
+            };
+
+            SessionRetire.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.key != null && $Object.hasOwnProperty.call(message, "key"))
+                    $root.rollcall.v1.InstanceKey.encode(message.key, writer.uint32(10).fork(), _depth + 1).ldelim();
+                if (message.incarnation != null && $Object.hasOwnProperty.call(message, "incarnation") && (typeof message.incarnation === "object" ? message.incarnation.low || message.incarnation.high : message.incarnation !== 0))
+                    writer.uint32(16).uint64(message.incarnation);
+                if (message.reason != null && $Object.hasOwnProperty.call(message, "reason") && message.reason !== "")
+                    writer.uint32(26).string(message.reason);
+                if (message.timeoutMs != null && $Object.hasOwnProperty.call(message, "timeoutMs") && (typeof message.timeoutMs === "object" ? message.timeoutMs.low || message.timeoutMs.high : message.timeoutMs !== 0))
+                    writer.uint32(32).uint64(message.timeoutMs);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            SessionRetire.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.SessionRetire();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            message.key = $root.rollcall.v1.InstanceKey.decode(reader, reader.size(), $undefined, _depth + 1, message.key);
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.incarnation = value;
+                            else
+                                delete message.incarnation;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.reason = value;
+                            else
+                                delete message.reason;
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.timeoutMs = value;
+                            else
+                                delete message.timeoutMs;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return SessionRetire;
+        });
+
+        $late(v1, 'SessionEndWait', function() {
+
+            const SessionEndWait = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            SessionEndWait.create = function(properties) {
+                return new SessionEndWait(properties);
+            };
+
+            SessionEndWait.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            SessionEndWait.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.SessionEndWait();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    reader.skipType(tag & 7, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return SessionEndWait;
         });
 
         $late(v1, 'SessionPing', function() {
@@ -15319,6 +15540,8 @@ export const rollcall = $root.rollcall = (() => {
             SessionResult.prototype.errorReason = "";
             SessionResult.prototype.errorMessage = "";
             SessionResult.prototype.errorStatus = $util.newBuffer([]);
+            SessionResult.prototype.instance = null;
+            SessionResult.prototype.unacknowledgedWatchers = 0;
 
             SessionResult.create = function(properties) {
                 return new SessionResult(properties);
@@ -15341,6 +15564,10 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(34).string(message.errorMessage);
                 if (message.errorStatus != null && $Object.hasOwnProperty.call(message, "errorStatus") && message.errorStatus.length)
                     writer.uint32(42).bytes(message.errorStatus);
+                if (message.instance != null && $Object.hasOwnProperty.call(message, "instance"))
+                    $root.rollcall.v1.InstanceSpec.encode(message.instance, writer.uint32(50).fork(), _depth + 1).ldelim();
+                if (message.unacknowledgedWatchers != null && $Object.hasOwnProperty.call(message, "unacknowledgedWatchers") && message.unacknowledgedWatchers !== 0)
+                    writer.uint32(56).uint32(message.unacknowledgedWatchers);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -15417,6 +15644,21 @@ export const rollcall = $root.rollcall = (() => {
                                 message.errorStatus = value;
                             else
                                 delete message.errorStatus;
+                            continue;
+                        }
+                    case 6: {
+                            if (wireType !== 2)
+                                break;
+                            message.instance = $root.rollcall.v1.InstanceSpec.decode(reader, reader.size(), $undefined, _depth + 1, message.instance);
+                            continue;
+                        }
+                    case 7: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.unacknowledgedWatchers = value;
+                            else
+                                delete message.unacknowledgedWatchers;
                             continue;
                         }
                     }
