@@ -1,4 +1,6 @@
-import { BadRequest, type Parameters } from './parameters.ts';
+import { FilterPatterns, InvalidFilter } from './filter-patterns.ts';
+import { selector } from './filter-selector.ts';
+import type { Parameters } from './parameters.ts';
 
 // The expressions of `?filter`: `Service.Meta.version == 2 and "v1" in Service.Tags`.
 
@@ -20,10 +22,10 @@ interface Word {
  * Parses an expression.
  *
  * @param sample A list entry that has every valid field name. Any name is valid inside a map.
- * @throws BadRequest
+ * @throws InvalidFilter
  */
 export function filterOf(text: string, sample: unknown): Test {
-  if (text.length > textMax) throw new BadRequest(`Failed to parse filter: longer than ${textMax} characters`);
+  if (text.length > textMax) throw new InvalidFilter(`longer than ${textMax} characters`);
   return new Parser(wordsOf(text), sample).whole();
 }
 
@@ -39,8 +41,12 @@ function wordsOf(text: string): readonly Word[] {
   for (let at = 0; text.slice(at).trim() !== ''; at = token.lastIndex) {
     token.lastIndex = at;
     const match = token.exec(text);
-    if (match === null) throw new BadRequest(`Failed to parse filter at character ${at + 1}`);
+    if (match === null) throw new InvalidFilter(`syntax error at character ${at + 1}`);
     const [, value, word, sign] = match;
+    // Dropping the backslash of `"\d"` would silently change the pattern.
+    if (words.at(-1)?.text === 'matches' && /^"(?:[^\\]|\\.)*\\[^\\"fnrtu]/.test(value ?? '')) {
+      throw new InvalidFilter(`invalid syntax in ${value}; write the pattern in backticks, or double its backslashes`);
+    }
     if (value !== undefined) words.push({ kind: 'value', text: plain(value) });
     else if (word !== undefined) words.push({ kind: 'word', text: word });
     else words.push({ kind: 'sign', text: sign ?? '' });
@@ -50,12 +56,16 @@ function wordsOf(text: string): readonly Word[] {
 
 function plain(quoted: string): string {
   const inner = quoted.slice(1, -1);
-  return quoted.startsWith('`') ? inner : inner.replace(/\\(.)/g, '$1');
+  if (quoted.startsWith('`')) return inner;
+  return inner.replace(/\\(u[\da-fA-F]{4}|.)/g, (escape, rest: string) =>
+    /^(?:[bfnrt]|u.+)$/.test(rest) ? (JSON.parse(`"${escape}"`) as string) : rest,
+  );
 }
 
 class Parser {
   readonly #words: readonly Word[];
   readonly #sample: unknown;
+  readonly #patterns = new FilterPatterns();
   #at = 0;
   #depth = 0;
 
@@ -67,7 +77,10 @@ class Parser {
   whole(): Test {
     const test = this.#either();
     if (this.#at < this.#words.length) throw this.#mistake('and, or');
-    return test;
+    return (entry) => {
+      this.#patterns.startEntry();
+      return test(entry);
+    };
   }
 
   #either(): Test {
@@ -83,7 +96,7 @@ class Parser {
   }
 
   #single(): Test {
-    if (++this.#depth > depthMax) throw new BadRequest(`Failed to parse filter: more than ${depthMax} levels`);
+    if (++this.#depth > depthMax) throw new InvalidFilter(`more than ${depthMax} levels`);
     try {
       if (this.#takes('not')) {
         const test = this.#single();
@@ -110,23 +123,35 @@ class Parser {
     if (this.#takes('is')) {
       const isNegated = this.#takes('not');
       if (!this.#takes('empty')) throw this.#mistake('empty');
-      const found = selector(first.text, this.#sample);
-      return (entry) => found(entry).every(isEmpty) !== isNegated;
+      return this.#any(first.text, isEmpty, isNegated);
     }
     const isNegated = this.#takes('not');
-    if (!this.#takes('contains')) throw this.#mistake('==, !=, in, contains, is');
+    if (this.#takes('matches')) return this.#matches(first.text, isNegated);
+    if (!this.#takes('contains')) throw this.#mistake('==, !=, in, contains, is, matches');
     return this.#contains(first.text, this.#next('a value').text, isNegated);
   }
 
   #equals(name: string, isNegated: boolean): Test {
     const value = this.#next('a value').text;
-    const found = selector(name, this.#sample);
-    return (entry) => found(entry).some((each) => isEqual(each, value)) !== isNegated;
+    return this.#any(name, (each) => isEqual(each, value), isNegated);
   }
 
   #contains(name: string, value: string, isNegated: boolean): Test {
+    return this.#any(name, (each) => holds(each, value), isNegated);
+  }
+
+  #matches(name: string, isNegated: boolean): Test {
+    if (selector(name, this.#sample)(this.#sample).some((each) => each !== undefined && typeof each !== 'string')) {
+      throw new InvalidFilter(`Invalid match operator "Matches" for selector ${JSON.stringify(name)}: it is no string`);
+    }
+    const matches = this.#patterns.compile(this.#next('a pattern').text);
+    return this.#any(name, (each) => typeof each === 'string' && matches(each), isNegated);
+  }
+
+  /** A negated operator applies to each element: `Checks.Status != passing` needs only one such check. */
+  #any(name: string, test: Test, isNegated: boolean): Test {
     const found = selector(name, this.#sample);
-    return (entry) => found(entry).some((each) => holds(each, value)) !== isNegated;
+    return (entry) => found(entry).some((each) => test(each) !== isNegated);
   }
 
   #next(wanted: string): Word {
@@ -147,52 +172,16 @@ class Parser {
     return true;
   }
 
-  #mistake(wanted: string): BadRequest {
+  #mistake(wanted: string): InvalidFilter {
     const found = this.#words[this.#at]?.text ?? 'the end';
-    return new BadRequest(`Failed to parse filter: found ${JSON.stringify(found)}, expected ${wanted}`);
+    return new InvalidFilter(`found ${JSON.stringify(found)}, expected ${wanted}`);
   }
-}
-
-/** Selects the values at a path such as `Service.Meta.version`. A list contributes those of all its elements. */
-function selector(name: string, sample: unknown): (entry: unknown) => readonly unknown[] {
-  const parts = [...name.matchAll(/\[(?:"([^"]*)"|`([^`]*)`)\]|([^.[\]]+)/g)].map(([, a, b, c]) => a ?? b ?? c ?? '');
-  const unknown = new BadRequest(`Selector ${JSON.stringify(name)} is not valid`);
-  let known: readonly unknown[] = [sample];
-  for (const part of parts) {
-    // A map may have keys that the sample lacks.
-    if (known.some(isMap)) return (entry) => valuesAt(entry, parts);
-    known = known.flatMap((each) => valuesAt(each, [part]));
-    if (known.length === 0) throw unknown;
-  }
-  if (parts.length === 0) throw unknown;
-  return (entry) => valuesAt(entry, parts);
-}
-
-/** Objects whose keys users choose are empty in the sample. */
-function isMap(value: unknown): boolean {
-  return typeof value === 'object' && value !== null && !Array.isArray(value) && Object.keys(value).length === 0;
-}
-
-function valuesAt(entry: unknown, parts: readonly string[]): readonly unknown[] {
-  let found: readonly unknown[] = [entry];
-  for (const part of parts) {
-    const next: unknown[] = [];
-    const add = (each: unknown): void => {
-      const isThere = typeof each === 'object' && each !== null && Object.hasOwn(each, part);
-      if (isThere) next.push((each as Readonly<Record<string, unknown>>)[part]);
-    };
-    for (const each of found) {
-      if (Array.isArray(each)) each.forEach(add);
-      else add(each);
-    }
-    found = next;
-  }
-  return found;
 }
 
 /** Objects are never converted to text: users choose their keys, and one may be `toString`. */
 function isEqual(value: unknown, wanted: string): boolean {
   const isScalar = (each: unknown): boolean => typeof each !== 'object' || each === null;
+  if (value === undefined) return false;
   return (Array.isArray(value) ? value.every(isScalar) : isScalar(value)) && String(value) === wanted;
 }
 
@@ -203,6 +192,7 @@ function holds(value: unknown, wanted: string): boolean {
 }
 
 function isEmpty(value: unknown): boolean {
+  if (value === undefined) return true;
   if (typeof value === 'string' || Array.isArray(value)) return value.length === 0;
   return typeof value === 'object' && value !== null && Object.keys(value).length === 0;
 }
