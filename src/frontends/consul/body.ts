@@ -10,7 +10,9 @@ const listItemsMax = 1_000;
 export class TooLarge extends Error {}
 
 export function bodyOf(request: IncomingMessage, bytesMax: number): Promise<Buffer> {
-  return readBody(request, bytesMax, () => new TooLarge(`Request body too large, max allowed is ${bytesMax} bytes`));
+  // Vault looks for "is too large" or "Value exceeds", depending on its version.
+  const message = `Request body is too large, max size: ${bytesMax} bytes. Value exceeds ${bytesMax} byte limit`;
+  return readBody(request, bytesMax, () => new TooLarge(message));
 }
 
 /** Parses the body as JSON regardless of its content type, which many clients omit. */
@@ -109,8 +111,8 @@ export class Fields {
 
   pairs(name: string): Readonly<Record<string, string>> {
     const entries = this.entries(name).map(([key, value]) => {
-      if (typeof value !== 'string') throw this.#mistake(`${name}.${key}`, 'a string');
-      return [key, value] as const;
+      if (value !== null && typeof value !== 'string') throw this.#mistake(`${name}.${key}`, 'a string');
+      return [key, value ?? ''] as const;
     });
     return Object.fromEntries(entries);
   }

@@ -164,7 +164,7 @@ describe('a key', () => {
       expect(await put(`kv/x?acquire=${session}`)).toMatchObject({ status: 500, text: containing('invalid session') });
     }
     expect(await put(`kv/x?acquire=${id}&cas=0`)).toMatchObject({ status: 400, text: containing('acquire') });
-    expect(await put('kv/x?flags=18446744073709551616')).toMatchObject({ status: 400, text: 'Invalid flags' });
+    expect(await put('kv/x?flags=18446744073709551616')).toMatchObject({ status: 500, text: 'Invalid flags' });
     expect((await put('kv/x?flags=18446744073709551615')).body).toBe(true);
     expect((await get('kv/x')).text).toContain('18446744073709551615');
     expect((await call('DELETE', 'kv/x?cas=1')).body).toBe(false);
@@ -233,7 +233,7 @@ describe('a transaction', () => {
     expect((failed.body as { Errors: unknown }).Errors).toEqual([
       { OpIndex: 1, What: 'missing session' },
       { OpIndex: 2, What: 'invalid session' },
-      { OpIndex: 3, What: `"v" doesn't exist` },
+      { OpIndex: 3, What: `key "v" doesn't exist` },
       { OpIndex: 4, What: containing('index') },
     ]);
     expect(await get('kv/u')).toMatchObject({ index, body: [{ Value: base64('before') }] });
@@ -243,8 +243,8 @@ describe('a transaction', () => {
     const wrong: readonly (readonly [unknown, number, string])[] = [
       ['{', 400, 'decode'],
       [{}, 400, 'list'],
-      [[kv('fly', 'a')], 400, 'fly'],
-      [[kv('get', 'a b')], 400, 'key'],
+      [[kv('fly', 'a')], 409, 'fly'],
+      [[kv('get', 'a\nb')], 400, 'key'],
       [[kv('set', 'a', { Flags: 'x' })], 400, 'Flags'],
       [[{ Node: { Verb: 'get' } }], 501, 'Node'],
       [Array.from({ length: 129 }, () => kv('get', 'a')), 413, '128'],
@@ -261,7 +261,7 @@ describe('a transaction', () => {
           ['1', '2'].map((key) => kv('set', `l/${key}`, large)),
         )
       ).status,
-    ).toBe(400);
+    ).toBe(413);
     expect((await get('kv/l/2')).status).toBe(404);
   });
 });

@@ -131,13 +131,19 @@ it('drains and removes a node that is too large for one command', async () => {
   expect(new Set(await cluster.hashes()).size).toBe(1);
 });
 
+it('treats an index above 2^53 as outdated', async () => {
+  const cluster = await ConsulCluster.started();
+  expect((await cluster.call('PUT kv/k?cas=9999999999999999', 'v')).text).toBe('false');
+  expect((await cluster.call('PUT txn', '[{"KV":{"Verb":"cas","Key":"k","Index":9999999999999999}}]')).status).toBe(
+    409,
+  );
+});
+
 it('rejects values that cannot be encoded, and names the field', async () => {
   const cluster = await ConsulCluster.started();
   const deep = `${'{"a":'.repeat(80_000)}1${'}'.repeat(80_000)}`;
   const Check = { HTTP: 'http://a/', Interval: '1s', Header: { X: [{ toString: 'y' }] } };
   for (const [line, body, field] of [
-    ['PUT kv/k?cas=9999999999999999', '', 'cas'],
-    ['PUT txn', '[{"KV":{"Verb":"cas","Key":"k","Index":9999999999999999}}]', 'cas'],
     [register, `{"Name":"web","Proxy":${deep}}`, 'Proxy'],
     [register, { ...web, Check }, 'Header.X'],
   ] as const) {

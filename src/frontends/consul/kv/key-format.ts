@@ -1,7 +1,7 @@
 import type { Uint64 } from '../../../base/encoding/wire-writer.ts';
 import type { StepRow } from '../../../core/state-machine/tables/key-steps.ts';
 import { revisionOf } from '../blocking.ts';
-import { BadRequest } from '../parameters.ts';
+import { ServerError } from '../request.ts';
 import { sessionIdOf } from './session-paths.ts';
 import type { BlockingQueries } from '../blocking-queries.ts';
 
@@ -15,16 +15,16 @@ export const noHold = { leaseId: 0, lockIndex: 0 } as const;
 /** @param digits Empty means 0. */
 export function flagsOf(digits: string): Uint64 {
   const flags = /^\d{0,20}$/.test(digits) ? BigInt(digits) : -1n;
-  if (flags < 0n || flags > flagsMax) throw new BadRequest('Invalid flags');
+  if (flags < 0n || flags > flagsMax) throw new ServerError('Invalid flags');
   return flags > BigInt(Number.MAX_SAFE_INTEGER) ? flags : Number(flags);
 }
 
 /** The revision of a check-and-set index; 0 if the key must not exist. */
 export function revisionAt(index: string): number {
-  if (!/^\d{1,16}$/.test(index) || !Number.isSafeInteger(Number(index))) {
-    throw new BadRequest('Invalid cas value: use the ModifyIndex of the key, or 0 if it must not exist');
+  if (!/^\d{1,20}$/.test(index)) {
+    throw new ServerError('Invalid cas value: use the ModifyIndex of the key, or 0 if it must not exist');
   }
-  return Number(index) === 0 ? 0 : revisionOf(Number(index));
+  return Number(index) === 0 ? 0 : revisionOf(Math.min(Number(index), Number.MAX_SAFE_INTEGER));
 }
 
 export function renderKey(key: Omit<StepRow, 'step'>, waiting: Pick<BlockingQueries, 'at'>): object {

@@ -21,7 +21,7 @@ import {
   type ConsulRequest,
   ServerError,
   isRead,
-  unsupported,
+  WrongMethod,
 } from '../request.ts';
 import { bodyOf } from '../body.ts';
 import type { KeyChanges } from './key-changes.ts';
@@ -67,7 +67,7 @@ export class KeyPaths implements PathHandler {
     checkName(key, isPrefix);
     if (request.method === 'PUT') return { body: await this.#put(name, asked) };
     if (request.method === 'DELETE') return { body: await this.#delete(name, asked) };
-    if (!isRead(asked)) throw unsupported(`${request.method} /v1/${parameters.path}`);
+    if (!isRead(asked)) throw new WrongMethod('GET, PUT, DELETE');
     return isPrefix ? this.#list(key, asked) : this.#get(key, asked);
   }
 
@@ -141,6 +141,7 @@ export class KeyPaths implements PathHandler {
     const [condition, ...others] = ['cas', 'acquire', 'release'].filter((name) => parameters.has(name));
     if (others.length > 0) throw new BadRequest(`Conflicting flags: choose one of ${condition}, ${others.join(', ')}`);
     const session = parameters.text(condition ?? '');
+    if (condition === 'acquire' && session === '') throw new ServerError('missing session');
     const step: KeyStep =
       condition === undefined
         ? { kind: 'set', ...written }

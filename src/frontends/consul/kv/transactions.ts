@@ -1,3 +1,6 @@
+import { RollcallError } from '../../../base/errors.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { quoted } from '../../../base/limits/field-checks.ts';
 import { type KeysApi, returnsValues, type StepsResponse } from '../../../registry/api/config/keys-api.ts';
 import { type KeyStep, stepLimits, type StepFailure } from '../../../core/state-machine/tables/key-steps.ts';
 import { type ConsulResponse, type PathHandler, type ConsulRequest, requireMethod, unsupported } from '../request.ts';
@@ -12,6 +15,11 @@ import type { BlockingQueries } from '../blocking-queries.ts';
 /** Base64 adds a third to the size of the values. */
 const bodyBytesMax = 2 * 1024 * 1024;
 const otherKinds = ['Node', 'Service', 'Check'] as const;
+
+interface OperationError {
+  readonly OpIndex: number;
+  readonly What: string;
+}
 
 interface KeyFields {
   readonly key: string;
@@ -50,18 +58,16 @@ export class Transactions implements PathHandler {
   async answer(asked: ConsulRequest, path: string): Promise<ConsulResponse | undefined> {
     if (path !== '') return undefined;
     requireMethod('PUT', asked);
-    const { caller, namespace, request } = asked;
-    const operations = parseJson(await bodyOf(request, bodyBytesMax));
-    if (!Array.isArray(operations))
-      throw new BadRequest('Request decode failed: the body must be a list of operations');
-    const { stepsMax } = stepLimits;
-    if (operations.length > stepsMax) {
-      throw new TooLarge(`The transaction has ${operations.length} operations, at most ${stepsMax} are allowed`);
-    }
-    const steps = operations.map(stepOf);
+    const { caller, namespace } = asked;
+    const parsed = (await operationsIn(asked)).map(stepOf);
+    const steps = parsed.filter((each) => 'kind' in each);
+    if (steps.length < parsed.length) return failure(parsed.filter((each) => 'What' in each));
     // Afterwards it would be too late to reject a transaction that writes.
     if (returnsValues(steps)) await asked.work.reserve(stepLimits.readBytesMax);
-    const answer = await this.#options.keys.make({ namespace, steps }, caller);
+    const answer = await this.#options.keys.make({ namespace, steps }, caller).catch((error: unknown) => {
+      const isTooLarge = error instanceof RollcallError && error.field === 'operations';
+      throw isTooLarge ? new TooLarge(`Cumulative size of key data is too large: ${error.message}`) : error;
+    });
     if (answer.failures.length === 0) {
       const body = LazyJson.object([{ Results: this.#results(steps, answer), Errors: null }], Object.entries);
       return { body, isWide: true };
@@ -69,7 +75,7 @@ export class Transactions implements PathHandler {
     const errors = answer.failures.map((each) => {
       return { OpIndex: each.step, What: this.#textOf(each, steps[each.step]) };
     });
-    return { status: 409, body: { Results: null, Errors: errors } };
+    return failure(errors);
   }
 
   #results(steps: readonly KeyStep[], { revision, rows }: StepsResponse): LazyJson {
@@ -85,34 +91,63 @@ export class Transactions implements PathHandler {
 
   #textOf({ found, problem }: StepFailure, step: KeyStep | undefined): string {
     if (step !== undefined && 'value' in step && 'leaseId' in step && step.leaseId === 0) return 'missing session';
-    const name = step === undefined ? '' : 'key' in step ? step.key : step.prefix;
+    const name = JSON.stringify(step === undefined ? '' : 'key' in step ? step.key : step.prefix);
+    const kind = step?.kind ?? '';
+    const holder = found === 0 ? '' : sessionIdOf(found);
+    const checked = kind === 'check-at' ? 'index' : 'session';
     const texts: Readonly<Record<StepFailure['problem'], () => string>> = {
-      absent: () => `"${name}" doesn't exist`,
-      there: () => `"${name}" exists already`,
-      changed: () => `"${name}" has the index ${found === 0 ? 0 : this.#waiting.at(found)}, not the given one`,
-      locked: () => (found === 0 ? `no session holds "${name}"` : `session ${sessionIdOf(found)} holds "${name}"`),
-      'not-given-yet': () => `"${name}" is in the lock delay of the session that held it`,
+      absent: () => `${kind === 'get' ? '' : `failed to check ${checked}, `}key ${name} doesn't exist`,
+      there: () => `key ${name} exists`,
+      changed: () =>
+        kind === 'check-at'
+          ? `failed index check for key ${name}, current modify index ${this.#waiting.at(found)}`
+          : `failed to ${kind === 'set-at' ? 'set' : 'delete'} key ${name}, index is stale`,
+      locked: () => {
+        if (kind === 'check-lock') return `failed session check for key ${name}, current session "${holder}"`;
+        const reason = kind === 'lock' ? 'is already held' : "isn't held, or is held by another session";
+        return `failed to ${kind} key ${name}, lock ${reason}`;
+      },
+      'not-given-yet': () => `failed to lock key ${name} due to lock delay`,
       'no-session': () => 'invalid session',
-      'too-much': () => `more keys or bytes begin with "${name}" than one transaction may read or delete`,
+      'too-much': () => `more keys or bytes begin with ${name} than one transaction may read or delete`,
     };
     return texts[problem]();
   }
 }
 
-function stepOf(operation: unknown, i: number): KeyStep {
+function failure(errors: readonly OperationError[]): ConsulResponse {
+  return { status: 409, body: { Results: null, Errors: errors } };
+}
+
+async function operationsIn({ request }: ConsulRequest): Promise<readonly unknown[]> {
+  const operations = parseJson(await bodyOf(request, bodyBytesMax));
+  if (!Array.isArray(operations)) throw new BadRequest('Failed to parse body: it must be a list of operations');
+  const { stepsMax } = stepLimits;
+  if (operations.length <= stepsMax) return operations as readonly unknown[];
+  throw new TooLarge(`Transaction contains too many operations (${operations.length} > ${stepsMax})`);
+}
+
+function stepOf(operation: unknown, i: number): KeyStep | OperationError {
   const kinds = new Fields(operation, `[${i}]`);
   const other = otherKinds.find((kind) => kinds.part(kind) !== undefined);
   if (other !== undefined) throw unsupported(`operations of the kind ${other} in a transaction`);
   const fields = kinds.part('KV');
   const verb = fields?.text('Verb') ?? '';
   const make = Object.hasOwn(verbs, verb) ? verbs[verb] : undefined;
-  if (fields === undefined || make === undefined) throw new BadRequest(`Operation ${i} has no known verb: "${verb}"`);
+  if (fields === undefined || make === undefined) return { OpIndex: i, What: `unknown KV verb ${quoted(verb)}` };
+  const key = fields.text('Key');
+  if (key === '' && !verb.endsWith('-tree')) return { OpIndex: i, What: 'Must provide key' };
   const text = fields.text('Value');
   const value = Buffer.from(text, 'base64');
   // Node.js skips invalid characters, so a different value would be stored.
-  if (value.toString('base64') !== text) throw new BadRequest(`Value of operation ${i} is not valid base64`);
+  if (value.toString('base64') !== text)
+    throw new BadRequest(`Failed to parse body: illegal base64 in [${i}].KV.Value`);
+  const { configValueBytesMax: max } = apiLimits;
+  if (value.length > max) {
+    throw new TooLarge(`Value for key ${quoted(key)} is too large (${value.length} > ${max} bytes)`);
+  }
   return make({
-    key: fields.text('Key'),
+    key,
     value,
     flags: fields.digits('Flags'),
     session: fields.text('Session'),
