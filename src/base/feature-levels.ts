@@ -66,6 +66,8 @@ export const featureLevels = {
   'atomic-consul-writes': 9,
   /** A change of settings may set any 64-bit flags, and keys with large flags keep their former versions. */
   'exact-flags': 9,
+  /** A key may have spaces, non-ASCII characters and more than 512 bytes. */
+  'unicode-keys': 9,
   /** Each check of a Consul registration has its own state, and node checks count for services and sessions. */
   'separate-checks': 9,
 } as const satisfies Record<string, number>;

@@ -95,7 +95,9 @@ export async function readCurrentEntries(
   const [first = '', last = ''] = [names[0], names.at(-1)];
   let alike = 0;
   while (alike < first.length && first[alike] === last[alike]) alike++;
-  const { entries } = await client.config.list({ namespace, prefix: first.slice(0, alike) });
+  // The keys may differ within a surrogate pair.
+  const prefix = first.slice(0, alike).replace(/\p{Cs}$/u, '');
+  const { entries } = await client.config.list({ namespace, prefix });
   return new Map(entries.map((entry) => [entry.key, entry]));
 }
 
@@ -120,7 +122,7 @@ export function batchesOf(steps: readonly Step[]): Step[][] {
   const batches: Step[][] = [];
   let bytes = 0;
   for (const step of steps) {
-    const size = step.after.put.length + step.after.value.length + limits.operationBytes;
+    const size = Buffer.byteLength(step.after.put) + step.after.value.length + limits.operationBytes;
     const batch = batches.at(-1);
     bytes += size;
     if (batch !== undefined && batch.length < limits.operationsMax && bytes <= limits.bytesMax) batch.push(step);

@@ -1,3 +1,4 @@
+import { isKey, keyBytesMax } from '../../base/key-names.ts';
 import type { FileProblem } from '../../base/text/file-text.ts';
 import { FileError } from '../../base/text/file-text.ts';
 import type { Path, YamlDocument } from '../../base/text/yaml-text.ts';
@@ -18,7 +19,6 @@ export type KeyFormat = 'yaml' | 'json' | 'env' | 'docker';
 /** Field names for values that are binary or have attributes. */
 export const valueFields = { value: '$value', base64: '$base64', secret: '$secret', flags: '$flags' } as const;
 
-const keyMax = 512;
 const valueBytesMax = 512 * 1024;
 
 /** Infers the format from the file name. JSON is parsed as YAML. */
@@ -41,9 +41,9 @@ export function parseKeys(text: string, file: string, format: KeyFormat, prefix:
   const keys = new Map<string, FileKey>();
   for (const { key: name, problem, ...facts } of placed) {
     const key = `${prefix}${name}`;
-    if (!/^[!-~]+$/.test(key) || key.length > keyMax) {
+    if (!isKey(key)) {
       problems.push(
-        problem(`"${key}" is not a valid key; write 1 to ${keyMax} printable ASCII characters without spaces`),
+        problem(`"${key}" is not a valid key; write 1 to ${keyBytesMax} bytes of text without control characters`),
       );
     } else if (keys.has(key)) problems.push(problem(`${key} appears twice; write it once`));
     else if (facts.value.length > valueBytesMax) {

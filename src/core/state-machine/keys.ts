@@ -11,7 +11,8 @@
  *   g/<session id>                a session, whose id is its lease's (session-table.ts)
  *   h/<session id>/<namespace>/<service>/<id>
  *                                 an instance that the session lost and never restores (session-table.ts)
- *   i/<table>/<scope>/<id>        a record of a table (table-store.ts); the id may hold slashes
+ *   i/<table>/<scope>/<id>        a record of a table (table-store.ts); the id may hold slashes. A long id, or one
+ *                                 with spaces or non-ASCII characters, is written as a space and its base64url
  *   j/<table>/<sequence>          a change of a table
  *
  * Keys are ASCII, so their order by code unit is their byte order. Numbers are 14 hexadecimal digits, an index four.
@@ -29,12 +30,12 @@ const slash = 0x2f;
 const numberDigits = 14;
 const indexDigits = 4;
 const hexOfByte = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
-/** Maximum id length of a table record. */
+/** Maximum id length of a table record, unless its table has another limit. */
 export const tableIdLengthMax = 1_024;
 /** Maximum size of any record. */
 export const recordBytesMax = 16 * 1024 * 1024;
-/** Printable ASCII without spaces. Tables must escape other characters. */
-const tableRecord = /^i\/([a-z]{1,16})\/([!-.0-~]{0,256})\/([!-~]{1,1024})$/;
+const plainId = /^[!-~]{1,1024}$/;
+const tableRecord = /^i\/([a-z]{1,16})\/([!-.0-~]{0,256})\/([!-~]{1,1024}| [\w-]{1,3072})$/;
 
 export type ParsedKey =
   | { readonly kind: 'meta' }
@@ -79,7 +80,7 @@ export function lostKey(sessionId: number, instance: string): string {
 
 /** Throws InvariantError for a scope or an id that no key can hold. */
 export function tableRecordKey(table: string, scope: string, id: string): string {
-  const key = `i/${table}/${scope}/${id}`;
+  const key = `i/${table}/${scope}/${plainId.test(id) ? id : ` ${Buffer.from(id).toString('base64url')}`}`;
   assert(tableRecord.test(key) && !scope.includes('/'), () => malformed(key));
   return key;
 }
@@ -122,7 +123,10 @@ export function parseKey(key: string): ParsedKey {
     case 'i/': {
       const [, table = '', scope = '', id = ''] = tableRecord.exec(key) ?? [];
       assert(table !== '', () => malformed(key));
-      return { kind: 'table-record', table, scope, id };
+      if (!id.startsWith(' ')) return { kind: 'table-record', table, scope, id };
+      const decoded = Buffer.from(id.slice(1), 'base64url').toString();
+      assert(tableRecordKey(table, scope, decoded) === key, () => malformed(key));
+      return { kind: 'table-record', table, scope, id: decoded };
     }
     case 'j/': {
       const [table = '', sequence = '', ...further] = parts(rest);

@@ -37,7 +37,9 @@ export class Parameters {
   readonly #query: URLSearchParams;
 
   constructor({ url = '' }: Pick<IncomingMessage, 'url'>) {
-    const { pathname, searchParams } = new URL(url, 'http://member');
+    // `URL` would read a backslash as a slash, and each byte of unescaped UTF-8 as a character.
+    const escaped = url.replace(/[\\\x80-\xff]/g, (byte) => `%${byte.charCodeAt(0).toString(16)}`);
+    const { pathname, searchParams } = new URL(escaped, 'http://member');
     this.path = pathname.replace(/^\/v1\//, '');
     this.#query = searchParams;
   }

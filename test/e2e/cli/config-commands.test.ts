@@ -204,7 +204,7 @@ describe('rollcall config set', () => {
     ['two values', ['a', '1', '--file', 'x'], exitCodes.usage],
     ['a key that is taken', ['taken', '2', '--if-absent'], exitCodes.conflict],
     ['another version', ['taken', '2', '--if-version', '7'], exitCodes.conflict],
-    ['a key with a space', ['a b', '1'], exitCodes.usage],
+    ['a key with a tab', ['a\tb', '1'], exitCodes.usage],
     ['a value that is too long', ['a', '--file', 'long'], exitCodes.usage],
   ])('rejects %s and writes nothing', async (_, args, exitCode) => {
     writeFileSync(scratch.file('long'), Buffer.alloc(512 * 1024 + 1));

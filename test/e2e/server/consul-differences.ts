@@ -24,9 +24,7 @@ export const wanted: readonly Wanted[] = [
   },
   { call: / kv\/lock\//, at: /LockIndex$/, reason: 'a plain write does not forget how often a key was held' },
   { call: / (?:agent|catalog|health)\//, at: /^body.*\.order$/, reason: 'clients sort where it matters to them' },
-  { call: /matches/, at: /^status 400 for 200$/, reason: 'a slow pattern would hold up all calls of a member' },
   { call: /[?&]cached/, at: /^headers\.x-cache$/, reason: 'each answer is made from the present state' },
-  { call: / kv\/app%20le/, at: /^status 400 for /, reason: 'names of settings have no spaces' },
   {
     call: / (?:acl|coordinate|event|query)\b/,
     at: /^status 501 for /,

@@ -119,7 +119,7 @@ it('a list has all keys of a prefix in order, whatever their size is', async () 
 });
 
 it('a watch with an invalid prefix is rejected, and the member keeps serving', async () => {
-  await expect(client.config.watch({ prefix: 'a b' }).next()).rejects.toMatchObject({ reason: 'INVALID_FIELD' });
+  await expect(client.config.watch({ prefix: 'a\nb' }).next()).rejects.toMatchObject({ reason: 'INVALID_FIELD' });
   expect(await client.config.put('after', '1')).toMatchObject({ version: 1 });
 });
 

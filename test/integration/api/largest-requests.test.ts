@@ -102,7 +102,7 @@ function role(): Uint8Array {
   return bytes;
 }
 
-const configKey = { namespace: place.namespace, key: 'k'.repeat(512) };
+const configKey = { namespace: place.namespace, key: 'k'.repeat(2_048) };
 const lock = { namespace: place.namespace, name: 'l'.repeat(512), leaseId: number };
 const selector = { version: '\u{ffff}'.repeat(42) };
 

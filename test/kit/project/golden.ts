@@ -37,7 +37,7 @@ export function golden(file: string, produced: ReadonlyMap<string, Uint8Array>):
       .trimEnd()
       .split('\n')
       .map((line) => {
-        const [name = '', hex = ''] = line.split(' ');
+        const [name = '', hex = ''] = line.split(/ (?=\S*$)/);
         return [name, bytesOf(hex)];
       }),
   );

@@ -71,7 +71,7 @@ describe('requests about configuration', () => {
 
   it.each<[string, () => unknown]>([
     ['key', () => parseGetConfig(new Uint8Array(0))],
-    ['key', () => parseGetConfig(v1.GetConfigRequest.encode({ key: 'a b' }).finish())],
+    ['key', () => parseGetConfig(v1.GetConfigRequest.encode({ key: 'a\nb' }).finish())],
     ['namespace', () => parseGetConfig(v1.GetConfigRequest.encode({ key: 'a', namespace: 'A' }).finish())],
     ['page_size', () => parseListConfig(v1.ListConfigRequest.encode({ pageSize: 1_001 }).finish())],
     [

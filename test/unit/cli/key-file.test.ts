@@ -71,7 +71,7 @@ describe('keys in YAML and JSON', () => {
     ['x: 1\na: [1, 2]\n', `2: a: is a list; write it as one string, such as '["a", "b"]'`],
     ['a: 1\na: 2\n', '2: a: is a duplicate key; write it once'],
     ['a/b: 1\na:\n  b: 2\n', '3: a.b: a/b appears twice; write it once'],
-    ['a b: 1\n', '1: a b: "a b" is not a valid key; write 1 to 512 printable ASCII characters without spaces'],
+    ['"a\\tb": 1\n', '1: a\tb: "a\tb" is not a valid key; write 1 to 2048 bytes of text without control characters'],
     ['a: { $value: x, b: 1 }\n', '1: a.b: is not allowed here: .+; write the whole key'],
     ['a: { $base64: "AA" }\n', '1: a: needs either \\$value with a string, or \\$base64 .+'],
     ['a: { $value: x, $secret: yes }\n', '1: a.\\$secret: write true or false'],

@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest';
 import { responseLimits } from '../../../src/registry/api/response-limits.ts';
 import { featureLevels } from '../../../src/base/feature-levels.ts';
+import { keyBytesMax } from '../../../src/base/key-names.ts';
 import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 import { lockLimits } from '../../../src/registry/api/locks/locks-api.ts';
 import { serviceCountLimits } from '../../../src/registry/api/registry/service-counts.ts';
@@ -108,7 +109,7 @@ const limits: readonly (readonly [string, string])[] = [
   ['the whole filter', bytes(apiLimits.filterBytesMax)],
   ['interval of progress marks', `at least ${time(apiLimits.progressIntervalMsMin)}`],
   ['instances in an answer to `Resolve`', count(apiLimits.resolvedMax)],
-  ['key of a setting', `1 to ${count(configTableLimits.keyBytesMax)} printable ASCII characters, without space`],
+  ['key of a setting', `1 to ${count(keyBytesMax)} bytes of UTF-8, without control characters`],
   ['value of a key', bytes(apiLimits.configValueBytesMax)],
   ['comparisons and changes of a `Txn`', count(configTableLimits.operationsMax)],
   [

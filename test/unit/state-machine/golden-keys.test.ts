@@ -5,7 +5,7 @@ import {
   encodeKeyCommand,
   type KeyCommand,
 } from '../../../src/core/state-machine/tables/config-commands.ts';
-import { configKeyIn } from '../../../src/core/state-machine/tables/config-table.ts';
+import { configKeyIn, configVersionsIn } from '../../../src/core/state-machine/tables/config-table.ts';
 import { golden } from '../../kit/project/golden.ts';
 import { Driver, reload, specBytes } from '../../kit/support/state-machine/driver.ts';
 
@@ -68,4 +68,19 @@ it('golden files for Consul sessions (feature level 8)', () => {
     { hold: { leaseId: 2, lockIndex: 1 } },
     { flags: written.flags, hold: { leaseId: 0, lockIndex: 1 } },
   ]);
+});
+
+it('golden file for keys with spaces and other letters (feature level 9)', () => {
+  const keys = ['a', 'a 0', 'café'];
+  const driver = new Driver();
+  driver.raiseLevel(9);
+  for (const value of ['1', '2'].map((text) => specBytes(text))) {
+    const steps = keys.map((key) => ({ kind: 'set', key, value, flags: 0 }) as const);
+    const command = encodeKeyCommand({ kind: 'steps', namespace: 'default', locksFromMs: 0, revisionMin: 0, steps });
+    driver.apply({ kind: 'change-table', table: 'config', command });
+  }
+  const records = [...driver.flush()].toSorted(([a], [b]) => (a < b ? -1 : 1));
+  const { state, stateHash } = reload(golden('state-keys-v9.hex', new Map(records)), driver.state.position);
+  expect(stateHash).toBe(driver.state.stateHash());
+  expect(keys.map((key) => configVersionsIn(state.table('config'), 'default', key).length)).toEqual([2, 2, 2]);
 });

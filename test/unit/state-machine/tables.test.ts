@@ -118,7 +118,7 @@ it('table keys round-trip and reject invalid names', () => {
     ['a/b', 'c'],
     ['a', ''],
     ['a b', 'c'],
-    ['a', 'ü'],
+    ['a', 'ü'.repeat(2_000)],
   ] as const) {
     expect(() => tableRecordKey('notes', scope, id)).toThrow(InvariantError);
   }

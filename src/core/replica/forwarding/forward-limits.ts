@@ -1,4 +1,5 @@
 import { WireReader } from '../../../base/encoding/wire-reader.ts';
+import { keyBytesMax } from '../../../base/key-names.ts';
 import { configTable } from '../../state-machine/tables/config-commands.ts';
 import { stepLimits } from '../../state-machine/tables/key-steps.ts';
 import type { Command } from '../../state-machine/types.ts';
@@ -14,7 +15,7 @@ export const forwardLimits = {
 } as const;
 
 /** The key and the numbers of one row. */
-const rowBytesMax = 576;
+const rowBytesMax = keyBytesMax + 64;
 const readResultBytesMax = stepLimits.readBytesMax + (stepLimits.rowsMax + stepLimits.stepsMax) * rowBytesMax;
 
 /** The most stored data that a command returns. All other results are about as small as their commands. */

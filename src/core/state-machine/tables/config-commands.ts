@@ -1,4 +1,5 @@
 import { assert } from '../../../base/assert.ts';
+import { keyBytesMax } from '../../../base/key-names.ts';
 import { encoded, type Shape, text, variant } from '../../../base/encoding/record-shape.ts';
 import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
 import {
@@ -81,6 +82,8 @@ export const configTable: Table<ConfigCommand | KeyCommand, ConfigResult | Steps
     },
   },
   changeBytesMax,
+  // An id may also have a namespace and a number.
+  idLengthMax: keyBytesMax + 256,
   isFollowed: (scope) => scope.startsWith('=') || scope === keySessionsScope,
   isNumbered: (scope) => scope.startsWith(versionsScope('')),
   onlyRemoves: (command) => {

@@ -1,5 +1,6 @@
 import { assert, must } from '../../../base/assert.ts';
 import { isLockFlags } from '../../../base/key-flags.ts';
+import { isKey } from '../../../base/key-names.ts';
 import {
   bytes,
   checked,
@@ -20,7 +21,6 @@ import { recordsWith, type TableReader, type TableRecord, type TableTurn } from 
 
 /** Part of the format: a member halts at a command beyond these limits. */
 export const configTableLimits = {
-  keyBytesMax: 512,
   /** Comparisons and operations of one change. */
   operationsMax: 128,
 } as const;
@@ -104,16 +104,14 @@ export interface ConfigResult {
 }
 
 export const configTableName = 'config';
-const { keyBytesMax, operationsMax } = configTableLimits;
+const { operationsMax } = configTableLimits;
 export const heldScopeStart = 'held:';
 const deletedScope = 'deleted';
 const totalScope = 'total';
 const totalId = 'deleted';
 const nothing = new Uint8Array(0);
 
-export const keyShape = checked(text, (value) => {
-  assert(/^[!-~]+$/.test(value) && value.length <= keyBytesMax, 'invalid key name');
-});
+export const keyShape = checked(text, (value) => assert(isKey(value), 'invalid key name'));
 export const namespaceShape = checked(text, (value) => assert(isNamespace(value), 'invalid namespace name'));
 /** 0 to 2^64-1. */
 export const wideNumber: Shape<Uint64> = {
@@ -405,7 +403,7 @@ function noteDeleted(turn: TableTurn, revision: number, within: string, name: st
   const { deletedKeyBytesMax, deletedKeysMax } = turn.bounds;
   while (turn.count(deletedScope) > deletedKeysMax || totalOf(turn).bytes > deletedKeyBytesMax) {
     const id = must(firstOf(turn.records(deletedScope)), 'a deleted key').id;
-    const [, ofNamespace = '', ofKey = ''] = /^\d+\/([^/]*)\/(.*)$/.exec(id) ?? [];
+    const [, ofNamespace = '', ofKey = ''] = /^\d+\/([^/]*)\/(.*)$/s.exec(id) ?? [];
     const versions = formerVersions(turn, ofNamespace, ofKey);
     for (const version of versions) turn.remove(versionsScope(ofNamespace), version.id, '');
     notDeleted(turn, id, versions.at(-1)?.number);

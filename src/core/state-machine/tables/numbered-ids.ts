@@ -1,10 +1,10 @@
 /*
  * Ids made of a name, `~` and 16 digits, such as the versions of a key. In byte order, the ids of `app~1` would
- * interleave with those of `app`. In memory the `~` is replaced by a space, which sorts before every character of a
+ * interleave with those of `app`. In memory the `~` is replaced by NUL, which sorts before every character of a
  * name, so the ids of one name are adjacent.
  */
 const separator = '~';
-const sortSeparator = ' ';
+const sortSeparator = '\0';
 const digits = 16;
 
 export function numberedId(name: string, number: number): string {

@@ -261,7 +261,8 @@ class StoredTable implements TableReader {
     const after = value && encoded(recordShape, { createRevision, modifyRevision: revision, value });
     this.#set(scope, id, after);
     draft.changes += 1;
-    if (id.length > tableIdLengthMax || (after?.length ?? 0) > recordBytesMax) draft.isTooLarge = true;
+    const { idLengthMax = tableIdLengthMax } = this.#table;
+    if (id.length > idLengthMax || (after?.length ?? 0) > recordBytesMax) draft.isTooLarge = true;
     if (!this.#isFollowed(scope)) return revision;
     const change = encoded(changeShape, {
       revision,

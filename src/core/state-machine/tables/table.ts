@@ -13,6 +13,8 @@ export interface Table<Command, Result> {
   readonly commands: Shape<Command>;
   /** Results hold only numbers and reasons. `api` builds the messages. */
   readonly results: Pick<Shape<Result>, 'write'>;
+  /** Default: `tableIdLengthMax`. */
+  readonly idLengthMax?: number;
   /** Number of changes retained for watchers. Default: `tableChangesMax`. */
   readonly changesMax?: number;
   /** Size limit of the retained changes, including old and new values. Default: no limit. */

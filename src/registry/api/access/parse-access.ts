@@ -111,7 +111,8 @@ function recordsOf(
     throw invalidField(joinPath(path, kind), 'must be alone: write a rule for each kind of record');
   }
   const name = key || lock;
-  const [, namespace = '', rest = ''] = /^([^/]+)\/([!-~]*)$/.exec(name) ?? [];
+  const pattern = kind === 'key' ? /^([^/]+)\/(\P{Cc}*)$/u : /^([^/]+)\/([!-~]*)$/;
+  const [, namespace = '', rest = ''] = pattern.exec(name) ?? [];
   if (name !== '*' && rest === '') {
     throw invalidField(joinPath(path, kind), `is ${quoted(name)}, must be namespace/${kind}, optionally ending in "*"`);
   }

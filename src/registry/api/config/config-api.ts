@@ -18,7 +18,7 @@ import {
 import type { Admission } from '../admission.ts';
 import { writeAllowed } from '../allowed-commands.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
-import { checkKeyLimit } from './key-checks.ts';
+import { checkKeyLevel, checkKeyLimit } from './key-checks.ts';
 import type {
   ConfigApi,
   ConfigBatch,
@@ -202,6 +202,7 @@ export class ReplicatedConfigApi implements ConfigApi {
       const added = [...then, ...otherwise].flatMap(({ key, kind }) => (kind === 'delete' ? [] : key));
       await checkKeyLimit(replica, namespace, added);
       const keys = [...new Set([...compare, ...then, ...otherwise].map(({ key }) => key))];
+      await checkKeyLevel(replica, keys);
       const targets = keys.map((key) => `${namespace}/${key}`);
       const [first = '', ...others] = targets;
       const command = encodeConfigCommand({ namespace, compare, then, otherwise });

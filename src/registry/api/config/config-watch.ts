@@ -12,8 +12,8 @@ import type { TableChange, TableReader } from '../../../core/state-machine/table
 import type { WatchConfigRequest } from './config-types.ts';
 import type { WatchedTable } from './table-watch-hub.ts';
 
-/** The maximum size of an entry, excluding its value. */
-const entryBytesMax = 1_536;
+/** The maximum size of an entry, excluding its key and value. */
+const entryBytesMax = 1_024;
 
 /** The keys that begin with a prefix. */
 export function watchedKeys({ namespace, prefix }: WatchConfigRequest): WatchedTable<ConfigKey> {
@@ -31,8 +31,8 @@ export function watchedKeys({ namespace, prefix }: WatchConfigRequest): WatchedT
 }
 
 /** An upper bound on an entry's size in a response. */
-export function entryBytes({ value }: Pick<ConfigKey, 'value'>): number {
-  return value.length + entryBytesMax;
+export function entryBytes({ key, value }: Pick<ConfigKey, 'key' | 'value'>): number {
+  return Buffer.byteLength(key) + value.length + entryBytesMax;
 }
 
 /** A change as an entry, with all that is known of this version. */

@@ -1,20 +1,31 @@
 import { invalidField, RollcallError } from '../../../base/errors.ts';
+import { hasKeyCharacters, isBasicKey, keyBytesMax } from '../../../base/key-names.ts';
 import type { Replica } from '../../../core/replica/types.ts';
-import { configTableLimits, configKeyIn, configTableName } from '../../../core/state-machine/tables/config-table.ts';
+import { configKeyIn, configTableName } from '../../../core/state-machine/tables/config-table.ts';
 import { sizeOfKeys } from '../../../core/state-machine/tables/key-sessions.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
-import { checkCaughtUp } from '../caught-up.ts';
-import { checkPresent, checkVisible } from '../../../base/limits/field-checks.ts';
+import { checkCaughtUp, needFeature } from '../caught-up.ts';
+import { checkBytesMax, checkPresent, quoted } from '../../../base/limits/field-checks.ts';
 
 // Validation shared by all key writes. Each function throws RollcallError.
 
 export function checkKey(field: string, key: string): void {
   checkPresent(field, key);
-  checkVisible(field, key, configTableLimits.keyBytesMax);
+  checkKeyPrefix(field, key);
 }
 
 export function checkKeyPrefix(field: string, prefix: string): void {
-  checkVisible(field, prefix, configTableLimits.keyBytesMax);
+  checkBytesMax(field, prefix, keyBytesMax);
+  if (hasKeyCharacters(prefix)) return;
+  throw invalidField(field, `is ${quoted(prefix)}, must be Unicode text without control characters`);
+}
+
+/** @param keys All keys that a command names, including those that it only reads. */
+export async function checkKeyLevel(replica: Replica, keys: readonly string[]): Promise<void> {
+  const key = keys.find((each) => !isBasicKey(each));
+  if (key === undefined) return;
+  const value = `${quoted(key)} has a space, a non-ASCII character or over 512 bytes`;
+  await needFeature(replica, 'key', 'unicode-keys', value);
 }
 
 export function checkKeyValue(field: string, value: Uint8Array): void {

@@ -34,7 +34,7 @@ import { checkOwner, type CommandSubject } from '../allowed-commands.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { needFeature } from '../caught-up.ts';
 import { changeOrTimeout, type FollowedReplica } from '../change-or-timeout.ts';
-import { checkKey, checkKeyPrefix, checkKeyLimit, checkKeyValue } from './key-checks.ts';
+import { checkKey, checkKeyLevel, checkKeyPrefix, checkKeyLimit, checkKeyValue } from './key-checks.ts';
 import { untilFresh } from '../fresh-state.ts';
 import { restoredPauseMs } from '../locks/locks-api.ts';
 import { retried, type RetriedWrites } from '../retried-writes.ts';
@@ -117,6 +117,8 @@ export class ReplicatedKeysApi implements KeysApi {
         return { ...readSteps(this.#table, command), revision: replica.state.position.revision };
       });
     }
+    const keys = steps.flatMap((step) => ('key' in step ? step.key : []));
+    await checkKeyLevel(replica, keys);
     const [first = '', ...others] = writes;
     const subject: CommandSubject = {
       method: 'ConfigTxn',

@@ -30,7 +30,9 @@ import { decodeRequest, joinPath } from '../decoding/strict-decoder.ts';
 
 export function parseGetConfig(bytes: Uint8Array): GetConfigRequest {
   const { consistency, min_revision: minRevision, ...name } = decodeRequest(tables.GetConfigRequest, bytes).values;
-  return { ...nameOf(name), consistency: consistencyOf(consistency), minRevision };
+  // Clients look for the schema and the release of every key, even of the longest.
+  const { namespace } = nameOf({ ...name, key: name.key.replace(/(?<=.)\/\.(?:schema|next)$/, '') });
+  return { namespace, key: name.key, consistency: consistencyOf(consistency), minRevision };
 }
 
 export function parseListConfig(bytes: Uint8Array): ListConfigRequest {
