@@ -62,6 +62,8 @@ export const featureLevels = {
   'no-port': 8,
   /** Adds policies, remote clusters and route marks on instances; watchers report whether they obey routes. */
   policies: 8,
+  /** Adds the fail-open policy. */
+  'fail-open': 9,
   /** A write through Consul's API is one command with a request id, and a transaction stops at its first excess. */
   'atomic-consul-writes': 9,
   /** A change of settings may set any 64-bit flags, and keys with large flags keep their former versions. */

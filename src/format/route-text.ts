@@ -1,4 +1,4 @@
-import { callableSet, type Choosable, isCallable } from '../base/instances/choose-instances.ts';
+import { callableSet, type Choosable, isCallable } from '../base/instances/callable-set.ts';
 import { formatAge } from '../base/text/duration.ts';
 import type { Route, TrafficPolicy } from '../client/traffic/policy-types.ts';
 

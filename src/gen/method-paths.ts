@@ -19,6 +19,7 @@ export const methods = {
   listChanges: '/rollcall.v1.Registry/ListChanges',
   watch: '/rollcall.v1.Registry/Watch',
   resolve: '/rollcall.v1.Traffic/Resolve',
+  follow: '/rollcall.v1.Traffic/Follow',
   explain: '/rollcall.v1.Traffic/Explain',
   drain: '/rollcall.v1.Traffic/Drain',
   undrain: '/rollcall.v1.Traffic/Undrain',

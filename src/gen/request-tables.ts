@@ -5,6 +5,7 @@ export const CheckKind = ['CHECK_KIND_UNSPECIFIED', 'CHECK_KIND_TCP', 'CHECK_KIN
 export const Consistency = ['CONSISTENCY_LINEARIZABLE', 'CONSISTENCY_STALE'] as const;
 export const SessionRegisterMode = ['SESSION_REGISTER_MODE_START', 'SESSION_REGISTER_MODE_RESTORE'] as const;
 export const MetadataOperator = ['METADATA_OPERATOR_UNSPECIFIED', 'METADATA_OPERATOR_EQUALS', 'METADATA_OPERATOR_IN', 'METADATA_OPERATOR_EXISTS'] as const;
+export const FailOpenMode = ['FAIL_OPEN_MODE_UNSPECIFIED', 'FAIL_OPEN_MODE_OFF', 'FAIL_OPEN_MODE_CHECKS'] as const;
 export const Verb = ['VERB_UNSPECIFIED', 'VERB_READ', 'VERB_REGISTER', 'VERB_CONFIGURE', 'VERB_OPERATE', 'VERB_ADMIN'] as const;
 export const Enforcement = ['ENFORCEMENT_UNSPECIFIED', 'ENFORCEMENT_OFF', 'ENFORCEMENT_TRIAL', 'ENFORCEMENT_ON'] as const;
 
@@ -17,6 +18,7 @@ export interface CountsMax {
   readonly SessionWrite: { readonly operations: number };
   readonly MetadataCondition: { readonly values: number };
   readonly InstanceFilter: { readonly tags: number; readonly metadata: number; readonly zones: number; readonly regions: number; readonly statuses: number; readonly ids: number; readonly addresses: number; readonly ports: number; readonly protocols: number; readonly except: number };
+  readonly FollowOpen: { readonly prefer: number };
   readonly Route: { readonly shares: number };
   readonly ServiceTls: { readonly names: number };
   readonly Fallback: { readonly clusters: number };
@@ -420,6 +422,26 @@ export function requestTables(max: CountsMax) {
       cluster: { number: 11, type: 'string' },
     },
   } as const;
+  const FollowOpen = {
+    name: 'FollowOpen',
+    fields: {
+      query: { number: 1, type: 'message', table: ResolveRequest },
+      cluster_id: { number: 2, type: 'string' },
+      caller_service: { number: 3, type: 'string' },
+      prefer: { number: 4, type: 'strings', countMax: max.FollowOpen.prefer },
+      with_metadata: { number: 5, type: 'bool' },
+      via_gateways: { number: 6, type: 'bool' },
+    },
+  } as const;
+  const FollowRequest = {
+    name: 'FollowRequest',
+    fields: {
+      follow_id: { number: 1, type: 'uint64' },
+      open: { number: 2, type: 'message', table: FollowOpen },
+      ack: { number: 3, type: 'uint64', present: 'explicit' },
+      cancel: { number: 4, type: 'bool', present: 'explicit' },
+    },
+  } as const;
   const ExplainRequest = {
     name: 'ExplainRequest',
     fields: {
@@ -489,6 +511,12 @@ export function requestTables(max: CountsMax) {
       at_least: { number: 2, type: 'uint32' },
     },
   } as const;
+  const FailOpen = {
+    name: 'FailOpen',
+    fields: {
+      mode: { number: 1, type: 'enum', names: FailOpenMode },
+    },
+  } as const;
   const SetPolicyRequest = {
     name: 'SetPolicyRequest',
     fields: {
@@ -498,6 +526,7 @@ export function requestTables(max: CountsMax) {
       route: { number: 4, type: 'message', table: Route },
       tls: { number: 5, type: 'message', table: ServiceTls },
       fallback: { number: 6, type: 'message', table: Fallback },
+      fail_open: { number: 7, type: 'message', table: FailOpen },
     },
   } as const;
   const ListPoliciesRequest = {
@@ -868,6 +897,8 @@ export function requestTables(max: CountsMax) {
     WatchAck,
     WatchRequest,
     ResolveRequest,
+    FollowOpen,
+    FollowRequest,
     ExplainRequest,
     DrainSelector,
     DrainRequest,
@@ -876,6 +907,7 @@ export function requestTables(max: CountsMax) {
     Route,
     ServiceTls,
     Fallback,
+    FailOpen,
     SetPolicyRequest,
     ListPoliciesRequest,
     SetRemoteRequest,

@@ -667,6 +667,8 @@ export interface ResolvedEndpoint {
   readonly zone: string;
   readonly version: string;
   readonly cluster: string;
+  readonly priority: number;
+  readonly share: number;
 }
 
 export function writeResolvedEndpoint(writer: WireWriter, message: ResolvedEndpoint): void {
@@ -679,6 +681,8 @@ export function writeResolvedEndpoint(writer: WireWriter, message: ResolvedEndpo
   writer.string(7, message.zone);
   writer.string(8, message.version);
   writer.string(9, message.cluster);
+  writer.uint(10, message.priority);
+  writer.uint(11, message.share);
 }
 
 export interface ResponseHeader {
@@ -794,6 +798,7 @@ export interface TrafficPolicy {
   readonly route: Route | undefined;
   readonly tls: ServiceTls | undefined;
   readonly fallback: Fallback | undefined;
+  readonly failOpen: FailOpen | undefined;
   readonly identity: string;
   readonly timeMs: number;
   readonly revision: Uint64;
@@ -806,6 +811,7 @@ export function writeTrafficPolicy(writer: WireWriter, message: TrafficPolicy): 
   if (message.route !== undefined) { writeRoute(writer.beginMessage(4), message.route); writer.endMessage(); }
   if (message.tls !== undefined) { writeServiceTls(writer.beginMessage(5), message.tls); writer.endMessage(); }
   if (message.fallback !== undefined) { writeFallback(writer.beginMessage(6), message.fallback); writer.endMessage(); }
+  if (message.failOpen !== undefined) { writeFailOpen(writer.beginMessage(7), message.failOpen); writer.endMessage(); }
   writer.string(10, message.identity);
   writer.uint(11, Math.ceil(message.timeMs));
   writer.uint64(12, message.revision);
@@ -1105,6 +1111,14 @@ export function writeFallback(writer: WireWriter, message: Fallback): void {
   writer.uint(2, message.atLeast);
 }
 
+export interface FailOpen {
+  readonly mode: FailOpenMode;
+}
+
+export function writeFailOpen(writer: WireWriter, message: FailOpen): void {
+  writer.uint(1, numberOfFailOpenMode(message.mode));
+}
+
 export interface LockOwner {
   readonly leaseId: Uint64;
   readonly identity: string;
@@ -1168,6 +1182,10 @@ export function writeVersionShare(writer: WireWriter, message: VersionShare): vo
   writer.string(1, message.version);
   writer.uint(2, message.percent);
 }
+
+const valuesOfFailOpenMode = { unspecified: 0, off: 1, checks: 2 } as const;
+export type FailOpenMode = keyof typeof valuesOfFailOpenMode | number;
+const numberOfFailOpenMode = (value: FailOpenMode): number => (typeof value === 'number' ? value : valuesOfFailOpenMode[value]);
 
 const valuesOfVerb = { unspecified: 0, read: 1, register: 2, configure: 3, operate: 4, admin: 5 } as const;
 export type Verb = keyof typeof valuesOfVerb | number;

@@ -15356,6 +15356,12 @@ export namespace rollcall {
             /** ResolvedEndpoint cluster. */
             cluster: string;
 
+            /** ResolvedEndpoint priority. */
+            priority: number;
+
+            /** ResolvedEndpoint share. */
+            share: number;
+
             /**
              * Creates a new ResolvedEndpoint instance using the specified properties.
              * @param [properties] Properties to set
@@ -15414,6 +15420,12 @@ export namespace rollcall {
 
                 /** ResolvedEndpoint cluster */
                 cluster?: (string|null);
+
+                /** ResolvedEndpoint priority */
+                priority?: (number|null);
+
+                /** ResolvedEndpoint share */
+                share?: (number|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -15534,6 +15546,412 @@ export namespace rollcall {
 
             /** Shape of a ResolveResponse. */
             type $Shape = rollcall.v1.ResolveResponse.$Properties;
+        }
+
+        /**
+         * Properties of a FollowRequest.
+         * @deprecated Use rollcall.v1.FollowRequest.$Properties instead.
+         */
+        interface IFollowRequest extends rollcall.v1.FollowRequest.$Properties {
+        }
+
+        /** Represents a FollowRequest. */
+        class FollowRequest {
+
+            /**
+             * Constructs a new FollowRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.FollowRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** FollowRequest followId. */
+            followId: number;
+
+            /** FollowRequest open. */
+            open?: (rollcall.v1.FollowOpen.$Properties|null);
+
+            /** FollowRequest ack. */
+            ack?: (number|null);
+
+            /** FollowRequest cancel. */
+            cancel?: (boolean|null);
+
+            /** FollowRequest request. */
+            request?: ("open"|"ack"|"cancel");
+
+            /**
+             * Creates a new FollowRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns FollowRequest instance
+             */
+            static create(properties: rollcall.v1.FollowRequest.$Shape): rollcall.v1.FollowRequest & rollcall.v1.FollowRequest.$Shape;
+            static create(properties?: rollcall.v1.FollowRequest.$Properties): rollcall.v1.FollowRequest;
+
+            /**
+             * Encodes the specified FollowRequest message. Does not implicitly {@link rollcall.v1.FollowRequest.verify|verify} messages.
+             * @param message FollowRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.FollowRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a FollowRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.FollowRequest & rollcall.v1.FollowRequest.$Shape} FollowRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.FollowRequest & rollcall.v1.FollowRequest.$Shape;
+        }
+
+        namespace FollowRequest {
+
+            /** Properties of a FollowRequest. */
+            interface $Properties {
+
+                /** FollowRequest followId */
+                followId?: (number|null);
+
+                /** FollowRequest open */
+                open?: (rollcall.v1.FollowOpen.$Properties|null);
+
+                /** FollowRequest ack */
+                ack?: (number|null);
+
+                /** FollowRequest cancel */
+                cancel?: (boolean|null);
+
+                /** FollowRequest request */
+                request?: ("open"|"ack"|"cancel");
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Narrowed shape of a FollowRequest. */
+            type $Shape = {
+              followId?: number|null;
+              open?: rollcall.v1.FollowOpen.$Shape|null;
+              ack?: number|null;
+              cancel?: boolean|null;
+              $unknowns?: Uint8Array[];
+            } & (
+              ({ request?: undefined; open?: null; ack?: null; cancel?: null }|{ request?: "open"; open: rollcall.v1.FollowOpen.$Shape; ack?: null; cancel?: null }|{ request?: "ack"; open?: null; ack: number; cancel?: null }|{ request?: "cancel"; open?: null; ack?: null; cancel: boolean })
+            );
+        }
+
+        /**
+         * Properties of a FollowOpen.
+         * @deprecated Use rollcall.v1.FollowOpen.$Properties instead.
+         */
+        interface IFollowOpen extends rollcall.v1.FollowOpen.$Properties {
+        }
+
+        /** Represents a FollowOpen. */
+        class FollowOpen {
+
+            /**
+             * Constructs a new FollowOpen.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.FollowOpen.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** FollowOpen query. */
+            query?: (rollcall.v1.ResolveRequest.$Properties|null);
+
+            /** FollowOpen clusterId. */
+            clusterId: string;
+
+            /** FollowOpen callerService. */
+            callerService: string;
+
+            /** FollowOpen prefer. */
+            prefer: string[];
+
+            /** FollowOpen withMetadata. */
+            withMetadata: boolean;
+
+            /** FollowOpen viaGateways. */
+            viaGateways: boolean;
+
+            /**
+             * Creates a new FollowOpen instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns FollowOpen instance
+             */
+            static create(properties: rollcall.v1.FollowOpen.$Shape): rollcall.v1.FollowOpen & rollcall.v1.FollowOpen.$Shape;
+            static create(properties?: rollcall.v1.FollowOpen.$Properties): rollcall.v1.FollowOpen;
+
+            /**
+             * Encodes the specified FollowOpen message. Does not implicitly {@link rollcall.v1.FollowOpen.verify|verify} messages.
+             * @param message FollowOpen message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.FollowOpen.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a FollowOpen message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.FollowOpen & rollcall.v1.FollowOpen.$Shape} FollowOpen
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.FollowOpen & rollcall.v1.FollowOpen.$Shape;
+        }
+
+        namespace FollowOpen {
+
+            /** Properties of a FollowOpen. */
+            interface $Properties {
+
+                /** FollowOpen query */
+                query?: (rollcall.v1.ResolveRequest.$Properties|null);
+
+                /** FollowOpen clusterId */
+                clusterId?: (string|null);
+
+                /** FollowOpen callerService */
+                callerService?: (string|null);
+
+                /** FollowOpen prefer */
+                prefer?: (string[]|null);
+
+                /** FollowOpen withMetadata */
+                withMetadata?: (boolean|null);
+
+                /** FollowOpen viaGateways */
+                viaGateways?: (boolean|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a FollowOpen. */
+            type $Shape = rollcall.v1.FollowOpen.$Properties;
+        }
+
+        /**
+         * Properties of a FollowResponse.
+         * @deprecated Use rollcall.v1.FollowResponse.$Properties instead.
+         */
+        interface IFollowResponse extends rollcall.v1.FollowResponse.$Properties {
+        }
+
+        /** Represents a FollowResponse. */
+        class FollowResponse {
+
+            /**
+             * Constructs a new FollowResponse.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.FollowResponse.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** FollowResponse followId. */
+            followId: number;
+
+            /** FollowResponse header. */
+            header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+            /** FollowResponse sequence. */
+            sequence: number;
+
+            /** FollowResponse targets. */
+            targets: rollcall.v1.Target.$Properties[];
+
+            /** FollowResponse degraded. */
+            degraded: boolean;
+
+            /** FollowResponse whyEmpty. */
+            whyEmpty: string;
+
+            /** FollowResponse errorStatus. */
+            errorStatus: Uint8Array;
+
+            /** FollowResponse failOpen. */
+            failOpen: rollcall.v1.FailOpenMode;
+
+            /** FollowResponse staleClusters. */
+            staleClusters: string[];
+
+            /** FollowResponse excluded. */
+            excluded: string[];
+
+            /**
+             * Creates a new FollowResponse instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns FollowResponse instance
+             */
+            static create(properties: rollcall.v1.FollowResponse.$Shape): rollcall.v1.FollowResponse & rollcall.v1.FollowResponse.$Shape;
+            static create(properties?: rollcall.v1.FollowResponse.$Properties): rollcall.v1.FollowResponse;
+
+            /**
+             * Encodes the specified FollowResponse message. Does not implicitly {@link rollcall.v1.FollowResponse.verify|verify} messages.
+             * @param message FollowResponse message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.FollowResponse.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a FollowResponse message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.FollowResponse & rollcall.v1.FollowResponse.$Shape} FollowResponse
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.FollowResponse & rollcall.v1.FollowResponse.$Shape;
+        }
+
+        namespace FollowResponse {
+
+            /** Properties of a FollowResponse. */
+            interface $Properties {
+
+                /** FollowResponse followId */
+                followId?: (number|null);
+
+                /** FollowResponse header */
+                header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+                /** FollowResponse sequence */
+                sequence?: (number|null);
+
+                /** FollowResponse targets */
+                targets?: (rollcall.v1.Target.$Properties[]|null);
+
+                /** FollowResponse degraded */
+                degraded?: (boolean|null);
+
+                /** FollowResponse whyEmpty */
+                whyEmpty?: (string|null);
+
+                /** FollowResponse errorStatus */
+                errorStatus?: (Uint8Array|null);
+
+                /** FollowResponse failOpen */
+                failOpen?: (rollcall.v1.FailOpenMode|null);
+
+                /** FollowResponse staleClusters */
+                staleClusters?: (string[]|null);
+
+                /** FollowResponse excluded */
+                excluded?: (string[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a FollowResponse. */
+            type $Shape = rollcall.v1.FollowResponse.$Properties;
+        }
+
+        /**
+         * Properties of a Target.
+         * @deprecated Use rollcall.v1.Target.$Properties instead.
+         */
+        interface ITarget extends rollcall.v1.Target.$Properties {
+        }
+
+        /** Represents a Target. */
+        class Target {
+
+            /**
+             * Constructs a new Target.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.Target.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** Target endpoint. */
+            endpoint?: (rollcall.v1.ResolvedEndpoint.$Properties|null);
+
+            /** Target priority. */
+            priority: number;
+
+            /** Target share. */
+            share: number;
+
+            /** Target group. */
+            group: number;
+
+            /** Target incarnation. */
+            incarnation: number;
+
+            /** Target metadata. */
+            metadata: { [k: string]: string };
+
+            /**
+             * Creates a new Target instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns Target instance
+             */
+            static create(properties: rollcall.v1.Target.$Shape): rollcall.v1.Target & rollcall.v1.Target.$Shape;
+            static create(properties?: rollcall.v1.Target.$Properties): rollcall.v1.Target;
+
+            /**
+             * Encodes the specified Target message. Does not implicitly {@link rollcall.v1.Target.verify|verify} messages.
+             * @param message Target message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.Target.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a Target message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.Target & rollcall.v1.Target.$Shape} Target
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.Target & rollcall.v1.Target.$Shape;
+        }
+
+        namespace Target {
+
+            /** Properties of a Target. */
+            interface $Properties {
+
+                /** Target endpoint */
+                endpoint?: (rollcall.v1.ResolvedEndpoint.$Properties|null);
+
+                /** Target priority */
+                priority?: (number|null);
+
+                /** Target share */
+                share?: (number|null);
+
+                /** Target group */
+                group?: (number|null);
+
+                /** Target incarnation */
+                incarnation?: (number|null);
+
+                /** Target metadata */
+                metadata?: ({ [k: string]: string }|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a Target. */
+            type $Shape = rollcall.v1.Target.$Properties;
         }
 
         /**
@@ -16757,6 +17175,84 @@ export namespace rollcall {
             type $Shape = rollcall.v1.Fallback.$Properties;
         }
 
+        /** FailOpenMode enum. */
+        enum FailOpenMode {
+
+            /** FAIL_OPEN_MODE_UNSPECIFIED value */
+            FAIL_OPEN_MODE_UNSPECIFIED = 0,
+
+            /** FAIL_OPEN_MODE_OFF value */
+            FAIL_OPEN_MODE_OFF = 1,
+
+            /** FAIL_OPEN_MODE_CHECKS value */
+            FAIL_OPEN_MODE_CHECKS = 2
+        }
+
+        /**
+         * Properties of a FailOpen.
+         * @deprecated Use rollcall.v1.FailOpen.$Properties instead.
+         */
+        interface IFailOpen extends rollcall.v1.FailOpen.$Properties {
+        }
+
+        /** Represents a FailOpen. */
+        class FailOpen {
+
+            /**
+             * Constructs a new FailOpen.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.FailOpen.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** FailOpen mode. */
+            mode: rollcall.v1.FailOpenMode;
+
+            /**
+             * Creates a new FailOpen instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns FailOpen instance
+             */
+            static create(properties: rollcall.v1.FailOpen.$Shape): rollcall.v1.FailOpen & rollcall.v1.FailOpen.$Shape;
+            static create(properties?: rollcall.v1.FailOpen.$Properties): rollcall.v1.FailOpen;
+
+            /**
+             * Encodes the specified FailOpen message. Does not implicitly {@link rollcall.v1.FailOpen.verify|verify} messages.
+             * @param message FailOpen message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.FailOpen.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a FailOpen message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.FailOpen & rollcall.v1.FailOpen.$Shape} FailOpen
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.FailOpen & rollcall.v1.FailOpen.$Shape;
+        }
+
+        namespace FailOpen {
+
+            /** Properties of a FailOpen. */
+            interface $Properties {
+
+                /** FailOpen mode */
+                mode?: (rollcall.v1.FailOpenMode|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a FailOpen. */
+            type $Shape = rollcall.v1.FailOpen.$Properties;
+        }
+
         /**
          * Properties of a SetPolicyRequest.
          * @deprecated Use rollcall.v1.SetPolicyRequest.$Properties instead.
@@ -16794,8 +17290,11 @@ export namespace rollcall {
             /** SetPolicyRequest fallback. */
             fallback?: (rollcall.v1.Fallback.$Properties|null);
 
+            /** SetPolicyRequest failOpen. */
+            failOpen?: (rollcall.v1.FailOpen.$Properties|null);
+
             /** SetPolicyRequest policy. */
-            policy?: ("route"|"tls"|"fallback");
+            policy?: ("route"|"tls"|"fallback"|"failOpen");
 
             /**
              * Creates a new SetPolicyRequest instance using the specified properties.
@@ -16847,8 +17346,11 @@ export namespace rollcall {
                 /** SetPolicyRequest fallback */
                 fallback?: (rollcall.v1.Fallback.$Properties|null);
 
+                /** SetPolicyRequest failOpen */
+                failOpen?: (rollcall.v1.FailOpen.$Properties|null);
+
                 /** SetPolicyRequest policy */
-                policy?: ("route"|"tls"|"fallback");
+                policy?: ("route"|"tls"|"fallback"|"failOpen");
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -16862,9 +17364,10 @@ export namespace rollcall {
               route?: rollcall.v1.Route.$Shape|null;
               tls?: rollcall.v1.ServiceTls.$Shape|null;
               fallback?: rollcall.v1.Fallback.$Shape|null;
+              failOpen?: rollcall.v1.FailOpen.$Shape|null;
               $unknowns?: Uint8Array[];
             } & (
-              ({ policy?: undefined; route?: null; tls?: null; fallback?: null }|{ policy?: "route"; route: rollcall.v1.Route.$Shape; tls?: null; fallback?: null }|{ policy?: "tls"; route?: null; tls: rollcall.v1.ServiceTls.$Shape; fallback?: null }|{ policy?: "fallback"; route?: null; tls?: null; fallback: rollcall.v1.Fallback.$Shape })
+              ({ policy?: undefined; route?: null; tls?: null; fallback?: null; failOpen?: null }|{ policy?: "route"; route: rollcall.v1.Route.$Shape; tls?: null; fallback?: null; failOpen?: null }|{ policy?: "tls"; route?: null; tls: rollcall.v1.ServiceTls.$Shape; fallback?: null; failOpen?: null }|{ policy?: "fallback"; route?: null; tls?: null; fallback: rollcall.v1.Fallback.$Shape; failOpen?: null }|{ policy?: "failOpen"; route?: null; tls?: null; fallback?: null; failOpen: rollcall.v1.FailOpen.$Shape })
             );
         }
 
@@ -17065,6 +17568,9 @@ export namespace rollcall {
             /** TrafficPolicy fallback. */
             fallback?: (rollcall.v1.Fallback.$Properties|null);
 
+            /** TrafficPolicy failOpen. */
+            failOpen?: (rollcall.v1.FailOpen.$Properties|null);
+
             /** TrafficPolicy identity. */
             identity: string;
 
@@ -17123,6 +17629,9 @@ export namespace rollcall {
 
                 /** TrafficPolicy fallback */
                 fallback?: (rollcall.v1.Fallback.$Properties|null);
+
+                /** TrafficPolicy failOpen */
+                failOpen?: (rollcall.v1.FailOpen.$Properties|null);
 
                 /** TrafficPolicy identity */
                 identity?: (string|null);

@@ -21786,6 +21786,8 @@ export const rollcall = $root.rollcall = (() => {
             ResolvedEndpoint.prototype.zone = "";
             ResolvedEndpoint.prototype.version = "";
             ResolvedEndpoint.prototype.cluster = "";
+            ResolvedEndpoint.prototype.priority = 0;
+            ResolvedEndpoint.prototype.share = 0;
 
             ResolvedEndpoint.create = function(properties) {
                 return new ResolvedEndpoint(properties);
@@ -21816,6 +21818,10 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(66).string(message.version);
                 if (message.cluster != null && $Object.hasOwnProperty.call(message, "cluster") && message.cluster !== "")
                     writer.uint32(74).string(message.cluster);
+                if (message.priority != null && $Object.hasOwnProperty.call(message, "priority") && message.priority !== 0)
+                    writer.uint32(80).uint32(message.priority);
+                if (message.share != null && $Object.hasOwnProperty.call(message, "share") && message.share !== 0)
+                    writer.uint32(88).uint32(message.share);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -21928,6 +21934,24 @@ export const rollcall = $root.rollcall = (() => {
                                 message.cluster = value;
                             else
                                 delete message.cluster;
+                            continue;
+                        }
+                    case 10: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.priority = value;
+                            else
+                                delete message.priority;
+                            continue;
+                        }
+                    case 11: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.share = value;
+                            else
+                                delete message.share;
                             continue;
                         }
                     }
@@ -22128,6 +22152,639 @@ export const rollcall = $root.rollcall = (() => {
             };
 
             return ResolveResponse;
+        });
+
+        $late(v1, 'FollowRequest', function() {
+
+            const FollowRequest = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            FollowRequest.prototype.followId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            FollowRequest.prototype.open = null;
+            FollowRequest.prototype.ack = null;
+            FollowRequest.prototype.cancel = null;
+
+            let $oneOfFields;
+
+            $Object.defineProperty(FollowRequest.prototype, "request", {
+                get: $util.oneOfGetter($oneOfFields = ["open", "ack", "cancel"]),
+                set: $util.oneOfSetter($oneOfFields)
+            });
+
+            FollowRequest.create = function(properties) {
+                return new FollowRequest(properties);
+            };
+
+            FollowRequest.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.followId != null && $Object.hasOwnProperty.call(message, "followId") && (typeof message.followId === "object" ? message.followId.low || message.followId.high : message.followId !== 0))
+                    writer.uint32(8).uint64(message.followId);
+                if (message.open != null && $Object.hasOwnProperty.call(message, "open"))
+                    $root.rollcall.v1.FollowOpen.encode(message.open, writer.uint32(18).fork(), _depth + 1).ldelim();
+                if (message.ack != null && $Object.hasOwnProperty.call(message, "ack"))
+                    writer.uint32(24).uint64(message.ack);
+                if (message.cancel != null && $Object.hasOwnProperty.call(message, "cancel"))
+                    writer.uint32(32).bool(message.cancel);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            FollowRequest.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.FollowRequest();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.followId = value;
+                            else
+                                delete message.followId;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            message.open = $root.rollcall.v1.FollowOpen.decode(reader, reader.size(), $undefined, _depth + 1, message.open);
+                            message.request = "open";
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 0)
+                                break;
+                            message.ack = reader.uint64();
+                            message.request = "ack";
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 0)
+                                break;
+                            message.cancel = reader.bool();
+                            message.request = "cancel";
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return FollowRequest;
+        });
+
+        $late(v1, 'FollowOpen', function() {
+
+            const FollowOpen = function (properties) {
+                this.prefer = [];
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            FollowOpen.prototype.query = null;
+            FollowOpen.prototype.clusterId = "";
+            FollowOpen.prototype.callerService = "";
+            FollowOpen.prototype.prefer = $util.emptyArray;
+            FollowOpen.prototype.withMetadata = false;
+            FollowOpen.prototype.viaGateways = false;
+
+            FollowOpen.create = function(properties) {
+                return new FollowOpen(properties);
+            };
+
+            FollowOpen.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.query != null && $Object.hasOwnProperty.call(message, "query"))
+                    $root.rollcall.v1.ResolveRequest.encode(message.query, writer.uint32(10).fork(), _depth + 1).ldelim();
+                if (message.clusterId != null && $Object.hasOwnProperty.call(message, "clusterId") && message.clusterId !== "")
+                    writer.uint32(18).string(message.clusterId);
+                if (message.callerService != null && $Object.hasOwnProperty.call(message, "callerService") && message.callerService !== "")
+                    writer.uint32(26).string(message.callerService);
+                if (message.prefer != null && message.prefer.length)
+                    for (let i = 0; i < message.prefer.length; ++i)
+                        writer.uint32(34).string(message.prefer[i]);
+                if (message.withMetadata != null && $Object.hasOwnProperty.call(message, "withMetadata") && message.withMetadata !== false)
+                    writer.uint32(40).bool(message.withMetadata);
+                if (message.viaGateways != null && $Object.hasOwnProperty.call(message, "viaGateways") && message.viaGateways !== false)
+                    writer.uint32(48).bool(message.viaGateways);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            FollowOpen.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.FollowOpen();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            message.query = $root.rollcall.v1.ResolveRequest.decode(reader, reader.size(), $undefined, _depth + 1, message.query);
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.clusterId = value;
+                            else
+                                delete message.clusterId;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.callerService = value;
+                            else
+                                delete message.callerService;
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.prefer && message.prefer.length))
+                                message.prefer = [];
+                            message.prefer.push(reader.stringVerify());
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.withMetadata = value;
+                            else
+                                delete message.withMetadata;
+                            continue;
+                        }
+                    case 6: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.viaGateways = value;
+                            else
+                                delete message.viaGateways;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return FollowOpen;
+        });
+
+        $late(v1, 'FollowResponse', function() {
+
+            const FollowResponse = function (properties) {
+                this.targets = [];
+                this.staleClusters = [];
+                this.excluded = [];
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            FollowResponse.prototype.followId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            FollowResponse.prototype.header = null;
+            FollowResponse.prototype.sequence = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            FollowResponse.prototype.targets = $util.emptyArray;
+            FollowResponse.prototype.degraded = false;
+            FollowResponse.prototype.whyEmpty = "";
+            FollowResponse.prototype.errorStatus = $util.newBuffer([]);
+            FollowResponse.prototype.failOpen = 0;
+            FollowResponse.prototype.staleClusters = $util.emptyArray;
+            FollowResponse.prototype.excluded = $util.emptyArray;
+
+            FollowResponse.create = function(properties) {
+                return new FollowResponse(properties);
+            };
+
+            FollowResponse.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.followId != null && $Object.hasOwnProperty.call(message, "followId") && (typeof message.followId === "object" ? message.followId.low || message.followId.high : message.followId !== 0))
+                    writer.uint32(8).uint64(message.followId);
+                if (message.header != null && $Object.hasOwnProperty.call(message, "header"))
+                    $root.rollcall.v1.ResponseHeader.encode(message.header, writer.uint32(18).fork(), _depth + 1).ldelim();
+                if (message.sequence != null && $Object.hasOwnProperty.call(message, "sequence") && (typeof message.sequence === "object" ? message.sequence.low || message.sequence.high : message.sequence !== 0))
+                    writer.uint32(24).uint64(message.sequence);
+                if (message.targets != null && message.targets.length)
+                    for (let i = 0; i < message.targets.length; ++i)
+                        $root.rollcall.v1.Target.encode(message.targets[i], writer.uint32(34).fork(), _depth + 1).ldelim();
+                if (message.degraded != null && $Object.hasOwnProperty.call(message, "degraded") && message.degraded !== false)
+                    writer.uint32(40).bool(message.degraded);
+                if (message.whyEmpty != null && $Object.hasOwnProperty.call(message, "whyEmpty") && message.whyEmpty !== "")
+                    writer.uint32(50).string(message.whyEmpty);
+                if (message.errorStatus != null && $Object.hasOwnProperty.call(message, "errorStatus") && message.errorStatus.length)
+                    writer.uint32(58).bytes(message.errorStatus);
+                if (message.failOpen != null && $Object.hasOwnProperty.call(message, "failOpen") && message.failOpen !== 0)
+                    writer.uint32(64).int32(message.failOpen);
+                if (message.staleClusters != null && message.staleClusters.length)
+                    for (let i = 0; i < message.staleClusters.length; ++i)
+                        writer.uint32(74).string(message.staleClusters[i]);
+                if (message.excluded != null && message.excluded.length)
+                    for (let i = 0; i < message.excluded.length; ++i)
+                        writer.uint32(82).string(message.excluded[i]);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            FollowResponse.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.FollowResponse();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.followId = value;
+                            else
+                                delete message.followId;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            message.header = $root.rollcall.v1.ResponseHeader.decode(reader, reader.size(), $undefined, _depth + 1, message.header);
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.sequence = value;
+                            else
+                                delete message.sequence;
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.targets && message.targets.length))
+                                message.targets = [];
+                            message.targets.push($root.rollcall.v1.Target.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.degraded = value;
+                            else
+                                delete message.degraded;
+                            continue;
+                        }
+                    case 6: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.whyEmpty = value;
+                            else
+                                delete message.whyEmpty;
+                            continue;
+                        }
+                    case 7: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.bytes()).length)
+                                message.errorStatus = value;
+                            else
+                                delete message.errorStatus;
+                            continue;
+                        }
+                    case 8: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.int32())
+                                message.failOpen = value;
+                            else
+                                delete message.failOpen;
+                            continue;
+                        }
+                    case 9: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.staleClusters && message.staleClusters.length))
+                                message.staleClusters = [];
+                            message.staleClusters.push(reader.stringVerify());
+                            continue;
+                        }
+                    case 10: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.excluded && message.excluded.length))
+                                message.excluded = [];
+                            message.excluded.push(reader.stringVerify());
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return FollowResponse;
+        });
+
+        $late(v1, 'Target', function() {
+
+            const Target = function (properties) {
+                this.metadata = {};
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            Target.prototype.endpoint = null;
+            Target.prototype.priority = 0;
+            Target.prototype.share = 0;
+            Target.prototype.group = 0;
+            Target.prototype.incarnation = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            Target.prototype.metadata = $util.emptyObject;
+
+            Target.create = function(properties) {
+                return new Target(properties);
+            };
+
+            Target.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.endpoint != null && $Object.hasOwnProperty.call(message, "endpoint"))
+                    $root.rollcall.v1.ResolvedEndpoint.encode(message.endpoint, writer.uint32(10).fork(), _depth + 1).ldelim();
+                if (message.priority != null && $Object.hasOwnProperty.call(message, "priority") && message.priority !== 0)
+                    writer.uint32(16).uint32(message.priority);
+                if (message.share != null && $Object.hasOwnProperty.call(message, "share") && message.share !== 0)
+                    writer.uint32(24).uint32(message.share);
+                if (message.group != null && $Object.hasOwnProperty.call(message, "group") && message.group !== 0)
+                    writer.uint32(32).uint32(message.group);
+                if (message.incarnation != null && $Object.hasOwnProperty.call(message, "incarnation") && (typeof message.incarnation === "object" ? message.incarnation.low || message.incarnation.high : message.incarnation !== 0))
+                    writer.uint32(40).uint64(message.incarnation);
+                if (message.metadata != null && $Object.hasOwnProperty.call(message, "metadata"))
+                    for (let keys = $Object.keys(message.metadata), i = 0; i < keys.length; ++i)
+                        writer.uint32(50).fork().uint32(10).string(keys[i]).uint32(18).string(message.metadata[keys[i]]).ldelim();
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            Target.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, key, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.Target();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            message.endpoint = $root.rollcall.v1.ResolvedEndpoint.decode(reader, reader.size(), $undefined, _depth + 1, message.endpoint);
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.priority = value;
+                            else
+                                delete message.priority;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.share = value;
+                            else
+                                delete message.share;
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.group = value;
+                            else
+                                delete message.group;
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.incarnation = value;
+                            else
+                                delete message.incarnation;
+                            continue;
+                        }
+                    case 6: {
+                            if (wireType !== 2)
+                                break;
+                            if (message.metadata === $util.emptyObject)
+                                message.metadata = {};
+                            let end2 = reader.size() + reader.pos;
+                            if (end2 > reader.len)
+                                throw $RangeError("index out of range");
+                            reader.len = end2;
+                            key = "";
+                            value = "";
+                            while (reader.pos < end2) {
+                                let tag2 = reader.tag();
+                                wireType = tag2 & 7;
+                                switch (tag2 >>>= 3) {
+                                case 1:
+                                    if (wireType !== 2)
+                                        break;
+                                    key = reader.stringVerify();
+                                    continue;
+                                case 2:
+                                    if (wireType !== 2)
+                                        break;
+                                    value = reader.stringVerify();
+                                    continue;
+                                }
+                                reader.skipType(wireType, _depth, tag2);
+                            }
+                            if (reader.pos !== end2)
+                                throw $RangeError("index out of range");
+                            reader.len = end;
+                            if (key === "__proto__")
+                                $util.makeProp(message.metadata, key);
+                            message.metadata[key] = value;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return Target;
         });
 
         $late(v1, 'ExplainRequest', function() {
@@ -23895,6 +24552,100 @@ export const rollcall = $root.rollcall = (() => {
             return Fallback;
         });
 
+        $late(v1, 'FailOpenMode', function() {
+            const valuesById = $Object.create(null), values = $Object.create(valuesById);
+            values[valuesById[0] = "FAIL_OPEN_MODE_UNSPECIFIED"] = 0;
+            values[valuesById[1] = "FAIL_OPEN_MODE_OFF"] = 1;
+            values[valuesById[2] = "FAIL_OPEN_MODE_CHECKS"] = 2;
+            return values;
+        });
+
+        $late(v1, 'FailOpen', function() {
+
+            const FailOpen = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            FailOpen.prototype.mode = 0;
+
+            FailOpen.create = function(properties) {
+                return new FailOpen(properties);
+            };
+
+            FailOpen.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.mode != null && $Object.hasOwnProperty.call(message, "mode") && message.mode !== 0)
+                    writer.uint32(8).int32(message.mode);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            FailOpen.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.FailOpen();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.int32())
+                                message.mode = value;
+                            else
+                                delete message.mode;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return FailOpen;
+        });
+
         $late(v1, 'SetPolicyRequest', function() {
 
             const SetPolicyRequest = function (properties) {
@@ -23910,11 +24661,12 @@ export const rollcall = $root.rollcall = (() => {
             SetPolicyRequest.prototype.route = null;
             SetPolicyRequest.prototype.tls = null;
             SetPolicyRequest.prototype.fallback = null;
+            SetPolicyRequest.prototype.failOpen = null;
 
             let $oneOfFields;
 
             $Object.defineProperty(SetPolicyRequest.prototype, "policy", {
-                get: $util.oneOfGetter($oneOfFields = ["route", "tls", "fallback"]),
+                get: $util.oneOfGetter($oneOfFields = ["route", "tls", "fallback", "failOpen"]),
                 set: $util.oneOfSetter($oneOfFields)
             });
 
@@ -23941,6 +24693,8 @@ export const rollcall = $root.rollcall = (() => {
                     $root.rollcall.v1.ServiceTls.encode(message.tls, writer.uint32(42).fork(), _depth + 1).ldelim();
                 if (message.fallback != null && $Object.hasOwnProperty.call(message, "fallback"))
                     $root.rollcall.v1.Fallback.encode(message.fallback, writer.uint32(50).fork(), _depth + 1).ldelim();
+                if (message.failOpen != null && $Object.hasOwnProperty.call(message, "failOpen"))
+                    $root.rollcall.v1.FailOpen.encode(message.failOpen, writer.uint32(58).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -24020,6 +24774,13 @@ export const rollcall = $root.rollcall = (() => {
                                 break;
                             message.fallback = $root.rollcall.v1.Fallback.decode(reader, reader.size(), $undefined, _depth + 1, message.fallback);
                             message.policy = "fallback";
+                            continue;
+                        }
+                    case 7: {
+                            if (wireType !== 2)
+                                break;
+                            message.failOpen = $root.rollcall.v1.FailOpen.decode(reader, reader.size(), $undefined, _depth + 1, message.failOpen);
+                            message.policy = "failOpen";
                             continue;
                         }
                     }
@@ -24286,6 +25047,7 @@ export const rollcall = $root.rollcall = (() => {
             TrafficPolicy.prototype.route = null;
             TrafficPolicy.prototype.tls = null;
             TrafficPolicy.prototype.fallback = null;
+            TrafficPolicy.prototype.failOpen = null;
             TrafficPolicy.prototype.identity = "";
             TrafficPolicy.prototype.timeMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             TrafficPolicy.prototype.revision = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
@@ -24313,6 +25075,8 @@ export const rollcall = $root.rollcall = (() => {
                     $root.rollcall.v1.ServiceTls.encode(message.tls, writer.uint32(42).fork(), _depth + 1).ldelim();
                 if (message.fallback != null && $Object.hasOwnProperty.call(message, "fallback"))
                     $root.rollcall.v1.Fallback.encode(message.fallback, writer.uint32(50).fork(), _depth + 1).ldelim();
+                if (message.failOpen != null && $Object.hasOwnProperty.call(message, "failOpen"))
+                    $root.rollcall.v1.FailOpen.encode(message.failOpen, writer.uint32(58).fork(), _depth + 1).ldelim();
                 if (message.identity != null && $Object.hasOwnProperty.call(message, "identity") && message.identity !== "")
                     writer.uint32(82).string(message.identity);
                 if (message.timeMs != null && $Object.hasOwnProperty.call(message, "timeMs") && (typeof message.timeMs === "object" ? message.timeMs.low || message.timeMs.high : message.timeMs !== 0))
@@ -24395,6 +25159,12 @@ export const rollcall = $root.rollcall = (() => {
                             if (wireType !== 2)
                                 break;
                             message.fallback = $root.rollcall.v1.Fallback.decode(reader, reader.size(), $undefined, _depth + 1, message.fallback);
+                            continue;
+                        }
+                    case 7: {
+                            if (wireType !== 2)
+                                break;
+                            message.failOpen = $root.rollcall.v1.FailOpen.decode(reader, reader.size(), $undefined, _depth + 1, message.failOpen);
                             continue;
                         }
                     case 10: {

@@ -20,6 +20,7 @@ export type GuardedMethod =
   | 'ListChanges'
   | 'Watch'
   | 'Resolve'
+  | 'Follow'
   | 'Explain'
   | 'Drain'
   | 'Undrain'
@@ -59,7 +60,7 @@ export type GuardedMethod =
   | 'RevokeToken'
   | 'SetEnforcement';
 
-export type BidiMethod = 'KeepAlive' | 'Session' | 'Watch';
+export type BidiMethod = 'KeepAlive' | 'Session' | 'Watch' | 'Follow';
 
 export const services = {
   Registry: {
@@ -82,6 +83,7 @@ export const services = {
   },
   Traffic: {
     Resolve: { name: 'Resolve', path: '/rollcall.v1.Traffic/Resolve', request: 'ResolveRequest', shape: 'unary', write: responses.writeResolveResponse },
+    Follow: { name: 'Follow', path: '/rollcall.v1.Traffic/Follow', request: 'FollowRequest', shape: 'bidi' },
     Explain: { name: 'Explain', path: '/rollcall.v1.Traffic/Explain', request: 'ExplainRequest', shape: 'unary', write: responses.writeExplainResponse },
     Drain: { name: 'Drain', path: '/rollcall.v1.Traffic/Drain', request: 'DrainRequest', shape: 'unary', write: responses.writeDrainResponse },
     Undrain: { name: 'Undrain', path: '/rollcall.v1.Traffic/Undrain', request: 'UndrainRequest', shape: 'unary', write: responses.writeUndrainResponse },

@@ -100,7 +100,7 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
   const callers = new LocalCallers({ state, clock, access, quotas, sessions: () => sessions.holders() });
   callers.addFollowers(() => hub.followers());
   const { watchesPerConnectionMax } = limits;
-  const view = new ServiceView({ replica, access });
+  const view = new ServiceView({ replica });
   const { clusterName = 'dc1', remotes = noRemotes } = options;
   const clusters = new ClusterView({ view, remotes, replica, clock, clusterName, access });
   const registry = new ReplicatedRegistryApi({
@@ -130,7 +130,13 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
   const tasks = [new AliasUpdater({ access, clock, replica, writes })];
   const health = new MemberHealth({ replica, clock, random, probe, listeners, tasks });
   const parts = { replica, hub, view, clusters, admission, random, access, callers, clock };
-  const traffic = new ReplicatedTrafficApi({ ...parts, checks: health, reports: health });
+  const traffic = new ReplicatedTrafficApi({
+    ...parts,
+    quotas,
+    followsPerConnectionMax: watchesPerConnectionMax,
+    checks: health,
+    reports: health,
+  });
   const config = new ReplicatedConfigApi({ replica, admission, clock, access, quotas });
   const keys = new ReplicatedKeysApi({ replica, admission, clock, access, registry, writes });
   const locks = new ReplicatedLocksApi({ replica, admission, clock, random, access, quotas });

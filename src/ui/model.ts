@@ -1,5 +1,5 @@
 // Converts API responses for display.
-import type { Choosable } from '../base/instances/choose-instances.ts';
+import type { Choosable } from '../base/instances/callable-set.ts';
 import { formatAge } from '../base/text/duration.ts';
 import { drainText } from '../format/callable-text.ts';
 import { quoteIfNeeded } from '../format/shell-quote.ts';

@@ -1,40 +1,7 @@
 import { assert, must } from '../assert.ts';
 import { mixed } from '../random.ts';
-import { partAt, type Routed, type RoutePart, routeParts } from '../route-parts.ts';
-
-/** The fields that decide whether and how often an instance is called. */
-export interface Choosable extends Routed {
-  /** Unique within the service. */
-  readonly id: string;
-  /** As the instance reports it; numbered as rollcall.v1.InstanceStatus. */
-  readonly status: number;
-  /** The health check's rollcall.v1.CheckFailure; 0: not failing. */
-  readonly failure: number;
-  readonly drained: boolean;
-  /** 0 or more; 100 if the instance reports none. */
-  readonly weight: number;
-  readonly zone: string;
-  /** Cached result of `idHashOf`; saves time if the set is rebuilt after each change. */
-  readonly idHash?: number;
-  readonly address?: string;
-  readonly port?: number;
-  /**
-   * The incarnation of a registration that outlives its process, like those of Consul clients. It is ignored if a newer
-   * registration, or one of another kind, has the same address and port. A synced copy has `copyLasting`.
-   */
-  readonly lasting?: number | undefined;
-}
-
-/** The instances of a service that can be called, ready for many choices. */
-export interface CallableSet<Instance extends Choosable> {
-  readonly instances: readonly Instance[];
-  /** The same instances, grouped by route. */
-  readonly parts: readonly RoutePart<Instance>[];
-  /** The set includes instances with failing checks, because too few healthy ones are left. */
-  readonly degraded: boolean;
-  /** Ids of instances that are ignored because another registration represents the same process. */
-  readonly replaced: ReadonlySet<string>;
-}
+import { partAt } from '../route-parts.ts';
+import type { CallableSet, Choosable } from './callable-set.ts';
 
 export interface ChoiceOptions {
   /** The caller's zone; '' if unknown. */
@@ -44,56 +11,9 @@ export interface ChoiceOptions {
   readonly countMax: number;
 }
 
-/** Lower than every incarnation, so an original always takes precedence over a copy. */
-export const copyLasting = 0;
-
-const statusUp = 2;
 const wordRange = 2 ** 32;
 /** Above every score, so that ranks never mix: -ln of the smallest number that is drawn is less than 23. */
 const rankStep = 32;
-
-/** Whether the instance is up, not drained and not failing its check. */
-export function isCallable(instance: Choosable): boolean {
-  return instance.failure === 0 && isOffered(instance);
-}
-
-/** Neither its owner nor an operator has taken it out of service. */
-function isOffered({ status, drained }: Choosable): boolean {
-  return (status === 0 || status === statusUp) && !drained;
-}
-
-/**
- * Selects the callable instances from all instances of a service. If none is callable, it fails open and ignores health
- * checks, because a check that fails everywhere is probably wrong. The same applies to versions with more than half of
- * a route's calls. Instances that their owner or an operator took out of service are never included.
- */
-export function callableSet<Instance extends Choosable>(all: readonly Instance[]): CallableSet<Instance> {
-  const replaced = replacedIn(all);
-  const offered = all.filter((instance) => isOffered(instance) && !replaced.has(instance.id));
-  const working = offered.filter(isCallable);
-  const failing =
-    working.length === offered.length ? [] : routeParts(offered).filter(({ instances }) => !instances.some(isCallable));
-  // A small margin for rounding: exactly half is not more than half.
-  const degraded = failing.reduce((sum, { share }) => sum + share, 0) > 0.5 + 1e-9;
-  const instances = degraded ? [...working, ...failing.flatMap((part) => part.instances)] : working;
-  return { instances, parts: routeParts(instances), degraded, replaced };
-}
-
-const none: ReadonlySet<string> = new Set();
-
-function replacedIn(all: readonly Choosable[]): ReadonlySet<string> {
-  const lasting = all.filter((instance) => instance.lasting !== undefined && instance.port !== 0);
-  if (lasting.length === 0) return none;
-  const placeOf = ({ address, port }: Choosable): string => `${address} ${port}`;
-  const last = new Map<string, number>();
-  for (const instance of all) {
-    const place = placeOf(instance);
-    last.set(place, Math.max(last.get(place) ?? 0, instance.lasting ?? Number.POSITIVE_INFINITY));
-  }
-  return new Set(
-    lasting.filter((instance) => (last.get(placeOf(instance)) ?? 0) > (instance.lasting ?? 0)).map(({ id }) => id),
-  );
-}
 
 /**
  * Chooses from a set. Under a route, each position in the result is first assigned a version, by share.
@@ -101,13 +21,13 @@ function replacedIn(all: readonly Choosable[]): ReadonlySet<string> {
  */
 export function chooseInstances<Instance extends Choosable>(
   { parts }: Pick<CallableSet<Instance>, 'parts'>,
-  wish: ChoiceOptions,
+  options: ChoiceOptions,
 ): Instance[] {
-  if (parts.length < 2) return chooseFrom(parts[0]?.instances ?? [], wish);
-  let left = parts.map(({ instances: own, share }) => ({ share, queue: chooseFrom(own, wish).reverse() }));
+  if (parts.length < 2) return chooseFrom(parts[0]?.instances ?? [], options);
+  let left = parts.map(({ instances: own, share }) => ({ share, queue: chooseFrom(own, options).reverse() }));
   const chosen: Instance[] = [];
-  const seedHash = idHashOf(wish.seed);
-  while (chosen.length < wish.countMax && left.length > 0) {
+  const seedHash = idHashOf(options.seed);
+  while (chosen.length < options.countMax && left.length > 0) {
     const roll = (mixed(mixed(seedHash) + chosen.length) >>> 0) / wordRange;
     chosen.push(must((partAt(left, roll) ?? left[0])?.queue.pop(), 'instance of a part'));
     left = left.filter(({ queue }) => queue.length > 0);

@@ -1,5 +1,6 @@
-import { type CallableSet, type Choosable, isCallable } from './choose-instances.ts';
+import { type CallableSet, type Choosable, isCallable } from './callable-set.ts';
 import type { RoutePart } from '../route-parts.ts';
+import { addressKeyOf } from './shared-addresses.ts';
 
 /** A service's instances in one remote cluster. */
 export interface RemoteSet<Instance extends Choosable> {
@@ -50,12 +51,53 @@ export function withFallback<Instance extends Choosable>(
     set.parts
       .filter(({ instances }) => instances.length > 0)
       .map((part) => ({ ...part, share: part.share * share, ...(cluster !== undefined && { cluster }) }));
-  const parts = [
+  const parts = withoutSharedAddresses(own, [
     ...(ownShare > 0 ? scaled(own, ownShare) : []),
     ...shares.flatMap(({ place, share }) => scaled(place.set, share, place.cluster)),
-  ];
+  ]);
   const degraded = (ownShare > 0 && own.degraded) || shares.some(({ place, share }) => share > 0 && place.set.degraded);
-  return { instances: parts.flatMap(({ instances }) => instances), parts, degraded, replaced: own.replaced };
+  return { ...own, instances: parts.flatMap(({ instances }) => instances), parts, degraded };
+}
+
+/** An address that several clusters know is called once, and not at all if it is drained here. */
+function withoutSharedAddresses<Instance extends Choosable>(
+  own: CallableSet<Instance>,
+  parts: readonly RoutePart<Instance>[],
+): RoutePart<Instance>[] {
+  const local = parts.flatMap(({ cluster, instances }) => (cluster === undefined ? instances : []));
+  const taken = new Set([...local, ...own.registered.filter(({ drained }) => drained)].map(addressKeyOf));
+  const isFree = (instance: Instance): boolean => {
+    const key = addressKeyOf(instance);
+    return key === undefined || taken.size < taken.add(key).size;
+  };
+  return parts
+    .map((part) => (part.cluster === undefined ? part : { ...part, instances: part.instances.filter(isFree) }))
+    .filter(({ instances }) => instances.length > 0);
+}
+
+/** The protocol of an endpoint that is the gateway of another cluster. */
+export const gatewayProtocol = 'rollcall-gateway';
+
+/** The instance that stands for a cluster behind a gateway. @param gateway `host:port`. */
+export function gatewayInstance(
+  cluster: string,
+  gateway: string,
+): Choosable &
+  Record<'address' | 'cluster' | 'name' | 'protocol' | 'version', string> &
+  Record<'incarnation' | 'port', number> {
+  const at = gateway.lastIndexOf(':');
+  const address = gateway.slice(0, at).replace(/^\[(.*)\]$/, '$1');
+  const endpoint = { name: 'gateway', protocol: gatewayProtocol, address, port: Number(gateway.slice(at + 1)) };
+  const callable = { status: 0, failure: 0, drained: false, weight: 100 };
+  return {
+    id: `${cluster}/gateway`,
+    cluster,
+    zone: `${cluster}/`,
+    version: '',
+    incarnation: 0,
+    ...endpoint,
+    ...callable,
+  };
 }
 
 /** Filters out remote clusters that currently get no calls. */

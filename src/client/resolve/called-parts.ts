@@ -1,6 +1,7 @@
 import type { Target } from '../../base/balance/balancer.ts';
 import type { TargetPart } from '../../base/balance/routed-balancer.ts';
-import { type CallableSet, type Choosable, chooseFrom, subsetWeights } from '../../base/instances/choose-instances.ts';
+import type { CallableSet, Choosable } from '../../base/instances/callable-set.ts';
+import { chooseFrom, subsetWeights } from '../../base/instances/choose-instances.ts';
 import { routeParts } from '../../base/route-parts.ts';
 import { gatewayProtocol } from './fallback-places.ts';
 

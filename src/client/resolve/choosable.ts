@@ -1,5 +1,7 @@
-import { type Choosable, copyLasting, idHashOf } from '../../base/instances/choose-instances.ts';
+import type { Choosable } from '../../base/instances/callable-set.ts';
+import { idHashOf } from '../../base/instances/choose-instances.ts';
 import { originOf } from '../../base/instances/copy-marks.ts';
+import { sourceFields } from '../../base/instances/registration-source.ts';
 import type { Endpoint, Instance, ResolvedEndpoint } from '../types.ts';
 import type { ResolverOptions } from './resolver-types.ts';
 
@@ -14,12 +16,12 @@ export function choosableOf(
   instance: Instance,
   { address, port }: Endpoint,
 ): Choosable & Pick<Endpoint, 'address' | 'port'> {
-  const { condition, consul, id, incarnation, metadata, route, version, weight, zone } = instance;
+  const { condition, consul = '', id, incarnation, leaseId, metadata, route, version, weight, zone } = instance;
   return {
     id,
     address,
     port,
-    weight,
+    incarnation,
     zone,
     version,
     route,
@@ -27,7 +29,7 @@ export function choosableOf(
     failure: condition?.failure === undefined ? 0 : 1,
     drained: condition?.drain !== undefined,
     idHash: idHashOf(id),
-    lasting: originOf(metadata) !== undefined ? copyLasting : consul === undefined ? undefined : incarnation,
+    ...sourceFields({ consul, isCopy: originOf(metadata) !== undefined, leaseId, weight }),
   };
 }
 

@@ -1,4 +1,4 @@
-import { callableSet } from '../../base/instances/choose-instances.ts';
+import { callableSet } from '../../base/instances/callable-set.ts';
 import { countCallable, type RemoteSet } from '../../base/instances/fallback.ts';
 import type { Instance } from '../types.ts';
 import { type Candidate, candidateOf } from './choosable.ts';

@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events';
-import type { CallableSet } from '../../base/instances/choose-instances.ts';
+import type { CallableSet } from '../../base/instances/callable-set.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { countCallable, type RemoteSet, Recovery, withFallback } from '../../base/instances/fallback.ts';
 import { ClientError } from '../client-error.ts';

@@ -2,7 +2,7 @@ import { setMaxListeners } from 'node:events';
 import type { Outcome } from '../../base/balance/balancer.ts';
 import { RoutedBalancer } from '../../base/balance/routed-balancer.ts';
 import type { CallSpan } from '../../base/call-span.ts';
-import { callableSet } from '../../base/instances/choose-instances.ts';
+import { callableSet } from '../../base/instances/callable-set.ts';
 import { calledNow } from '../../base/instances/fallback.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';

@@ -1,3 +1,5 @@
+import type { CallableSet } from '../../base/instances/callable-set.ts';
+import type { Candidate } from '../../registry/api/traffic/candidate.ts';
 import type { ClusterView } from '../../registry/api/traffic/cluster-view.ts';
 import { assertKnown } from '../../registry/api/registry/remote-watches.ts';
 import { untilCalled } from '../../base/until-called.ts';
@@ -6,7 +8,8 @@ import { rollcall } from '../../gen/rollcall.js';
 import type { ConsulRequest } from './request.ts';
 import { indexOf } from './blocking.ts';
 import { mapped } from './responses/lazy-json.ts';
-import { entryOf, type ServiceEntry } from './shapes.ts';
+import type { ListedInstance } from './passing.ts';
+import { entryOf } from './shapes.ts';
 import type { BlockingQueries } from './blocking-queries.ts';
 
 /** The paths that accept the `dc` of another cluster. */
@@ -18,7 +21,11 @@ export async function remoteEntries(
   waiting: BlockingQueries,
   asked: ConsulRequest,
   service: string,
-): Promise<{ readonly index: number; readonly entries: Iterable<ServiceEntry | undefined> }> {
+): Promise<{
+  readonly index: number;
+  readonly set: CallableSet<Candidate>;
+  readonly list: () => Iterable<ListedInstance>;
+}> {
   const { caller, datacenter: cluster, namespace, parameters } = asked;
   const question = { namespace, service, cluster, endpoint: '', protocol: '', maybePortless: true, matcher: matchAll };
   const at = (revision: number): number => indexOf(revision, { restored: undefined });
@@ -33,17 +40,18 @@ export async function remoteEntries(
   const { revision, set } = clusters.of(question, caller);
   const there = clusters.elsewhere(cluster, question);
   assertKnown(there);
-  const offered = new Set(set.instances.map(({ id }) => id));
   // Consul's clients cannot call through a gateway.
   const views = there.gateway === '' ? (there.instances?.views ?? []) : [];
-  const entries = mapped(views, (view) => {
-    const instance = rollcall.v1.InstanceView.decode(view);
-    const isOffered = offered.has(`${cluster}/${instance.spec?.id}`);
-    // The other cluster's `consul` field is not trusted.
-    if (instance.spec) instance.spec.consul = '';
-    return isOffered || !parameters.flag('passing')
-      ? entryOf(instance, isOffered, { datacenter: cluster, at })
-      : undefined;
-  });
-  return { index: at(revision), entries };
+  const list = (): Iterable<ListedInstance> =>
+    mapped(views, (view) => {
+      const instance = rollcall.v1.InstanceView.decode(view);
+      const id = `${cluster}/${instance.spec?.id}`;
+      // The other cluster's `consul` field is not trusted.
+      if (instance.spec) instance.spec.consul = '';
+      return {
+        id,
+        entry: entryOf(instance, parameters.flag('passing') && set.failedOpen.has(id), { datacenter: cluster, at }),
+      };
+    });
+  return { index: at(revision), set, list };
 }

@@ -1,9 +1,12 @@
+import type { CallableSet } from '../../base/instances/callable-set.ts';
+import type { Candidate } from '../../registry/api/traffic/candidate.ts';
 import { nodeService } from '../../base/instances/placed-id.ts';
 import { serviceTarget } from '../../registry/api/allowed-commands.ts';
 import type { ClusterView } from '../../registry/api/traffic/cluster-view.ts';
 import { checkService } from '../../base/limits/field-checks.ts';
 import type { ServiceCounts } from '../../registry/api/registry/service-counts.ts';
-import type { ServiceViewQuery, ServiceView } from '../../registry/api/traffic/service-view.ts';
+import type { SetQuery } from '../../registry/api/traffic/service-sets.ts';
+import type { ServiceView } from '../../registry/api/traffic/service-view.ts';
 import type { Caller } from '../../registry/api/types.ts';
 import type { Access } from '../../registry/auth/access.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -16,9 +19,10 @@ import { servicesIn, walkViews } from '../../core/state-machine/walk-state.ts';
 import type { ConsulResponse, ConsulRequest } from './request.ts';
 import type { Subject } from './blocking.ts';
 import { filterFor } from './filter.ts';
-import { chained, firstOccurrence, LazyJson } from './responses/lazy-json.ts';
+import { chained, firstOccurrence, LazyJson, mapped } from './responses/lazy-json.ts';
 import type { Members } from './members.ts';
 import { BadRequest, type Parameters } from './parameters.ts';
+import { type ListedInstance, passingEntries } from './passing.ts';
 import type { RegisteredInstances } from './registrations/registered.ts';
 import { remoteEntries } from './remote-reads.ts';
 import { SharedResponses } from './responses/shared-responses.ts';
@@ -49,8 +53,6 @@ export class ServiceReads {
   readonly #site: Site;
   readonly #tags: ServiceTags;
   readonly #shared: SharedResponses;
-  /** The ids of each set of callable instances. */
-  readonly #offered = new WeakMap<object, ReadonlySet<string>>();
 
   constructor(options: ServiceReadsOptions, waiting: BlockingQueries) {
     this.#options = options;
@@ -137,10 +139,18 @@ export class ServiceReads {
     };
     const render = (entry: ServiceEntry | undefined): readonly object[] =>
       entry !== undefined && isWanted(entry) ? [shownAs(entry)].flat().filter(filter) : [];
+    const isFiltered = tags.length > 0 || parameters.has('node-meta') || parameters.has('filter');
+    const select = (
+      set: CallableSet<Candidate>,
+      list: () => Iterable<ListedInstance>,
+    ): Iterable<ServiceEntry | undefined> =>
+      passing
+        ? passingEntries(set, list, isFiltered ? (entry) => render(entry).length > 0 : undefined)
+        : entriesOf(list());
     if (asked.datacenter !== this.#options.datacenter) {
       checkService('service', question.service);
-      const { entries, index } = await remoteEntries(this.#options.clusters, this.#waiting, asked, question.service);
-      return { index, body: LazyJson.array(entries, render) };
+      const { index, list, set } = await remoteEntries(this.#options.clusters, this.#waiting, asked, question.service);
+      return { index, body: LazyJson.array(select(set, list), render) };
     }
     const index = await this.#waiting.until(asked, {
       authorize: () => this.#options.access.check('Resolve', caller, () => [serviceTarget(question)]),
@@ -151,7 +161,9 @@ export class ServiceReads {
     if (parameters.text('peer') !== '') return { index, body: [] };
     await registered.whole(asked.signal);
     const own = question.service === 'consul' ? members.entries(asked) : [];
-    const body = LazyJson.array(chained(own, this.#entries(question, passing)), render);
+    const { set } = view.read(question);
+    const entries = select(set, () => this.#list(question, passing ? set.failedOpen : undefined));
+    const body = LazyJson.array(chained(own, entries), render);
     if (own.length > 0 || parameters.has('pretty')) return { index, body };
     const key = `${namespace} ${parameters.question}`;
     return { index, body: this.#shared.of(key, view.read(question), asked.work, (work) => body.chunks(work, false)) };
@@ -193,22 +205,18 @@ export class ServiceReads {
     const { caller, namespace } = asked;
     yield* members.entries(asked);
     for (const { service } of servicesIn(() => replica.state, namespace, pageSize)) {
-      if (access.sees(caller, `${namespace}/${service}`)) yield* this.#entries(allOf(namespace, service), false);
+      if (access.sees(caller, `${namespace}/${service}`)) yield* entriesOf(this.#list(allOf(namespace, service)));
       else yield undefined;
     }
   }
 
-  /** Yields undefined for a skipped instance, so that the reader can pause there. */
-  *#entries(question: ServiceViewQuery, passing: boolean): Generator<ServiceEntry | undefined, void, undefined> {
-    const { replica, view } = this.#options;
-    const { set } = view.read(question);
-    const offered = this.#offered.get(set) ?? new Set(set.instances.map(({ id }) => id));
-    this.#offered.set(set, offered);
-    for (const views of walkViews(() => replica.state, question, pageSize)) {
+  /** @param failedOpen The ids of the instances whose failing checks read as passing. Default: none. */
+  *#list(query: SetQuery, failedOpen?: ReadonlySet<string>): Generator<ListedInstance, void, undefined> {
+    for (const views of walkViews(() => this.#options.replica.state, query, pageSize)) {
       for (const each of views) {
         const instance = rollcall.v1.InstanceView.decode(each);
-        const isOffered = offered.has(instance.spec?.id ?? '');
-        yield isOffered || !passing ? this.#entryOf(instance, isOffered) : undefined;
+        const id = instance.spec?.id ?? '';
+        yield { id, entry: this.#entryOf(instance, failedOpen?.has(id) === true) };
       }
     }
   }
@@ -229,9 +237,12 @@ export function nodeTest(parameters: Parameters): (node: Pick<Node, 'Meta'>) => 
   return ({ Meta: meta }) => wanted.every(([key = '', ...value]) => meta[key] === value.join(':'));
 }
 
-/** Every change of an instance counts: clients read tags and metadata too. */
-function allOf(namespace: string, service: string): ServiceViewQuery {
-  return { namespace, service, endpoint: '', protocol: '', maybePortless: true, matcher: matchAll, everything: true };
+function entriesOf(listed: Iterable<ListedInstance>): Iterable<ServiceEntry> {
+  return mapped(listed, ({ entry }) => entry);
+}
+
+function allOf(namespace: string, service: string): SetQuery {
+  return { namespace, service, endpoint: '', protocol: '', maybePortless: true, matcher: matchAll };
 }
 
 function isNone(changes: Iterable<unknown>): boolean {

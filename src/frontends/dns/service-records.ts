@@ -1,4 +1,4 @@
-import { callShares, distinctInstances } from '../../registry/api/traffic/call-shares.ts';
+import { priorities, routingAnswer } from '../../base/instances/routing.ts';
 import type { ServiceSet } from '../../registry/api/traffic/service-sets.ts';
 import { chooseFrom, idHashOf, subsetWeights } from '../../base/instances/choose-instances.ts';
 import { addressBytes } from '../../base/net/ip-address.ts';
@@ -29,7 +29,7 @@ export class ServiceRecords {
   readonly #hosts: Readonly<Record<'a' | 'aaaa' | 'name', readonly Entry[]>>;
 
   constructor(set: ServiceSet) {
-    const called = callShares(distinctInstances(set), set, '').filter(({ rank }) => rank === 0);
+    const called = routingAnswer(set.set).filter(({ priority }) => priority === priorities.called);
     const hosts = new Map<string, Entry>();
     const entries = called.map(({ instance: { address: host, id, port }, share }): Entry => {
       const address = addressBytes(host);

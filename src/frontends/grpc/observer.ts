@@ -15,7 +15,7 @@ export type RejectionCause = 'connections' | 'address' | 'silent' | 'tls' | 'htt
 export interface GrpcObserver {
   /** A call that ended; `durationMs` since its request was complete, for streams since they opened. */
   callEnded(method: MethodName, outcome: CallOutcome, durationMs: number): void;
-  streamsChanged(method: 'KeepAlive' | 'Session' | 'Watch' | 'ConfigWatch' | 'Xds', open: number): void;
+  streamsChanged(method: 'KeepAlive' | 'Session' | 'Watch' | 'Follow' | 'ConfigWatch' | 'Xds', open: number): void;
   connectionsChanged(open: number): void;
   connectionRefused(cause: RejectionCause, address: string): void;
   /** A request failed with an internal error. By default this is fatal, so that tests notice. */

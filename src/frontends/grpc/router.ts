@@ -2,7 +2,7 @@ import type { ServerDuplexStream, UntypedHandleCall } from '@grpc/grpc-js';
 import { allMethods, type Method, permissions } from '../../registry/api/methods/all.ts';
 import { encode } from '../../registry/api/methods/encode.ts';
 import type { Apis, BlockingHandling, HandlerContext } from '../../registry/api/methods/method.ts';
-import type { RegistryApi } from '../../registry/api/types.ts';
+import { watchRequests } from '../../registry/api/registry/watch-requests.ts';
 import { StreamUses } from '../../registry/auth/identity.ts';
 import { RollcallError } from '../../base/errors.ts';
 import type { BidiMethod } from '../../gen/services.ts';
@@ -14,7 +14,7 @@ import { bytesService } from './method-table.ts';
 import { type EndableStream, OpenStreams } from './open-streams.ts';
 import { SessionStreamCall } from './session-call.ts';
 import { unaryHandler } from './unary-call.ts';
-import { WatchCall } from './watch-call.ts';
+import { SubscriptionCall, type SubscriptionMethod } from './subscription-call.ts';
 
 /** A service whose use cases are absent is not served. */
 export type OwnApis = Pick<Apis, 'registry'> & Partial<Apis>;
@@ -42,7 +42,7 @@ export function ownServices(context: CallContext, apis: OwnApis): GrpcService[] 
 }
 
 function route(context: CallContext, apis: HandlerContext, method: Method): Route {
-  if (method.shape === 'bidi') return bidiRoute(context, apis.registry, method.name as BidiMethod);
+  if (method.shape === 'bidi') return bidiRoute(context, apis, method.name as BidiMethod);
   const { name, write } = method;
   const render = (response: unknown): Uint8Array => encode(write, response);
   if (method.shape === 'server-stream') {
@@ -81,22 +81,26 @@ function blocking(apis: HandlerContext, { wait }: BlockingHandling<unknown>, wai
   };
 }
 
-function bidiRoute(context: CallContext, registry: RegistryApi, name: BidiMethod): Route {
-  const serve = <Stream extends EndableStream>(
-    Call: new (call: DuplexCall, registry: RegistryApi, context: CallContext, onClosed: () => void) => Stream,
+function bidiRoute(context: CallContext, { registry, traffic }: Apis, name: BidiMethod): Route {
+  const serve = <Stream extends EndableStream, Api>(
+    Call: new (call: DuplexCall, api: Api, context: CallContext, onClosed: () => void) => Stream,
+    api: Api,
   ): { handler: UntypedHandleCall; open: OpenStreams<Stream> } => {
     const open = new OpenStreams<Stream>((count) => context.observer.streamsChanged(name, count));
     const handler = (call: DuplexCall): void =>
       openForCaller(context, call, () => {
-        const stream: Stream = new Call(call, registry, context, () => open.remove(stream));
+        const stream: Stream = new Call(call, api, context, () => open.remove(stream));
         open.add(stream);
       });
     return { handler, open };
   };
   if (name === 'Session') {
-    const { handler, open } = serve(SessionStreamCall);
+    const { handler, open } = serve(SessionStreamCall, registry);
     return { handler, sessions: open };
   }
-  const { handler, open } = serve<EndableStream>({ KeepAlive: KeepAliveCall, Watch: WatchCall }[name]);
+  const subscribe: SubscriptionMethod['open'] = (sink, caller) =>
+    name === 'Follow' ? traffic.openFollow(sink, caller) : watchRequests(registry.openWatch(sink, caller));
+  const { handler, open } =
+    name === 'KeepAlive' ? serve(KeepAliveCall, registry) : serve(SubscriptionCall, { name, open: subscribe });
   return { handler, streams: [open] };
 }

@@ -48,8 +48,7 @@ export class EndpointFeed {
   }
 
   follow(cluster: NamedCluster, listener: () => void, quotaKey?: string): FollowedEndpoints {
-    // Instances that cannot be called count too: they say how much of a zone is missing.
-    const question = { ...queryOf(cluster), prefer: preferred[cluster.calls], everything: true, quotaKey };
+    const question = { ...queryOf(cluster), prefer: preferred[cluster.calls], quotaKey };
     const key = `${cluster.cluster} ${keyOf(question)}`;
     const shared = this.#shared.get(key) ?? { question, listeners: new Set(), present: undefined, leftOut: new Set() };
     this.#shared.set(key, shared);

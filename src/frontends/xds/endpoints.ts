@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { type CallShare, callShares, distinctInstances } from '../../registry/api/traffic/call-shares.ts';
+import { routingAnswer, type RoutingTarget } from '../../base/instances/routing.ts';
 import type { Candidate } from '../../registry/api/traffic/candidate.ts';
 import type { ServiceSet } from '../../registry/api/traffic/service-sets.ts';
 import { WireWriter } from '../../base/encoding/wire-writer.ts';
@@ -34,9 +34,8 @@ const writer = new WireWriter();
  * @param onLeftOut Called for each omitted instance.
  */
 export function usableInstances(set: ServiceSet, onLeftOut: (instance: Candidate, why: string) => void): Candidate[] {
-  const distinct = new Set(distinctInstances(set));
   return set.set.instances.filter((instance) => {
-    const why = distinct.has(instance) ? problemOf(instance) : 'a newer instance has its address and port';
+    const why = problemOf(instance);
     if (why !== undefined) onLeftOut(instance, why);
     return why === undefined;
   });
@@ -57,7 +56,9 @@ export function assignmentOf(
   set: ServiceSet,
   { isEnvoy, zone }: Pick<XdsNode, 'isEnvoy' | 'zone'>,
 ): Uint8Array {
-  const localities = usable.length === 0 && !isEnvoy ? [nowhere] : localitiesOf(callShares(usable, set, zone));
+  const listed = new Set(usable);
+  const targets = routingAnswer(set.set, { zone, isUsable: (instance) => listed.has(instance) });
+  const localities = usable.length === 0 && !isEnvoy ? [nowhere] : localitiesOf(targets);
   // Clients reject a gap between priorities.
   const ranks = [...new Set(localities.map(({ rank }) => rank))].sort((a, b) => a - b);
   writer.reset();
@@ -80,9 +81,9 @@ export function assignmentOf(
   return writer.finish();
 }
 
-function localitiesOf(shares: readonly CallShare[]): Locality[] {
+function localitiesOf(shares: readonly RoutingTarget<Candidate>[]): Locality[] {
   const localities = new Map<string, Locality>();
-  for (const { instance, rank, share } of shares) {
+  for (const { instance, priority: rank, share } of shares) {
     const { version, weight, zone } = instance;
     const subZone = `${version} weight ${weight}`.trimStart();
     const key = `${rank} ${zone.length} ${zone}${subZone}`;

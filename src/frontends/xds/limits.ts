@@ -10,8 +10,6 @@ export const xdsLimits = {
   responseBytesMax: 1024 * 1024,
   /** A member ends a stream that it cannot serve or keep current for this long. The client then fails over. */
   silentMsMax: 15_000,
-  /** How long a new or restored cluster waits for registrations before it serves clients of another cluster. */
-  newClusterMs: 60_000,
 } as const;
 
 /** Concurrent calls that a client may make to one service: in effect unlimited, as without xDS. */

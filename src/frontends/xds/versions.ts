@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Replica } from '../../core/replica/types.ts';
-import { xdsLimits } from './limits.ts';
+import { ClusterAge } from '../../registry/api/cluster-age.ts';
 
 /** The newest state that a client has. Clients silently accept older state, so members must not send it. */
 export interface ClientState {
@@ -13,15 +13,11 @@ export interface ClientState {
 /** Generates response versions, and decides from a client's versions whether this member may serve it. */
 export class Versions {
   readonly #replica: Pick<Replica, 'clusterId' | 'onReplaced' | 'state'>;
-  readonly #clock: Clock;
-  /** When this member got its state. */
-  #sinceMs: number;
+  readonly #age: ClusterAge;
 
   constructor(replica: Pick<Replica, 'clusterId' | 'onReplaced' | 'state'>, clock: Clock) {
     this.#replica = replica;
-    this.#clock = clock;
-    this.#sinceMs = clock.monotonicMs();
-    replica.onReplaced(() => (this.#sinceMs = clock.monotonicMs()));
+    this.#age = new ClusterAge(replica, clock);
   }
 
   get revision(): number {
@@ -43,13 +39,8 @@ export class Versions {
   /** Returns why a response might wrongly remove instances from the client, or undefined if it is safe. */
   danger({ isForeign, revision }: ClientState): string | undefined {
     if (revision > this.revision) return `this member has applied revision ${this.revision}, not yet ${revision}`;
-    return isForeign && this.#isNew() ? 'this cluster is new, and waits a minute for services to register' : undefined;
-  }
-
-  #isNew(): boolean {
-    const { position, restored } = this.#replica.state;
-    // Replicated time does not advance without writes.
-    const ageMs = position.replicatedTimeMs - (restored?.replicatedTimeMs ?? 0);
-    return Math.max(ageMs, this.#clock.monotonicMs() - this.#sinceMs) < xdsLimits.newClusterMs;
+    return isForeign && this.#age.isNew
+      ? 'this cluster is new, and waits a minute for services to register'
+      : undefined;
   }
 }

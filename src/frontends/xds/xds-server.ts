@@ -15,7 +15,7 @@ import type { Replica } from '../../core/replica/types.ts';
 import { policyTableName } from '../../core/state-machine/tables/policy-table.ts';
 import { xdsLimits } from './limits.ts';
 import { EndpointFeed, type OnLeftOut } from './endpoint-feed.ts';
-import { Pacer } from './pacer.ts';
+import { Pacer } from '../../base/pacer.ts';
 import { Versions } from './versions.ts';
 import { type StreamParts, type XdsMethod, XdsStream } from './xds-stream.ts';
 
@@ -44,6 +44,8 @@ const discoveryServices = [
   ['listener.v3.ListenerDiscoveryService', 'Listeners', 'listener'],
   ['route.v3.RouteDiscoveryService', 'Routes', 'route'],
 ] as const;
+/** Leaves nine tenths of the time for other calls. */
+const pacing = { quietMs: 30, pauseFactor: 10, laterMsPerStream: 0.2 } as const;
 const lookEveryMs = 1_000;
 
 /** Serves xDS v3 from the applied state of one member, to Envoy and to gRPC libraries. */
@@ -64,7 +66,7 @@ export class XdsServer implements WatcherSource {
       access,
       context,
       feed: new EndpointFeed(view, observer.leftOut),
-      pacer: new Pacer(context.clock, () => replica.state.position.revision),
+      pacer: new Pacer(context.clock, () => replica.state.position.revision, pacing),
       versions: new Versions(replica, context.clock),
       state: () => replica.state,
       assertServing: () => replica.assertServing(),

@@ -13,7 +13,7 @@ import { callStatusOf } from '../grpc/status-errors.ts';
 import { xdsLimits } from './limits.ts';
 import { parseXdsRequest, renderXdsResponse, type ResourceType, resourceTypes, typeUrls } from './messages.ts';
 import { parseNode, type XdsNode } from './node.ts';
-import type { Pacer } from './pacer.ts';
+import type { Pacer } from '../../base/pacer.ts';
 import { ClientResources, type ResourceParts } from './resources.ts';
 import { Subscription } from './subscription.ts';
 import type { ClientState, Versions } from './versions.ts';

@@ -246,6 +246,18 @@ export interface WatchSession {
   onIdle(listener: () => void): void;
 }
 
+/** The sending side of a client's stream. */
+export interface StreamSink extends WatchSink {
+  /** Ends the stream. Anything but a RollcallError is reported as an internal error. */
+  fail(error: unknown): void;
+}
+
+/** A stream that carries many subscriptions. */
+export interface SubscriptionStream extends Pick<WatchSession, 'close' | 'drained' | 'idle' | 'onIdle'> {
+  /** Handles one request. An exception ends the stream. */
+  receive(bytes: Uint8Array): void;
+}
+
 /** The first message of a session's stream. */
 export interface SessionOpenRequest {
   /** 0: a new session. */

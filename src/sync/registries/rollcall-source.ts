@@ -1,5 +1,5 @@
 import { nodeService } from '../../base/instances/placed-id.ts';
-import { callableSet } from '../../base/instances/choose-instances.ts';
+import { callableSet } from '../../base/instances/callable-set.ts';
 import { choosableOf } from '../../client/resolve/choosable.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { Instance, WatchBatch } from '../../client/types.ts';

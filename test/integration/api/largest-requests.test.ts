@@ -165,7 +165,7 @@ function setUp() {
         registry: new ReplicatedRegistryApi({ ...parts, sessions: noSessions }),
         traffic: new ReplicatedTrafficApi({
           ...parts,
-          view: new ServiceView({ replica, access }),
+          view: new ServiceView({ replica }),
           clusters: loneCluster(replica, access),
           callers: localCallers(replica, access),
           checks: { checksOf: () => [] },

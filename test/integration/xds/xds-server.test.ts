@@ -13,6 +13,7 @@ import {
   accessTableName,
   encodeAccessCommand,
 } from '../../../src/core/state-machine/tables/access-table.ts';
+import { newClusterMs } from '../../../src/registry/api/cluster-age.ts';
 import { xdsLimits } from '../../../src/frontends/xds/limits.ts';
 import { parseXdsRequest } from '../../../src/frontends/xds/messages.ts';
 import { parseNode } from '../../../src/frontends/xds/node.ts';
@@ -104,7 +105,7 @@ it.each([`${'f'.repeat(32)}/1`, '2031-05-17T10:00:00Z/4'])(
   (version) => {
     const { clock, open } = setUp();
     expect(open(['web']).answers).toHaveLength(1);
-    clock.advance(xdsLimits.newClusterMs - 2_000);
+    clock.advance(newClusterMs - 2_000);
     const call = open(['web'], version);
     clock.advance(1_900);
     expect(call.answers).toEqual([]);

@@ -19,7 +19,7 @@ export const caller = { actor: 'cert:op', origin: '127.0.0.1:9' };
 
 /** The view of a member that knows no other cluster. */
 export function loneCluster(replica: ReplicaDouble, access?: Access): ClusterView {
-  const view = new ServiceView({ replica, access });
+  const view = new ServiceView({ replica });
   return new ClusterView({ view, remotes: noRemotes, replica, clock: replica.clock, clusterName: 'dc1', access });
 }
 
@@ -39,7 +39,7 @@ export class TrafficDouble {
   constructor({ level = 6, access }: { readonly level?: number; readonly access?: Access } = {}) {
     this.replica.driver.raiseLevel(level);
     const { replica } = this;
-    const view = new ServiceView({ replica, access });
+    const view = new ServiceView({ replica });
     this.callers = localCallers(replica, access);
     this.api = new ReplicatedTrafficApi({
       callers: this.callers,

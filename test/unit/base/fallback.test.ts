@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { callableSet } from '../../../src/base/instances/choose-instances.ts';
+import { callableSet } from '../../../src/base/instances/callable-set.ts';
 import { Recovery, recoveryMs, withFallback } from '../../../src/base/instances/fallback.ts';
 
 function setOf(count: number) {

@@ -1,6 +1,7 @@
 import { encoded, fields, flag, listOf, text, variant, varint } from '../../../base/encoding/record-shape.ts';
 import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
 import { WireWriter } from '../../../base/encoding/wire-writer.ts';
+import { defaultFailOpen, type FailOpen, failOpenModes } from '../../../base/instances/callable-set.ts';
 import type { ServiceName, TableHistory } from '../interfaces.ts';
 import type { Table, TableReader, TableTurn } from './table.ts';
 import { versionAndZoneOf } from '../codecs/view-codec.ts';
@@ -45,8 +46,15 @@ export interface RemotePolicy {
   readonly gateway: string;
 }
 
+/** Says whether instances with failing checks may be called. */
+export interface FailOpenPolicy {
+  readonly kind: 'fail-open';
+  /** A rollcall.v1.FailOpenMode. */
+  readonly mode: number;
+}
+
 /** An operator's rule for calls to a service. A service has at most one policy of each kind. */
-export type Policy = RoutePolicy | TlsPolicy | FallbackPolicy | RemotePolicy;
+export type Policy = RoutePolicy | TlsPolicy | FallbackPolicy | RemotePolicy | FailOpenPolicy;
 
 export interface PolicyRecord<Kind extends Policy = Policy> extends ServiceName {
   readonly policy: Kind;
@@ -70,9 +78,9 @@ export interface PolicyResult {
 
 export const policyTableName = 'policies';
 /** The kinds that apply to services. */
-export const policyKinds = ['route', 'tls', 'fallback'] as const satisfies readonly Policy['kind'][];
+export const policyKinds = ['route', 'tls', 'fallback', 'fail-open'] as const satisfies readonly Policy['kind'][];
 export const policyTableLimits = { sharesMax: 8, tlsNamesMax: 4, clustersMax: 4, serversMax: 9 } as const;
-/** Wildcard service name: its fallback applies to every service in the namespace without its own. */
+/** Wildcard service name: its fallback or fail-open policy applies to every service in the namespace without its own. */
 export const allServices = '*';
 
 const policyShape = variant<Policy>('policy', {
@@ -83,6 +91,7 @@ const policyShape = variant<Policy>('policy', {
   tls: fields({ trust: text, certificate: text, names: listOf(text, policyTableLimits.tlsNamesMax) }),
   fallback: fields({ clusters: listOf(text, policyTableLimits.clustersMax), atLeast: varint }),
   remote: fields({ servers: listOf(text, policyTableLimits.serversMax), ca: text, gateway: text }),
+  'fail-open': fields({ mode: varint }),
 });
 const commandShape = variant<PolicyCommand>('change of a policy', {
   set: fields({ namespace: text, service: text, policy: policyShape }),
@@ -115,6 +124,7 @@ export function decodePolicyResult(result: Uint8Array): PolicyResult {
 }
 
 export function isEmptyPolicy(policy: Policy): boolean {
+  if (policy.kind === 'fail-open') return policy.mode === 0;
   if (policy.kind === 'tls') return policy.trust === '';
   if (policy.kind === 'route') return policy.shares.length === 0;
   return (policy.kind === 'remote' ? policy.servers : policy.clusters).length === 0;
@@ -124,6 +134,20 @@ export function isEmptyPolicy(policy: Policy): boolean {
 export function fallbackOf(table: TableReader, name: ServiceName): FallbackPolicy | undefined {
   if (table.count('fallback') === 0) return undefined;
   return (policyOf(table, 'fallback', name) ?? policyOf(table, 'fallback', { ...name, service: allServices }))?.policy;
+}
+
+/** The fail-open policy of a service, or else that of its namespace, or else the default. */
+export function failOpenOf(table: TableReader, { namespace, service }: ServiceName): FailOpen {
+  if (table.count('fail-open') === 0) return defaultFailOpen;
+  const own = policyOf(table, 'fail-open', { namespace, service });
+  const record = own ?? policyOf(table, 'fail-open', { namespace, service: allServices });
+  const mode = record && failOpenModes[record.policy.mode - 1];
+  return mode === undefined ? defaultFailOpen : { mode, isExplicit: own !== undefined };
+}
+
+/** No fail-open policy has changed after this revision. It never decreases. */
+export function failOpenChangedAt(table: TableHistory): number {
+  return table.changedAt('fail-open') || table.floor;
 }
 
 type OfKind<Kind> = PolicyRecord<Extract<Policy, { readonly kind: Kind }>>;

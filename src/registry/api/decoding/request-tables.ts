@@ -3,6 +3,7 @@ import { accessTableLimits } from '../../../core/state-machine/tables/access-tab
 import { configTableLimits } from '../../../core/state-machine/tables/config-table.ts';
 import { policyTableLimits } from '../../../core/state-machine/tables/policy-table.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { followLimits } from '../follow/limits.ts';
 
 const { filterEndpointsMax } = apiLimits;
 const { operationsMax } = configTableLimits;
@@ -27,6 +28,7 @@ export const tables = requestTables({
     except: apiLimits.filterExceptionsMax,
   },
   Fallback: { clusters: policyTableLimits.clustersMax },
+  FollowOpen: { prefer: followLimits.preferMax },
   HealthCheck: { headers: apiLimits.checkHeadersMax },
   InstanceSpec: {
     endpoints: apiLimits.endpointsMax,

@@ -19,7 +19,7 @@ import {
   parseResolve,
   parseUndrain,
 } from '../traffic/parse-traffic.ts';
-import type { ExplainResult, ListRemotesResult, ResolveResult, ResolvedEndpoint } from '../traffic/traffic-types.ts';
+import type { ExplainResult, ListRemotesResult, ResolveResult, RoutedEndpoint } from '../traffic/traffic-types.ts';
 import { guardedWriteErrors, readErrors, writeErrors } from './errors.ts';
 import type { Methods } from './method.ts';
 
@@ -33,6 +33,14 @@ export const trafficMethods: Methods<'Traffic'> = {
     errors: [...readErrors, 'REMOTE_UNAVAILABLE'],
     example: { service: 'web' },
     handle: async ({ traffic }, request, caller) => toResolved(await traffic.resolve(parseResolve(request), caller)),
+  },
+  Follow: {
+    permission: { on: 'each', verb: 'read' },
+    errors: [...readErrors, 'REMOTE_UNAVAILABLE'],
+    errorNote:
+      'An error of one follow ends only that follow, with `error_status`. The whole stream ends with an error if a ' +
+      'message has no follow id, a permission is revoked, the member stops, or the client does not read.',
+    example: { followId: 1, open: { query: { service: 'web' } } },
   },
   Explain: {
     permission: { on: 'each', verb: 'read' },
@@ -142,14 +150,13 @@ function toResolved({
 }
 
 /** The use case returns the same objects until an instance changes, so most of a large response is only copied. */
-const encodedEndpoints = new WeakMap<ResolvedEndpoint, Uint8Array>();
+const encodedEndpoints = new WeakMap<RoutedEndpoint, Uint8Array>();
 const writer = new WireWriter();
 
-function encodeEndpoint(endpoint: ResolvedEndpoint): Uint8Array {
+function encodeEndpoint(endpoint: RoutedEndpoint): Uint8Array {
   const cached = encodedEndpoints.get(endpoint);
   if (cached !== undefined) return cached;
-  const { id, address, port, protocol, name, weight, zone, version, cluster = '' } = endpoint;
-  writeResolvedEndpoint(writer.reset(), { id, address, port, protocol, name, weight, zone, version, cluster });
+  writeResolvedEndpoint(writer.reset(), endpoint);
   const encoded = writer.finish();
   encodedEndpoints.set(endpoint, encoded);
   return encoded;
@@ -171,6 +178,7 @@ function toPolicy({ policy, ...record }: PolicyRecord): TrafficPolicy {
     route: policy.kind === 'route' ? policy : undefined,
     tls: policy.kind === 'tls' ? policy : undefined,
     fallback: policy.kind === 'fallback' ? policy : undefined,
+    failOpen: policy.kind === 'fail-open' ? policy : undefined,
   };
 }
 

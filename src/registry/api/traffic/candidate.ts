@@ -1,5 +1,8 @@
-import { type Choosable, copyLasting, idHashOf } from '../../../base/instances/choose-instances.ts';
+import type { Choosable } from '../../../base/instances/callable-set.ts';
+import { idHashOf } from '../../../base/instances/choose-instances.ts';
 import { syncKey } from '../../../base/instances/copy-marks.ts';
+import { sourceFields } from '../../../base/instances/registration-source.ts';
+import { addressKeyOf } from '../../../base/instances/shared-addresses.ts';
 import { WireReader } from '../../../base/encoding/wire-reader.ts';
 import {
   metaOf,
@@ -14,6 +17,8 @@ import type { ResolvedEndpoint } from './traffic-types.ts';
 /** An instance, with only the fields needed to choose and call it. */
 export interface Candidate extends ResolvedEndpoint, Omit<Choosable, 'address' | 'port' | 'version'> {
   readonly incarnation: number;
+  /** Encoded map entries; only for queries `withMetadata`. */
+  readonly metadata?: readonly Uint8Array[] | undefined;
 }
 
 /** The endpoint that a caller asks for; '': any. */
@@ -24,6 +29,8 @@ export interface WantedEndpoint {
   readonly prefer?: readonly string[];
   /** Includes instances without a port, for callers that only read addresses. Default: false. */
   readonly maybePortless?: boolean;
+  /** Default: false. */
+  readonly withMetadata?: boolean;
 }
 
 /** The InstanceSpec field that is set for registrations through the Consul API. */
@@ -40,15 +47,15 @@ export function candidateOf(view: Uint8Array, wanted: WantedEndpoint): Candidate
   let id = '';
   let weight = defaultWeight;
   let endpoint: Endpoint | undefined;
-  let isLasting = false;
-  let isCopy = false;
+  const metadata: Uint8Array[] = [];
+  let consul = '';
   while (reader.next()) {
-    if (reader.field === consulField) isLasting = true;
-    if (reader.field === 3) id = reader.string();
+    if (reader.field === consulField) consul = reader.string();
+    else if (reader.field === 3) id = reader.string();
     else if (reader.field === 4 && (endpoint === undefined || wanted.prefer !== undefined)) {
       endpoint = preferred(endpoint, readEndpoint(reader.message(), wanted), wanted);
     } else if (reader.field === 6) weight = reader.uint();
-    else if (reader.field === metadataField) isCopy = marksCopy(reader.bytes()) || isCopy;
+    else if (reader.field === metadataField) metadata.push(reader.bytes());
     else reader.skip();
   }
   if (endpoint === undefined) return undefined;
@@ -56,10 +63,23 @@ export function candidateOf(view: Uint8Array, wanted: WantedEndpoint): Candidate
   const condition = storedConditionOf(view);
   const failure = condition?.failure ?? 0;
   const drained = condition?.drain !== undefined;
-  const { incarnation } = metaOf(view);
-  const lasting = isCopy ? copyLasting : isLasting ? incarnation : undefined;
-  const own = { id, idHash: idHashOf(id), weight, version, zone, status: statusOf(spec), lasting };
-  return { ...own, incarnation, failure, drained, route: routeMarkOf(view), ...endpoint };
+  const { incarnation, leaseId } = metaOf(view);
+  return {
+    id,
+    idHash: idHashOf(id),
+    version,
+    zone,
+    status: statusOf(spec),
+    incarnation,
+    failure,
+    drained,
+    route: routeMarkOf(view),
+    addressKey: addressKeyOf(endpoint),
+    // The view belongs to the state, and is valid only until the next change.
+    metadata: wanted.withMetadata === true ? metadata.map((entry) => Uint8Array.from(entry)) : undefined,
+    ...endpoint,
+    ...sourceFields({ consul, isCopy: metadata.some(marksCopy), leaseId, weight }),
+  };
 }
 
 function preferred(

@@ -1,15 +1,16 @@
 import type { Access } from '../../auth/access.ts';
 import type { Identity } from '../../auth/identity.ts';
-import { callableSet } from '../../../base/instances/choose-instances.ts';
+import { callableSet, type FailOpen, filteredSet } from '../../../base/instances/callable-set.ts';
 import type { Clock, Timer } from '../../../base/clock.ts';
 import { invalidField, RollcallError } from '../../../base/errors.ts';
-import { countCallable, type RemoteSet, Recovery, withFallback } from '../../../base/instances/fallback.ts';
+import { countCallable, gatewayInstance, type RemoteSet, withFallback } from '../../../base/instances/fallback.ts';
 import { quotaKeyOf } from '../../../base/limits/shared-quota.ts';
 import { unknownAgeMs } from '../../../core/replica/serving/freshness.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import {
   type FallbackPolicy,
+  failOpenOf,
   fallbackOf,
   policyOf,
   policyTableName,
@@ -18,12 +19,20 @@ import { serviceTarget } from '../allowed-commands.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { type Candidate, candidateOf } from './candidate.ts';
 import type { RemoteInstances, RemoteReport, RemoteRequest, RemoteService, RemoteSource } from './remote-types.ts';
-import { keyOf, type ServiceSet } from './service-sets.ts';
-import type { ServiceViewQuery, ServiceView } from './service-view.ts';
+import { Recoveries, recoveryStepMs as stepMs } from './recoveries.ts';
+import { keyOf, type ServiceSet, type SetQuery } from './service-sets.ts';
+import type { ServiceView } from './service-view.ts';
 
-export interface ClusterQuery extends ServiceViewQuery, RemoteRequest {
+export interface ClusterQuery extends SetQuery, RemoteRequest {
   /** Another cluster, or this one by its name and without a fallback. Default: this one, with its fallback. */
   readonly cluster?: string;
+  /** The caller is a gateway, so a cluster behind a gateway counts as one instance. Default: it is left out. */
+  readonly viaGateways?: boolean;
+}
+
+/** Equal for queries with equal results. */
+export function clusterKeyOf(query: ClusterQuery): string {
+  return `${query.cluster ?? ''} ${query.viaGateways === true} ${keyOf(query)}`;
 }
 
 type PlacedService = Pick<ClusterQuery, 'cluster' | keyof RemoteRequest>;
@@ -43,14 +52,11 @@ export type RemoteClusterService = RemoteService & { readonly cluster: string };
 
 /** The cached result of a query with a fallback, and its inputs. */
 interface Mixed {
-  readonly recovery: Recovery;
-  inputs: readonly unknown[];
-  set: ServiceSet;
+  readonly inputs: readonly unknown[];
+  readonly set: ServiceSet;
 }
 
-const none: ServiceSet = { set: callableSet([]), all: [], registered: 0, callable: 0, revision: 0 };
-/** How often shares are updated while traffic returns from a fallback. */
-const stepMs = 1_000;
+const none: ServiceSet = { set: callableSet([]), registered: 0, callable: 0, revision: 0 };
 const retryMs = 5_000;
 
 /** Extends `ServiceView` with queries of remote clusters and with fallbacks. */
@@ -59,12 +65,14 @@ export class ClusterView {
   readonly #remoteSets = new WeakMap<RemoteInstances, Map<string, ServiceSet>>();
   /** Least recently used first. */
   readonly #mixed = new Map<string, Mixed>();
+  readonly #recoveries: Recoveries;
   /** Called when fallbacks or the other clusters have changed. */
   readonly #onPolicyChange = new Set<() => void>();
 
   constructor(options: ClusterViewOptions) {
     this.#options = options;
-    const { replica } = options;
+    const { clock, replica, view } = options;
+    this.#recoveries = new Recoveries(view, clock);
     let known = 0;
     const changed = (): void => {
       for (const listener of Array.from(this.#onPolicyChange)) listener();
@@ -95,21 +103,21 @@ export class ClusterView {
   }
 
   /** Like `read`, but checks the caller's permission locally, since remote clusters see only this member. */
-  of(question: ClusterQuery, caller: Identity): ServiceSet {
+  of(query: ClusterQuery, caller: Identity): ServiceSet {
     const { access, replica } = this.#options;
     replica.assertServing();
-    access?.check('Resolve', caller, () => [serviceTarget(question)]);
+    access?.check('Resolve', caller, () => [serviceTarget(query)]);
     // All DNS callers have one identity.
-    return this.read({ ...question, quotaKey: caller.actor === 'dns' ? caller.origin : quotaKeyOf(caller) });
+    return this.read({ ...query, quotaKey: caller.actor === 'dns' ? caller.origin : quotaKeyOf(caller) });
   }
 
-  /** Ids and zones of remote instances are prefixed with their cluster. Instances behind a gateway are omitted. */
-  read(question: ClusterQuery): ServiceSet {
-    const { cluster = '' } = question;
-    if (!this.isOwn(cluster)) return this.#setOf(this.elsewhere(cluster, question), question);
-    const own = this.#options.view.read(question);
-    const fallback = cluster === '' ? this.fallbackOf(question) : undefined;
-    return fallback === undefined ? own : this.#mix(own, fallback, question);
+  /** Ids and zones of remote instances are prefixed with their cluster. */
+  read(query: ClusterQuery): ServiceSet {
+    const { cluster = '' } = query;
+    if (!this.isOwn(cluster)) return this.#setOf(this.elsewhere(cluster, query), query);
+    const own = this.#options.view.read(query);
+    const fallback = cluster === '' ? this.fallbackOf(query) : undefined;
+    return fallback === undefined ? own : this.#mix(own, fallback, query);
   }
 
   /** Throws INVALID_FIELD if no cluster has this name. */
@@ -120,15 +128,15 @@ export class ClusterView {
   }
 
   /** The remote clusters of a query, in order. A fallback skips those that it cannot watch. */
-  sources(question: PlacedService): RemoteClusterService[] {
-    const { cluster = '' } = question;
-    if (cluster !== '') return this.isOwn(cluster) ? [] : [this.elsewhere(cluster, question)];
-    return this.#namedFor(question).flatMap((each) => unlessRejected(() => this.elsewhere(each, question)));
+  sources(query: PlacedService): RemoteClusterService[] {
+    const { cluster = '' } = query;
+    if (cluster !== '') return this.isOwn(cluster) ? [] : [this.elsewhere(cluster, query)];
+    return this.#namedFor(query).flatMap((each) => unlessRejected(() => this.elsewhere(each, query)));
   }
 
-  #namedFor(question: PlacedService): readonly string[] {
-    const { cluster = '' } = question;
-    return cluster === '' ? (this.fallbackOf(question)?.clusters ?? []) : [cluster];
+  #namedFor(query: PlacedService): readonly string[] {
+    const { cluster = '' } = query;
+    return cluster === '' ? (this.fallbackOf(query)?.clusters ?? []) : [cluster];
   }
 
   /** A member that has just started may lack instances, and would send all traffic to remote clusters. */
@@ -138,16 +146,21 @@ export class ClusterView {
     return fallback !== undefined && replica.ageMs() !== unknownAgeMs ? fallback : undefined;
   }
 
+  /** It also applies to the service's instances in remote clusters, whose own policy is not known here. */
+  failOpenOf(name: ServiceName): FailOpen {
+    return failOpenOf(this.#options.replica.state.table(policyTableName), name);
+  }
+
   /** Whether there is nothing to call only because another cluster has not responded yet. */
-  isPending(question: ClusterQuery): boolean {
-    return this.sources(question).some(({ isPending }) => isPending) && this.read(question).set.instances.length === 0;
+  isPending(query: ClusterQuery): boolean {
+    return this.sources(query).some(({ isPending }) => isPending) && this.read(query).set.instances.length === 0;
   }
 
   /** Resolves when `isPending` is over, which takes a few seconds at most. */
-  async known(question: ClusterQuery): Promise<void> {
-    while (this.isPending(question)) {
+  async known(query: ClusterQuery): Promise<void> {
+    while (this.isPending(query)) {
       await new Promise<void>((resolve) => {
-        const stop = this.follow(question, () => {
+        const stop = this.follow(query, () => {
           stop();
           resolve();
         });
@@ -159,12 +172,13 @@ export class ClusterView {
    * Calls the reader at least once if the result may have changed; then unsubscribe and follow again. Returns the
    * function that unsubscribes.
    */
-  follow(question: ClusterQuery, reader: () => void): () => void {
+  follow(query: ClusterQuery, reader: () => void): () => void {
     const { clock, view } = this.#options;
-    const stopOthers = this.followElsewhere(question, reader);
-    if (!this.isOwn(question.cluster ?? '')) return stopOthers;
-    const stopOwn = view.follow(question, reader);
-    const isRising = this.#mixed.get(keyOf(question))?.recovery.isRising === true;
+    const stopOthers = this.followElsewhere(query, reader);
+    if (!this.isOwn(query.cluster ?? '')) return stopOthers;
+    const stopOwn = view.follow(query, reader);
+    const isRising =
+      this.#recoveries.isRising(query) && query.cluster === undefined && this.fallbackOf(query) !== undefined;
     const timer: Timer | undefined = isRising ? clock.setTimer(stepMs, reader, { unref: true }) : undefined;
     return () => {
       stopOthers();
@@ -174,11 +188,11 @@ export class ClusterView {
   }
 
   /** Like `follow`, but only for changes of `sources`. */
-  followElsewhere(question: PlacedService, reader: () => void): () => void {
+  followElsewhere(query: PlacedService, reader: () => void): () => void {
     const { clock, remotes, replica } = this.#options;
     const listener = (): void => reader();
-    const named = this.#namedFor(question);
-    const stops = named.flatMap((cluster) => unlessRejected(() => remotes.listen(cluster, question, listener)));
+    const named = this.#namedFor(query);
+    const stops = named.flatMap((cluster) => unlessRejected(() => remotes.listen(cluster, query, listener)));
     // No event signals the first leader contact, or new capacity for a rejected service.
     const isStarting = replica.ageMs() === unknownAgeMs;
     const mustPoll = isStarting || stops.length < named.length;
@@ -191,43 +205,51 @@ export class ClusterView {
     };
   }
 
-  #setOf({ cluster, gateway, instances }: RemoteClusterService, question: ClusterQuery): ServiceSet {
+  #setOf({ cluster, gateway, instances }: RemoteClusterService, query: ClusterQuery): ServiceSet {
     if (instances === undefined) return none;
     const sets = this.#remoteSets.get(instances) ?? new Map<string, ServiceSet>();
-    const key = `${gateway} ${keyOf(question)}`;
+    const failOpen = this.failOpenOf(query);
+    const key = `${gateway} ${failOpen.mode} ${failOpen.isExplicit} ${clusterKeyOf(query)}`;
     const known = sets.get(key);
     if (known !== undefined) return known;
-    const all = instances.views.flatMap((view): Candidate[] => {
-      const found = question.matcher.matches(view) ? candidateOf(view, question) : undefined;
-      return found === undefined
-        ? []
-        : [{ ...found, cluster, id: `${cluster}/${found.id}`, zone: `${cluster}/${found.zone}` }];
-    });
-    const set = callableSet(all);
-    const counts = { registered: all.length, callable: countCallable(set), revision: instances.revision };
-    const made = { ...(gateway === '' ? { set, all } : none), ...counts };
+    const all: Candidate[] = [];
+    const matching: Candidate[] = [];
+    for (const view of instances.views) {
+      const found = candidateOf(view, query);
+      if (found === undefined) continue;
+      const candidate = { cluster, ...found, id: `${cluster}/${found.id}`, zone: `${cluster}/${found.zone}` };
+      all.push(candidate);
+      if (query.matcher.matches(view)) matching.push(candidate);
+    }
+    const direct = filteredSet(callableSet(all, failOpen), matching);
+    const isReached = query.viaGateways === true && direct.instances.length > 0;
+    const set =
+      gateway === ''
+        ? direct
+        : isReached
+          ? { ...callableSet([gatewayInstance(cluster, gateway)]), degraded: direct.degraded }
+          : none.set;
+    const made = { set, registered: matching.length, callable: countCallable(direct), revision: instances.revision };
     // Callers control the queries, so the cache must be limited.
     if (sets.size >= apiLimits.remoteSetsMax) sets.clear();
     this.#remoteSets.set(instances, sets.set(key, made));
     return made;
   }
 
-  #mix(own: ServiceSet, { atLeast }: FallbackPolicy, question: ClusterQuery): ServiceSet {
-    const key = keyOf(question);
-    const mixed = this.#mixed.get(key) ?? { recovery: new Recovery(), inputs: [], set: own };
+  #mix(own: ServiceSet, { atLeast }: FallbackPolicy, query: ClusterQuery): ServiceSet {
+    const counted = Math.min(own.callable, atLeast) * this.#recoveries.progress(query, atLeast);
+    const reached = this.sources(query).filter(({ gateway }) => gateway === '' || query.viaGateways === true);
+    const sets: RemoteSet<Candidate>[] = reached.map((source) => ({ ...source, ...this.#setOf(source, query) }));
+    const inputs = [own.set, own.revision, atLeast, counted, ...sets.flatMap(({ isStale, set }) => [set, isStale])];
+    const key = clusterKeyOf(query);
+    const cached = this.#mixed.get(key);
+    const isCurrent = cached?.inputs.length === inputs.length && inputs.every((each, i) => each === cached.inputs[i]);
+    const mixed = isCurrent
+      ? cached
+      : { inputs, set: { ...own, set: withFallback(own.set, sets, { atLeast, counted }) } };
     this.#mixed.delete(key);
-    this.#mixed.set(key, mixed);
-    const [oldest = key] = this.#mixed.keys();
+    const [oldest = key] = this.#mixed.set(key, mixed).keys();
     if (this.#mixed.size > apiLimits.decodedSetsMax) this.#mixed.delete(oldest);
-    const nowMs = stepMs * Math.floor(this.#options.clock.monotonicMs() / stepMs);
-    const counted = mixed.recovery.count(own.callable, atLeast, nowMs);
-    const direct = this.sources(question).filter(({ gateway }) => gateway === '');
-    const sets = direct.map((source) => ({ ...source, ...this.#setOf(source, question) }));
-    const inputs = [own, atLeast, counted, ...sets.flatMap(({ isStale, set }) => [set, isStale])];
-    if (inputs.length === mixed.inputs.length && inputs.every((each, i) => each === mixed.inputs[i])) return mixed.set;
-    const set = withFallback(own.set, sets satisfies RemoteSet<Candidate>[], { atLeast, counted });
-    mixed.inputs = inputs;
-    mixed.set = { ...own, set, all: [...own.all, ...set.instances.filter(({ cluster }) => cluster !== undefined)] };
     return mixed.set;
   }
 }

@@ -33,7 +33,7 @@ export function parseSetPolicy(bytes: Uint8Array): SetPolicyRequest {
   const { values } = decodeRequest(tables.SetPolicyRequest, bytes);
   const { reason, service } = values;
   const namespace = checkedNamespace('namespace', values.namespace);
-  if (service !== allServices || values.fallback === undefined) checkService('service', service);
+  if (service !== allServices || (values.fallback ?? values.fail_open) === undefined) checkService('service', service);
   checkReason('reason', reason);
   return { namespace, service, policy: policyIn(values), reason };
 }
@@ -78,13 +78,14 @@ export function parseListPolicies(bytes: Uint8Array): ListPoliciesRequest {
   return { namespace, service, history, ...freshness };
 }
 
-function policyIn({ fallback, route, tls }: Given): Policy {
-  const kinds = { route, tls, fallback };
+function policyIn({ fail_open: failOpen, fallback, route, tls }: Given): Policy {
+  const kinds = { route, tls, fallback, fail_open: failOpen };
   checkOneOf('policy', kinds);
   for (const [kind, given] of Object.entries(kinds)) {
     // Ignoring unknown fields would change the meaning of the policy.
     if ((given?.unknownFields ?? 0) > 0) throw invalidField(kind, 'has fields that this member does not know');
   }
+  if (failOpen !== undefined) return { kind: 'fail-open', mode: failOpen.values.mode };
   if (fallback !== undefined) return fallbackOf(fallback);
   return tls === undefined ? routeOf(route) : tlsOf(tls);
 }

@@ -32,26 +32,34 @@ import type {
 // Parses traffic requests. For any input, these throw only INVALID_FIELD or MALFORMED_MESSAGE.
 
 export function parseResolve(bytes: Uint8Array): ResolveRequest {
-  const values = decodeRequest(tables.ResolveRequest, bytes).values;
+  return checkedResolve(decodeRequest(tables.ResolveRequest, bytes).values, '', apiLimits.resolvedMax);
+}
+
+/** @param path The prefix of the field names in errors. */
+export function checkedResolve(
+  values: Decoded<typeof tables.ResolveRequest>['values'],
+  path: string,
+  limitMax: number,
+): ResolveRequest {
   const { caller, cluster, endpoint, limit, protocol, zone } = values;
-  if (cluster !== '') checkClusterName('cluster', cluster);
-  const name = serviceOf(values);
-  if (endpoint !== '') checkEndpointName('endpoint', endpoint);
-  if (protocol !== '') checkProtocol('protocol', protocol);
-  checkBytesMax('zone', zone, apiLimits.localityBytesMax);
-  checkRange('limit', limit, 0, apiLimits.resolvedMax);
-  checkBytesMax('caller', caller, apiLimits.callerBytesMax);
+  if (cluster !== '') checkClusterName(`${path}cluster`, cluster);
+  const name = serviceOf(values, path);
+  if (endpoint !== '') checkEndpointName(`${path}endpoint`, endpoint);
+  if (protocol !== '') checkProtocol(`${path}protocol`, protocol);
+  checkBytesMax(`${path}zone`, zone, apiLimits.localityBytesMax);
+  checkRange(`${path}limit`, limit, 0, limitMax);
+  checkBytesMax(`${path}caller`, caller, apiLimits.callerBytesMax);
   return {
     ...name,
     ...(cluster !== '' && { cluster }),
     endpoint,
     protocol,
     zone,
-    countMax: limit || apiLimits.resolvedMax,
+    countMax: limit || limitMax,
     caller,
     consistency: consistencyOf(values.consistency),
     minRevision: values.min_revision,
-    matcher: checkedFilter(values.filter, 'filter'),
+    matcher: checkedFilter(values.filter, `${path}filter`),
   };
 }
 
@@ -100,9 +108,9 @@ export function parseReportHealth(bytes: Uint8Array): HealthReport {
   return { name: checkedName(key.values, 'key'), failing, incarnation };
 }
 
-function serviceOf({ namespace, service }: ServiceName): ServiceName {
-  const name = { namespace: checkedNamespace('namespace', namespace), service };
-  checkService('service', service);
+function serviceOf({ namespace, service }: ServiceName, path: string = ''): ServiceName {
+  const name = { namespace: checkedNamespace(`${path}namespace`, namespace), service };
+  checkService(`${path}service`, service);
   return name;
 }
 

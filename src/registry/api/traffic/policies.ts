@@ -30,7 +30,9 @@ export async function changePolicy(
 ): Promise<{ readonly existed: boolean; readonly revision: number }> {
   const { namespace, policy, reason, service } = request;
   const { actor, origin } = caller;
-  await needFeature(replica, policy.kind, 'policies');
+  await (policy.kind === 'fail-open'
+    ? needFeature(replica, 'fail_open', 'fail-open')
+    : needFeature(replica, policy.kind, 'policies'));
   if (!isEmptyPolicy(policy)) await checkCaughtUp(replica, () => checkRoom(replica.state, request));
   const isRemote = policy.kind === 'remote';
   const target = isRemote ? service : serviceTarget(request);
@@ -91,5 +93,5 @@ function checkRoom(state: Registry, request: SetPolicyRequest): void {
   }
   if (table.size.followed < apiLimits.policiesMax || policyOf(table, kind, request) !== undefined) return;
   const problem = `would exceed the limit of ${apiLimits.policiesMax} policies per cluster`;
-  throw invalidField(kind, `${problem}; remove some first`);
+  throw invalidField(kind.replace('-', '_'), `${problem}; remove some first`);
 }

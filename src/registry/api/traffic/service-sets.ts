@@ -1,5 +1,7 @@
-import { type CallableSet, callableSet } from '../../../base/instances/choose-instances.ts';
+import { type CallableSet, callableSet, filteredSet } from '../../../base/instances/callable-set.ts';
 import { countCallable } from '../../../base/instances/fallback.ts';
+import { matchAll } from '../../../core/filter/compile-filter.ts';
+import { failOpenChangedAt, failOpenOf, policyTableName } from '../../../core/state-machine/tables/policy-table.ts';
 import type { Registry } from '../../../core/state-machine/interfaces.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { type Candidate, candidateOf, type WantedEndpoint } from './candidate.ts';
@@ -11,11 +13,9 @@ export type SetQuery = Pick<ResolveRequest, 'namespace' | 'service' | 'matcher'>
 /** The instances that match a SetQuery, ready to choose from. */
 export interface ServiceSet {
   readonly set: CallableSet<Candidate>;
-  /** Includes instances that are not callable. */
-  readonly all: readonly Candidate[];
   readonly registered: number;
   readonly callable: number;
-  /** The revision of the service's last change. It is equal on all members, and never decreases. */
+  /** The last change of the service or of a fail-open policy. It is equal on all members, and never decreases. */
   readonly revision: number;
 }
 
@@ -54,15 +54,37 @@ export class ServiceSets {
     const known = this.#known.get(key);
     const [summary] = state.services(namespace, service, '', 1).services;
     if (known !== undefined) this.#forget(key, known);
+    const policyRevision = failOpenChangedAt(state.table(policyTableName));
     if (summary?.service !== service) {
-      return { set: none, all: [], registered: 0, callable: 0, revision: leftAt(state, namespace, service) };
+      return {
+        set: none,
+        registered: 0,
+        callable: 0,
+        revision: Math.max(policyRevision, leftAt(state, namespace, service)),
+      };
     }
-    const revision = summary.modifyRevision;
-    const isCurrent = known !== undefined && revision <= known.readTo;
-    const byId = isCurrent ? known.byId : (updated(state, query, known) ?? read(state, query));
-    const present = isCurrent ? known : setOf(byId, revision, state.position.revision);
+    const revision = Math.max(policyRevision, summary.modifyRevision);
+    const present =
+      known !== undefined && revision <= known.readTo ? known : this.#evaluate(state, query, known, revision);
     this.#keep(key, present);
     return present;
+  }
+
+  #evaluate(state: Registry, query: SetQuery, known: KnownSet | undefined, revision: number): KnownSet {
+    const byId = updated(state, query, known) ?? read(state, query);
+    const all = [...byId.values()];
+    const set =
+      query.matcher.key === ''
+        ? callableSet(all, failOpenOf(state.table(policyTableName), query))
+        : filteredSet(this.of(state, { ...query, matcher: matchAll }).set, all);
+    return {
+      set,
+      registered: all.length,
+      callable: countCallable(set),
+      revision,
+      readTo: state.position.revision,
+      byId,
+    };
   }
 
   #keep(key: string, set: KnownSet): void {
@@ -70,7 +92,8 @@ export class ServiceSets {
     this.#instances += set.registered;
     for (const [oldest, { registered }] of this.#known) {
       const isOver = this.#instances > apiLimits.decodedInstancesMax || this.#known.size > apiLimits.decodedSetsMax;
-      if (!isOver || oldest === key) return;
+      // A filtered set needs the set of its whole service after each change, however large they are.
+      if (!isOver || this.#known.size <= 2) return;
       this.#known.delete(oldest);
       this.#instances -= registered;
     }
@@ -83,8 +106,18 @@ export class ServiceSets {
 }
 
 export function keyOf(query: SetQuery): string {
-  const { endpoint, matcher, maybePortless = false, namespace, prefer, protocol, service } = query;
-  return `${namespace}/${service} ${endpoint} ${protocol} ${prefer?.join() ?? ''} ${maybePortless} ${matcher.key}`;
+  const {
+    endpoint,
+    matcher,
+    maybePortless = false,
+    namespace,
+    prefer,
+    protocol,
+    service,
+    withMetadata = false,
+  } = query;
+  const wanted = `${endpoint} ${protocol} ${prefer?.join() ?? ''} ${maybePortless} ${withMetadata}`;
+  return `${namespace}/${service} ${wanted} ${matcher.key}`;
 }
 
 /** The revision at which an empty service lost its last instance, or the history floor if that was compacted. */
@@ -123,11 +156,4 @@ function updated(state: Registry, query: SetQuery, known: KnownSet | undefined):
 
 function wantedOf(view: Uint8Array, query: SetQuery): Candidate | undefined {
   return query.matcher.matches(view) ? candidateOf(view, query) : undefined;
-}
-
-function setOf(byId: Candidates, revision: number, readTo: number): KnownSet {
-  const all = [...byId.values()];
-  const set = callableSet(all);
-  const callable = countCallable(set);
-  return { set, all, registered: all.length, callable, revision, readTo, byId };
 }

@@ -1,9 +1,7 @@
 import type { Access } from '../../auth/access.ts';
 import type { GuardedMethod } from '../../auth/permissions.ts';
-import { chooseInstances } from '../../../base/instances/choose-instances.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { invalidField } from '../../../base/errors.ts';
-import { calledNow } from '../../../base/instances/fallback.ts';
 import type { Random } from '../../../base/random.ts';
 import { quotaKeyOf } from '../../../base/limits/shared-quota.ts';
 import { matchAll } from '../../../core/filter/compile-filter.ts';
@@ -27,6 +25,8 @@ import type { GetMapResponse, GetMapRequest, ReportCallsRequest } from './map-ty
 import { changePolicy, readPolicies } from './policies.ts';
 import { activeFallbacks, fallbackReport } from './fallback-reports.ts';
 import { assertKnown } from '../registry/remote-watches.ts';
+import { FollowHub, type FollowHubOptions } from '../follow/follow-hub.ts';
+import { resolvedEndpoints } from './resolved-endpoints.ts';
 import type { ServiceView } from './service-view.ts';
 import type {
   DrainResponse,
@@ -47,9 +47,9 @@ import type {
   UndrainRequest,
   WatcherSource,
 } from './traffic-types.ts';
-import type { Caller } from '../types.ts';
+import type { Caller, StreamSink, SubscriptionStream } from '../types.ts';
 
-export interface TrafficApiOptions {
+export interface TrafficApiOptions extends Pick<FollowHubOptions, 'followsPerConnectionMax' | 'quotas'> {
   readonly replica: Replica;
   readonly hub: WatcherSource;
   readonly view: ServiceView;
@@ -73,6 +73,7 @@ const noService: ServiceName = { namespace: '', service: '' };
 
 /** Says which instances can be called, and lets operators change that. */
 export class ReplicatedTrafficApi implements TrafficApi {
+  readonly follows: FollowHub;
   readonly #options: TrafficApiOptions;
   readonly #watchers: WatcherSource[];
   readonly #map: CallMap;
@@ -80,7 +81,9 @@ export class ReplicatedTrafficApi implements TrafficApi {
   constructor(options: TrafficApiOptions) {
     const { checks, hub, replica } = options;
     this.#options = options;
-    this.#watchers = [hub];
+    this.follows = new FollowHub(options);
+    this.#watchers = [hub, this.follows];
+    options.callers.addFollowers(() => this.follows.followers());
     this.#map = new CallMap(replica, options.callers, options.clock);
     serveWatcherRequests(replica, this.#watchers);
     serveExplainRequests(replica, checks);
@@ -108,10 +111,9 @@ export class ReplicatedTrafficApi implements TrafficApi {
     const { cluster, consistency, countMax, namespace, service, zone } = request;
     const { set, registered, callable } = clusters.read(request);
     const seed = request.caller || `${random.below('order-of-instances', 2 ** 32)}`;
-    const parts = calledNow(set.parts);
     const answer = {
       header: readHeader(replica, consistency),
-      endpoints: set.instances.length === 0 ? [] : chooseInstances({ parts }, { zone, seed, countMax }),
+      endpoints: resolvedEndpoints(set, { zone, seed, countMax }),
       degraded: set.degraded,
       known: set.instances.length > 0 || replica.state.isKnown(namespace, service),
       registered,
@@ -123,6 +125,10 @@ export class ReplicatedTrafficApi implements TrafficApi {
     assertKnown(there);
     const header = { ...answer.header, consistency: 'stale', ageMs: there.ageMs } as const;
     return { ...answer, header, known: (there.instances?.views.length ?? 0) > 0, place: there };
+  }
+
+  openFollow(sink: StreamSink, caller: Caller): SubscriptionStream {
+    return this.follows.open(sink, caller);
   }
 
   explain(request: ExplainRequest, caller: Caller): Promise<ExplainResult> {

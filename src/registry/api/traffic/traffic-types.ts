@@ -6,7 +6,7 @@ import type { Policy, PolicyRecord } from '../../../core/state-machine/tables/po
 import type { Freshness } from '../fresh-state.ts';
 import type { GetMapResponse, GetMapRequest, ReportCallsRequest } from './map-types.ts';
 import type { RemoteReport } from './remote-types.ts';
-import type { Caller, Header } from '../types.ts';
+import type { Caller, Header, StreamSink, SubscriptionStream } from '../types.ts';
 
 export interface ResolveRequest extends ServiceName, Freshness {
   /** Name of the endpoint; '': any. */
@@ -38,9 +38,16 @@ export interface ResolvedEndpoint {
   readonly cluster?: string;
 }
 
+/** rollcall.v1.ResolvedEndpoint. */
+export interface RoutedEndpoint extends Required<ResolvedEndpoint> {
+  readonly priority: number;
+  /** Millionths. */
+  readonly share: number;
+}
+
 export interface ResolveResult {
   readonly header: Header;
-  readonly endpoints: readonly ResolvedEndpoint[];
+  readonly endpoints: readonly RoutedEndpoint[];
   /** The result includes instances with failing checks. */
   readonly degraded: boolean;
   readonly known: boolean;
@@ -166,6 +173,7 @@ export interface ListWatchersResponse {
 /** Which instances of a service can be called, and why. */
 export interface TrafficApi {
   resolve(request: ResolveRequest, caller: Caller): Promise<ResolveResult>;
+  openFollow(sink: StreamSink, caller: Caller): SubscriptionStream;
   explain(request: ExplainRequest, caller: Caller): Promise<ExplainResult>;
   drain(request: DrainRequest, caller: Caller): Promise<DrainResponse>;
   undrain(request: UndrainRequest, caller: Caller): Promise<UndrainResponse>;

@@ -1,25 +1,27 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
-import { parseWatch } from '../../registry/api/registry/parse-reads.ts';
-import type { Caller, RegistryApi, WatchSession } from '../../registry/api/types.ts';
-import { unreachable } from '../../base/assert.ts';
+import type { Caller, StreamSink, SubscriptionStream } from '../../registry/api/types.ts';
 import type { RollcallError } from '../../base/errors.ts';
-import type { WatchSink } from '../../core/watch/types.ts';
 import type { CallContext } from './call-context.ts';
 import { callerOfStream, outcomeOf, StreamRecord, toCallerError } from './call-context.ts';
 import { asBuffer } from './method-table.ts';
 import { callStatusOf } from './status-errors.ts';
 
+export interface SubscriptionMethod {
+  readonly name: 'Follow' | 'Watch';
+  readonly open: (sink: StreamSink, caller: Caller) => SubscriptionStream;
+}
+
 /**
- * One Watch stream. Counts unsent bytes: above `watchQueueBytesMax`, or if the wire itself is full, `send` returns
- * false, and the session keeps only the keys of further changes until everything was sent. If the client closes its
- * side, its watches continue, and the stream ends with the last of them.
+ * One Watch or Follow stream. Counts unsent bytes: above `watchQueueBytesMax`, or if the wire itself is full, `send`
+ * returns false, and the session holds further changes back until everything was sent. If the client closes its side,
+ * the stream ends when the session is idle.
  */
-export class WatchCall implements WatchSink {
+export class SubscriptionCall implements StreamSink {
   readonly caller: Caller;
   readonly #call: ServerDuplexStream<Buffer, Buffer>;
   readonly #context: CallContext;
   readonly #record: StreamRecord;
-  readonly #session: WatchSession;
+  readonly #session: SubscriptionStream;
   readonly #onClosed: () => void;
   #queuedBytes = 0;
   /** True from a `send` that returned false until `drained`. */
@@ -30,16 +32,16 @@ export class WatchCall implements WatchSink {
 
   constructor(
     call: ServerDuplexStream<Buffer, Buffer>,
-    registry: RegistryApi,
+    { name, open }: SubscriptionMethod,
     context: CallContext,
     onClosed: () => void,
   ) {
     this.#call = call;
     this.#context = context;
-    this.#record = new StreamRecord(context, 'Watch');
+    this.#record = new StreamRecord(context, name);
     this.#onClosed = onClosed;
     this.caller = callerOfStream(context, call);
-    this.#session = registry.openWatch(this, this.caller);
+    this.#session = open(this, this.caller);
     this.#session.onIdle(() => this.#endIfDone());
     call.on('data', (bytes: Buffer) => this.#receive(bytes));
     // Also if the client cancels: without a watch, that is a normal end.
@@ -56,12 +58,16 @@ export class WatchCall implements WatchSink {
       if (!taken || this.#queuedBytes >= this.#context.limits.watchQueueBytesMax) this.#blocked = true;
       return !this.#blocked;
     } catch (thrown) {
-      this.endWith(toCallerError(this.#context, thrown));
+      this.fail(thrown);
       return false;
     }
   }
 
-  /** Ends all watches and the stream with `error`, after everything that was already sent. */
+  fail(error: unknown): void {
+    this.endWith(toCallerError(this.#context, error));
+  }
+
+  /** Ends all subscriptions and the stream with `error`, after everything that was already sent. */
   endWith(error: RollcallError): void {
     if (this.#ended) return;
     this.#ended = true;
@@ -75,22 +81,9 @@ export class WatchCall implements WatchSink {
   #receive(bytes: Uint8Array): void {
     if (this.#ended) return;
     try {
-      const command = parseWatch(bytes);
-      switch (command.kind) {
-        case 'create':
-          this.#session.create(command.request);
-          break;
-        case 'cancel':
-          this.#session.cancel(command.watchId);
-          break;
-        case 'ack':
-          this.#session.ack(command.watchId, command.revision);
-          break;
-        default:
-          unreachable(command);
-      }
+      this.#session.receive(bytes);
     } catch (thrown) {
-      this.endWith(toCallerError(this.#context, thrown));
+      this.fail(thrown);
     }
   }
 

@@ -1,0 +1,46 @@
+import type { Choosable } from './callable-set.ts';
+
+/** The native weight of an instance whose Consul weight is 1. */
+export const consulWeightUnit = 100;
+
+interface Registration {
+  /** `InstanceSpec.consul`; '' for a native registration. */
+  readonly consul: string;
+  readonly isCopy: boolean;
+  readonly leaseId: number;
+  readonly weight: number;
+}
+
+/** Any client can set `InstanceSpec.consul`, so no type is certain. */
+interface ConsulFields {
+  readonly node?: { readonly name?: unknown } | null;
+  readonly warning?: unknown;
+  readonly warningWeight?: unknown;
+  readonly checks?: unknown;
+}
+
+const consulWeightMax = 65_535;
+
+/** The routing fields that depend on how an instance was registered. */
+export function sourceFields(registration: Registration): Pick<Choosable, 'owner' | 'source' | 'weight'> {
+  const { consul, isCopy, leaseId, weight } = registration;
+  if (isCopy) return { source: 'copy', owner: undefined, weight };
+  if (consul === '') return { source: undefined, owner: leaseId || undefined, weight };
+  const { checks, node, warning, warningWeight = 1 } = parse(consul);
+  const warns =
+    Array.isArray(checks) && checks.some((check: { status?: unknown } | null) => check?.status === 'warning');
+  const isValid = typeof warningWeight === 'number' && warningWeight >= 0 && warningWeight <= consulWeightMax;
+  return {
+    source: 'consul',
+    owner: typeof node?.name === 'string' ? node.name : undefined,
+    weight: (warning === true || warns) && isValid ? Math.round(warningWeight * consulWeightUnit) : weight,
+  };
+}
+
+function parse(text: string): ConsulFields {
+  try {
+    return (JSON.parse(text) as ConsulFields | null) ?? {};
+  } catch {
+    return {};
+  }
+}

@@ -1,0 +1,109 @@
+import { createHash } from 'node:crypto';
+import { routingAnswer } from '../../../base/instances/routing.ts';
+import { type ClusterQuery, clusterKeyOf, type ClusterView } from '../traffic/cluster-view.ts';
+import { encodeAnswer } from './encode-follow.ts';
+import { describeService } from './follow-answer.ts';
+import { followLimits } from './limits.ts';
+
+export interface EncodedAnswer {
+  readonly bytes: Uint8Array;
+  /** Lets a follow recognise an equal answer without keeping it. */
+  readonly digest: string;
+}
+
+/** The fields in which callers of one query differ. */
+export interface CallerOptions {
+  readonly zone: string;
+  readonly seed: string;
+  /** Infinity: all instances. */
+  readonly limit: number;
+}
+
+export interface Subscription {
+  /**
+   * Reads the applied state; undefined while the first response of a remote cluster is pending. The listener then
+   * fires once, on the next change. May throw a RollcallError.
+   */
+  read(): EncodedAnswer | undefined;
+  leave(): void;
+}
+
+interface SharedQuery {
+  readonly query: ClusterQuery;
+  readonly listeners: Set<() => void>;
+  /** Undefined: the service has changed, and nobody has read it since. */
+  current: Generation | undefined;
+}
+
+/** A query between two changes. */
+interface Generation {
+  readonly isPending: boolean;
+  readonly instances: number;
+  readonly stop: () => void;
+}
+
+/** Encodes the answer to a query once for all its follows, and only when one of them is about to send. */
+export class AnswerFeed {
+  readonly #clusters: ClusterView;
+  readonly #queries = new Map<string, SharedQuery>();
+  /** A number stands for an answer that is too large, and is the limit to use instead. */
+  #cache = new WeakMap<Generation, Map<string, EncodedAnswer | number>>();
+  #cachedBytes = 0;
+
+  constructor(clusters: ClusterView) {
+    this.#clusters = clusters;
+  }
+
+  subscribe(query: ClusterQuery, caller: CallerOptions, listener: () => void): Subscription {
+    const key = clusterKeyOf(query);
+    const shared = this.#queries.get(key) ?? { query, listeners: new Set(), current: undefined };
+    this.#queries.set(key, shared);
+    shared.listeners.add(listener);
+    return {
+      read: () => {
+        const current = (shared.current ??= this.#generation(shared));
+        return current.isPending ? undefined : this.#read(query, current, caller);
+      },
+      leave: () => {
+        if (!shared.listeners.delete(listener) || shared.listeners.size > 0) return;
+        shared.current?.stop();
+        this.#queries.delete(key);
+      },
+    };
+  }
+
+  #generation(shared: SharedQuery): Generation {
+    const { listeners, query } = shared;
+    const instances = this.#clusters.read(query).set.instances.length;
+    const isPending = this.#clusters.isPending(query);
+    const stop = this.#clusters.follow(query, () => {
+      stop();
+      shared.current = undefined;
+      for (const listener of listeners) listener();
+    });
+    return { isPending, instances, stop };
+  }
+
+  #read(query: ClusterQuery, current: Generation, caller: CallerOptions): EncodedAnswer {
+    const { limit, seed, zone } = caller;
+    const key = limit >= current.instances ? ` ${zone}` : JSON.stringify([zone, limit, seed]);
+    const found = this.#cache.get(current)?.get(key) ?? this.#store(current, key, this.#encode(query, caller));
+    return typeof found === 'number' ? this.#read(query, current, { limit: found, seed, zone }) : found;
+  }
+
+  #encode(query: ClusterQuery, caller: CallerOptions): EncodedAnswer | number {
+    const service = this.#clusters.read(query);
+    const answer = { targets: routingAnswer(service.set, caller), ...describeService(this.#clusters, query, service) };
+    const bytes = encodeAnswer(answer, caller.limit > 1 ? followLimits.answerBytesMax : Infinity);
+    // A power of two keeps the subset stable while the sizes of instances vary.
+    if (typeof bytes === 'number') return 2 ** Math.floor(Math.log2(Math.max(1, Math.min(bytes, caller.limit - 1))));
+    return { bytes, digest: createHash('sha256').update(bytes).digest('base64') };
+  }
+
+  #store(current: Generation, key: string, found: EncodedAnswer | number): EncodedAnswer | number {
+    if (this.#cachedBytes > followLimits.cacheBytesMax) [this.#cache, this.#cachedBytes] = [new WeakMap(), 0];
+    this.#cachedBytes += key.length + (typeof found === 'number' ? 0 : found.bytes.length);
+    this.#cache.set(current, (this.#cache.get(current) ?? new Map<string, EncodedAnswer | number>()).set(key, found));
+    return found;
+  }
+}

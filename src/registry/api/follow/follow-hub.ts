@@ -1,0 +1,94 @@
+import type { Clock, Timer } from '../../../base/clock.ts';
+import { Quotas } from '../../../base/limits/shared-quota.ts';
+import { Pacer } from '../../../base/pacer.ts';
+import { ClusterAge } from '../cluster-age.ts';
+import { readHeader } from '../fresh-state.ts';
+import { WatchLimiter } from '../registry/watch-limiter.ts';
+import type { Follower } from '../traffic/map-types.ts';
+import type { Watcher, WatcherSource } from '../traffic/traffic-types.ts';
+import type { Caller, StreamSink, SubscriptionStream } from '../types.ts';
+import { AnswerFeed } from './answer-feed.ts';
+import { heartbeatResponse } from './encode-follow.ts';
+import { FollowStream, type FollowStreamOptions } from './follow-stream.ts';
+import { followLimits } from './limits.ts';
+
+export interface FollowHubOptions extends Pick<FollowStreamOptions, 'access' | 'clusters' | 'random' | 'replica'> {
+  readonly clock: Clock;
+  /** Default: quota usage is not exported as metrics. */
+  readonly quotas?: Quotas | undefined;
+  /** Default 1,000. */
+  readonly followsPerConnectionMax?: number | undefined;
+}
+
+/** A single change is sent at once. Under constant change, a third of the time goes to follows. */
+const pacing = { quietMs: 0, pauseFactor: 2, laterMsPerStream: 0.05 } as const;
+
+/** The `Follow` streams of one member. */
+export class FollowHub implements WatcherSource {
+  readonly #options: FollowStreamOptions;
+  readonly #clock: Clock;
+  readonly #streams = new Set<FollowStream>();
+  #timer: Timer | undefined;
+
+  constructor(options: FollowHubOptions) {
+    const {
+      access,
+      clock,
+      clusters,
+      followsPerConnectionMax = 1_000,
+      quotas = new Quotas(),
+      random,
+      replica,
+    } = options;
+    this.#clock = clock;
+    this.#options = {
+      access,
+      clusters,
+      random,
+      replica,
+      feed: new AnswerFeed(clusters),
+      pacer: new Pacer(clock, () => replica.state.position.revision, pacing),
+      age: new ClusterAge(replica, clock),
+      connections: new WatchLimiter(followsPerConnectionMax),
+      quota: quotas.create('follows', followLimits.followsMax),
+      onClosed: (stream) => {
+        this.#streams.delete(stream);
+        if (this.#streams.size === 0) this.#timer?.cancel();
+      },
+    };
+  }
+
+  get follows(): number {
+    return [...this.#streams].reduce((sum, { held }) => sum + held, 0);
+  }
+
+  open(sink: StreamSink, caller: Caller): SubscriptionStream {
+    const stream = new FollowStream(this.#options, sink, caller);
+    if (this.#streams.add(stream).size === 1) this.#scheduleHeartbeat();
+    return stream;
+  }
+
+  progressOf(namespace: string, service: string): Watcher[] {
+    return [...this.#streams].flatMap((stream) => stream.progressOf(namespace, service));
+  }
+
+  followers(): Follower[] {
+    return [...this.#streams].flatMap((stream) => stream.followers());
+  }
+
+  #scheduleHeartbeat(): void {
+    this.#timer = this.#clock.setTimer(followLimits.heartbeatMs, () => this.#heartbeat(), { unref: true });
+  }
+
+  #heartbeat(): void {
+    const { replica } = this.#options;
+    this.#scheduleHeartbeat();
+    try {
+      replica.assertServing();
+      const response = heartbeatResponse(readHeader(replica, 'stale'));
+      for (const stream of this.#streams) stream.heartbeat(response);
+    } catch (error) {
+      for (const stream of this.#streams) stream.endWith(error);
+    }
+  }
+}

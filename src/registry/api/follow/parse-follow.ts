@@ -1,0 +1,81 @@
+import { WireReader } from '../../../base/encoding/wire-reader.ts';
+import { invalidField, RollcallError } from '../../../base/errors.ts';
+import {
+  checkClusterId,
+  checkedNamespace,
+  checkOneOf,
+  checkProtocol,
+  checkService,
+} from '../../../base/limits/field-checks.ts';
+import type { Decoded } from '../decoding/message-table.ts';
+import { tables } from '../decoding/request-tables.ts';
+import { decodeRequest } from '../decoding/strict-decoder.ts';
+import { checkedResolve } from '../traffic/parse-traffic.ts';
+import type { ResolveRequest } from '../traffic/traffic-types.ts';
+
+export interface FollowOpen extends ResolveRequest {
+  readonly prefer: readonly string[];
+  readonly withMetadata: boolean;
+  readonly viaGateways: boolean;
+  /** The cluster of the answer that the client still uses; '': none. */
+  readonly clusterId: string;
+  /** `namespace/service`; '': unknown. */
+  readonly callerService: string;
+}
+
+export type FollowCommand = { readonly id: number } & (
+  | { readonly kind: 'open'; readonly request: FollowOpen }
+  | { readonly kind: 'ack'; readonly sequence: number }
+  | { readonly kind: 'cancel' }
+  | { readonly kind: 'invalid'; readonly error: RollcallError }
+);
+
+/** Throws INVALID_FIELD or MALFORMED_MESSAGE only if no follow id can be read, since that ends the whole stream. */
+export function parseFollow(bytes: Uint8Array): FollowCommand {
+  try {
+    const { ack, cancel, follow_id: id, open } = decodeRequest(tables.FollowRequest, bytes).values;
+    if (id === 0) throw invalidField('follow_id', 'is required; choose a number from 1');
+    checkOneOf('request', { open, ack, cancel: cancel || undefined });
+    if (open !== undefined) return { id, kind: 'open', request: checkedOpen(open.values) };
+    return ack === undefined ? { id, kind: 'cancel' } : { id, kind: 'ack', sequence: ack };
+  } catch (error) {
+    const id = followIdOf(bytes);
+    if (id === 0 || !(error instanceof RollcallError)) throw error;
+    return { id, kind: 'invalid', error };
+  }
+}
+
+function followIdOf(bytes: Uint8Array): number {
+  try {
+    for (const reader = new WireReader(bytes); reader.next(); reader.skip())
+      if (reader.field === 1) return reader.uint();
+  } catch {
+    // The caller reports the decoder's error.
+  }
+  return 0;
+}
+
+function checkedOpen(values: Decoded<typeof tables.FollowOpen>['values']): FollowOpen {
+  const { cluster_id: clusterId, prefer, query } = values;
+  if (query === undefined) throw invalidField('open.query', 'is required');
+  checkClusterId('open.cluster_id', clusterId);
+  for (const [i, protocol] of prefer.entries()) checkProtocol(`open.prefer[${i}]`, protocol);
+  const request = checkedResolve(query.values, 'open.query.', Infinity);
+  const callerService = checkedCaller(values.caller_service, request.namespace);
+  return {
+    prefer,
+    clusterId,
+    callerService,
+    withMetadata: values.with_metadata,
+    viaGateways: values.via_gateways,
+    ...request,
+  };
+}
+
+function checkedCaller(name: string, defaultNamespace: string): string {
+  if (name === '') return '';
+  const slash = name.indexOf('/');
+  const service = name.slice(slash + 1);
+  checkService('open.caller_service', service);
+  return `${slash < 0 ? defaultNamespace : checkedNamespace('open.caller_service', name.slice(0, slash))}/${service}`;
+}
