@@ -11,6 +11,7 @@ import { RollcallClient } from '../client/client.ts';
 import type { ServiceResolver } from '../client/resolve/service-resolver.ts';
 import { HttpServer } from '../daemon/http/http-server.ts';
 import { operatingRoutes } from '../daemon/http/operating-routes.ts';
+import { isTracingEnabled } from '../daemon/telemetry/tracing-environment.ts';
 import type { SpanExport } from '../daemon/telemetry/span-export.ts';
 import { openCallers } from './caller-tokens.ts';
 import { RateLimit } from './known-callers.ts';
@@ -158,7 +159,7 @@ export class Gateway {
   /** Undefined: there is no collector, and the SDK is not loaded. */
   async #openSpans(metrics: GatewayMetrics): Promise<SpanExport | undefined> {
     const { clock, config, onWarning = () => undefined, random } = this.#options;
-    if (config.tracing.endpoint === '') return undefined;
+    if (!isTracingEnabled(config.tracing.endpoint, (message) => onWarning(message, undefined))) return undefined;
     const { SpanExport } = await import('../daemon/telemetry/span-export.ts');
     return (this.#spans = new SpanExport({
       settings: config.tracing,

@@ -23,6 +23,7 @@ import { diskWriteRecorder } from './telemetry/measured-disk.ts';
 import { MeshTelemetry } from './telemetry/mesh-telemetry.ts';
 import { MemberMetrics } from './telemetry/metrics.ts';
 import { countReplicaEvent } from './telemetry/replica-metrics.ts';
+import { isTracingEnabled } from '../daemon/telemetry/tracing-environment.ts';
 import type { SpanExport } from '../daemon/telemetry/span-export.ts';
 import { Audit } from './audit.ts';
 import { BackupDirectory } from './backup-directory.ts';
@@ -293,7 +294,7 @@ class MemberRun {
   /** Undefined: there is no collector, and the SDK is not loaded. */
   async #openSpans(): Promise<SpanExport | undefined> {
     const { memberId, tracing: settings } = this.#config;
-    if (settings.endpoint === '') return undefined;
+    if (!isTracingEnabled(settings.endpoint, (message) => this.#log.logger.warn(message))) return undefined;
     const { SpanExport } = await import('../daemon/telemetry/span-export.ts');
     return (this.#spans = new SpanExport({
       settings,

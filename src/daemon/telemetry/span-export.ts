@@ -1,7 +1,7 @@
 import { defaultTextMapGetter, defaultTextMapSetter, ROOT_CONTEXT, trace, TraceFlags } from '@opentelemetry/api';
 import { W3CTraceContextPropagator } from '@opentelemetry/core';
 import { OTLPTraceExporter } from '@opentelemetry/exporter-trace-otlp-proto';
-import { resourceFromAttributes } from '@opentelemetry/resources';
+import { detectResources, envDetector, resourceFromAttributes } from '@opentelemetry/resources';
 import { AlwaysOffSampler, AlwaysOnSampler, type Sampler, TracerProvider } from '@opentelemetry/sdk-trace';
 import { CallSpan, spanKinds, type SpanSource, type SpanTools, type IncomingCall } from '../../base/call-span.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -19,7 +19,7 @@ export interface TracingSettings {
 
 export interface SpanExportOptions {
   readonly settings: TracingSettings;
-  /** Attributes of the process, such as `service.name`. */
+  /** Attributes of the process, such as `service.name`. OTEL_SERVICE_NAME and OTEL_RESOURCE_ATTRIBUTES win. */
   readonly resource: Readonly<Record<string, string>>;
   readonly clock: Clock;
   readonly random: Random;
@@ -43,13 +43,14 @@ export class SpanExport implements SpanSource {
   readonly #buckets: Readonly<Record<'known' | 'others', TokenBucket>>;
 
   constructor(options: SpanExportOptions) {
-    const { clock, onDropped, resource, settings } = (this.#options = options);
+    const { clock, onDropped, settings } = (this.#options = options);
+    const resource = resourceFromAttributes(options.resource).merge(detectResources({ detectors: [envDetector] }));
     const exporter = new OTLPTraceExporter({ url: settings.endpoint, timeoutMillis: spanLimits.exportMsMax });
     const onFailed = (error: unknown): void =>
       options.onFailed('cannot export spans: start the collector, or correct tracing.endpoint', error);
     const queue = (this.#queue = new SpanQueue({ exporter, clock, onDropped, onFailed }));
     const toolsOf = (sampler: Sampler): SpanTools => {
-      const parts = { sampler, resource: resourceFromAttributes(resource), spanProcessors: [queue] };
+      const parts = { sampler, resource, spanProcessors: [queue] };
       const tracer = new TracerProvider(parts).getTracer('rollcall');
       return {
         clock,
@@ -68,10 +69,12 @@ export class SpanExport implements SpanSource {
     const { isKnown, isStream = false, name } = call;
     const parent = propagator.extract(ROOT_CONTEXT, call, defaultTextMapGetter);
     const flags = trace.getSpanContext(parent)?.traceFlags;
-    const isWanted = !isStream && (flags === undefined || (flags & TraceFlags.SAMPLED) !== 0);
+    const isWanted = flags === undefined || (flags & TraceFlags.SAMPLED) !== 0;
     // An anonymous caller could choose its trace id, so sampling is random rather than based on the id.
     const decides = isKnown && flags !== undefined;
-    if (isWanted && (decides || this.#isDrawn()) && this.#hasRoom(isKnown)) {
+    if (isWanted && (decides || this.#isDrawn())) {
+      // Without a span the headers stay unchanged, so the services behind this process still record the call.
+      if (isStream || !this.#hasRoom(isKnown)) return undefined;
       return new CallSpan(this.#recording, name, asServer, parent);
     }
     // An authenticated caller's sampling decision is still propagated downstream.

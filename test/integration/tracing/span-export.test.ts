@@ -1,8 +1,9 @@
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { IncomingCall } from '../../../src/base/call-span.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { SpanExport, type TracingSettings } from '../../../src/daemon/telemetry/span-export.ts';
 import { spanLimits } from '../../../src/daemon/telemetry/span-queue.ts';
+import { isTracingEnabled } from '../../../src/daemon/telemetry/tracing-environment.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import { Collector } from '../../kit/support/tracing/collector.ts';
 
@@ -41,9 +42,9 @@ describe('sampling', () => {
   });
 
   it('samples anonymous callers at random, and propagates the decision', async () => {
-    const { begin, recorded } = await open({ samplePercent: 10 });
+    const { recorded } = await open({ samplePercent: 10 });
     expect(recorded(2_000, { isKnown: false }) / 2_000).toBeCloseTo(0.1, 1);
-    const passed = begin({ isKnown: false, isStream: true })?.headers();
+    const passed = (await open({ samplePercent: 0 })).begin({ isKnown: false, isStream: true })?.headers();
     expect(passed).toEqual({ traceparent: expect.stringMatching(`^00-${traceId}-\\w{16}-00$`) });
   });
 
@@ -56,9 +57,11 @@ describe('sampling', () => {
   );
 
   it('rate-limits anonymous and authenticated callers separately', async () => {
-    const { clock, dropped, recorded } = await open({ callsPerSecondMax: 5 });
+    const { begin, clock, dropped, recorded } = await open({ callsPerSecondMax: 5 });
     expect([recorded(20, { isKnown: false }), recorded(20)]).toEqual([5, 5]);
     expect(dropped.rate).toBe(30);
+    // No span: the caller's headers pass unchanged.
+    expect([begin({ isKnown: false }), begin({ isKnown: false, isStream: true })]).toEqual([undefined, undefined]);
     clock.advance(1_000);
     expect(recorded(20)).toBe(5);
   });
@@ -84,16 +87,40 @@ describe('the export', () => {
   });
 
   it('pauses recording after a collector failure, and reports it once', async () => {
-    const { clock, collector, dropped, failures, recorded } = await open();
+    const { begin, clock, collector, dropped, failures, recorded } = await open();
     collector.status = 400;
     recorded(3);
     clock.advance(spanLimits.gatherMs);
     await expect.poll(() => failures).toEqual([expect.stringContaining('tracing.endpoint')]);
     expect([recorded(10), dropped.collector]).toEqual([0, 13]);
+    expect(begin({ isKnown: false })).toBeUndefined();
     collector.status = 200;
     clock.advance(spanLimits.pauseMs);
     recorded(2);
     clock.advance(spanLimits.gatherMs);
     await expect.poll(() => collector.spans).toHaveLength(2);
+  });
+});
+
+describe("OpenTelemetry's variables", () => {
+  it('name the process', async () => {
+    onTestFinished(() => void vi.unstubAllEnvs());
+    vi.stubEnv('OTEL_SERVICE_NAME', 'edge');
+    const { collector, recorded, spans } = await open();
+    recorded(1);
+    await spans.close(10_000);
+    expect(collector.spans).toMatchObject([{ service: 'edge' }]);
+  });
+
+  it.each([
+    ['OTEL_SDK_DISABLED', 'TRUE', 'http://127.0.0.1:1', false],
+    ['OTEL_TRACES_SAMPLER', 'always_on', 'http://127.0.0.1:1', true],
+    ['OTEL_EXPORTER_OTLP_ENDPOINT', 'http://127.0.0.1:1', '', false],
+  ])('cause a warning if %s disagrees with the configuration', (name, value, endpoint, isEnabled) => {
+    onTestFinished(() => void vi.unstubAllEnvs());
+    vi.stubEnv(name, value);
+    const warnings: string[] = [];
+    expect(isTracingEnabled(endpoint, (message) => warnings.push(message))).toBe(isEnabled);
+    expect(warnings).toEqual([expect.stringContaining(name)]);
   });
 });
