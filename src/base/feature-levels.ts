@@ -66,6 +66,10 @@ export const featureLevels = {
   'fail-open': 9,
   /** A write through Consul's API is one command with a request id, and a transaction stops at its first excess. */
   'atomic-consul-writes': 9,
+  /** Members exchange the callers that have read a service without a watch. */
+  'recent-callers': 9,
+  /** Members exchange the figures of the map for each version. */
+  'version-map': 9,
   /** A change of settings may set any 64-bit flags, and keys with large flags keep their former versions. */
   'exact-flags': 9,
   /** A key may have spaces, non-ASCII characters and more than 512 bytes. */

@@ -579,6 +579,7 @@ export function requestTables(max: CountsMax) {
       errors: { number: 4, type: 'uint32' },
       total_us: { number: 5, type: 'uint64' },
       slowest_us: { number: 6, type: 'uint64' },
+      version: { number: 7, type: 'string' },
     },
   } as const;
   const ReportCallsRequest = {

@@ -277,12 +277,16 @@ export interface ListWatchersResponse {
   readonly header: ResponseHeader | undefined;
   readonly watchers: readonly Watcher[];
   readonly silentMembers: readonly string[];
+  readonly recentCallers: readonly RecentCaller[];
+  readonly recentCallersComplete: boolean;
 }
 
 export function writeListWatchersResponse(writer: WireWriter, message: ListWatchersResponse): void {
   if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
   for (const item of message.watchers) { writeWatcher(writer.beginMessage(2), item); writer.endMessage(); }
   for (const item of message.silentMembers) writer.stringPresent(3, item);
+  for (const item of message.recentCallers) { writeRecentCaller(writer.beginMessage(4), item); writer.endMessage(); }
+  writer.bool(5, message.recentCallersComplete);
 }
 
 export interface ReportHealthResponse {
@@ -857,6 +861,20 @@ export function writeWatcher(writer: WireWriter, message: Watcher): void {
   writer.bool(5, message.obeysRoutes);
 }
 
+export interface RecentCaller {
+  readonly via: string;
+  readonly identity: string;
+  readonly address: string;
+  readonly ageMs: number;
+}
+
+export function writeRecentCaller(writer: WireWriter, message: RecentCaller): void {
+  writer.string(1, message.via);
+  writer.string(2, message.identity);
+  writer.string(3, message.address);
+  writer.uint(4, Math.ceil(message.ageMs));
+}
+
 export interface MapArrow {
   readonly caller: string;
   readonly identity: string;
@@ -867,6 +885,7 @@ export interface MapArrow {
   readonly errorsPerMinute: Uint64;
   readonly meanUs: Uint64;
   readonly slowestUs: Uint64;
+  readonly versions: readonly VersionFigures[];
 }
 
 export function writeMapArrow(writer: WireWriter, message: MapArrow): void {
@@ -879,6 +898,7 @@ export function writeMapArrow(writer: WireWriter, message: MapArrow): void {
   writer.uint64(7, message.errorsPerMinute);
   writer.uint64(8, message.meanUs);
   writer.uint64(9, message.slowestUs);
+  for (const item of message.versions) { writeVersionFigures(writer.beginMessage(10), item); writer.endMessage(); }
 }
 
 export interface ConfigEntry {
@@ -1117,6 +1137,22 @@ export interface FailOpen {
 
 export function writeFailOpen(writer: WireWriter, message: FailOpen): void {
   writer.uint(1, numberOfFailOpenMode(message.mode));
+}
+
+export interface VersionFigures {
+  readonly version: string;
+  readonly callsPerMinute: Uint64;
+  readonly errorsPerMinute: Uint64;
+  readonly meanUs: Uint64;
+  readonly slowestUs: Uint64;
+}
+
+export function writeVersionFigures(writer: WireWriter, message: VersionFigures): void {
+  writer.string(1, message.version);
+  writer.uint64(2, message.callsPerMinute);
+  writer.uint64(3, message.errorsPerMinute);
+  writer.uint64(4, message.meanUs);
+  writer.uint64(5, message.slowestUs);
 }
 
 export interface LockOwner {

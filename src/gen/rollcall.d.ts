@@ -18303,6 +18303,89 @@ export namespace rollcall {
         }
 
         /**
+         * Properties of a RecentCaller.
+         * @deprecated Use rollcall.v1.RecentCaller.$Properties instead.
+         */
+        interface IRecentCaller extends rollcall.v1.RecentCaller.$Properties {
+        }
+
+        /** Represents a RecentCaller. */
+        class RecentCaller {
+
+            /**
+             * Constructs a new RecentCaller.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.RecentCaller.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** RecentCaller via. */
+            via: string;
+
+            /** RecentCaller identity. */
+            identity: string;
+
+            /** RecentCaller address. */
+            address: string;
+
+            /** RecentCaller ageMs. */
+            ageMs: number;
+
+            /**
+             * Creates a new RecentCaller instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns RecentCaller instance
+             */
+            static create(properties: rollcall.v1.RecentCaller.$Shape): rollcall.v1.RecentCaller & rollcall.v1.RecentCaller.$Shape;
+            static create(properties?: rollcall.v1.RecentCaller.$Properties): rollcall.v1.RecentCaller;
+
+            /**
+             * Encodes the specified RecentCaller message. Does not implicitly {@link rollcall.v1.RecentCaller.verify|verify} messages.
+             * @param message RecentCaller message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.RecentCaller.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a RecentCaller message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.RecentCaller & rollcall.v1.RecentCaller.$Shape} RecentCaller
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.RecentCaller & rollcall.v1.RecentCaller.$Shape;
+        }
+
+        namespace RecentCaller {
+
+            /** Properties of a RecentCaller. */
+            interface $Properties {
+
+                /** RecentCaller via */
+                via?: (string|null);
+
+                /** RecentCaller identity */
+                identity?: (string|null);
+
+                /** RecentCaller address */
+                address?: (string|null);
+
+                /** RecentCaller ageMs */
+                ageMs?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a RecentCaller. */
+            type $Shape = rollcall.v1.RecentCaller.$Properties;
+        }
+
+        /**
          * Properties of a ListWatchersResponse.
          * @deprecated Use rollcall.v1.ListWatchersResponse.$Properties instead.
          */
@@ -18329,6 +18412,12 @@ export namespace rollcall {
 
             /** ListWatchersResponse silentMembers. */
             silentMembers: string[];
+
+            /** ListWatchersResponse recentCallers. */
+            recentCallers: rollcall.v1.RecentCaller.$Properties[];
+
+            /** ListWatchersResponse recentCallersComplete. */
+            recentCallersComplete: boolean;
 
             /**
              * Creates a new ListWatchersResponse instance using the specified properties.
@@ -18370,6 +18459,12 @@ export namespace rollcall {
 
                 /** ListWatchersResponse silentMembers */
                 silentMembers?: (string[]|null);
+
+                /** ListWatchersResponse recentCallers */
+                recentCallers?: (rollcall.v1.RecentCaller.$Properties[]|null);
+
+                /** ListWatchersResponse recentCallersComplete */
+                recentCallersComplete?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -18558,6 +18653,9 @@ export namespace rollcall {
             /** CallDigest slowestUs. */
             slowestUs: number;
 
+            /** CallDigest version. */
+            version: string;
+
             /**
              * Creates a new CallDigest instance using the specified properties.
              * @param [properties] Properties to set
@@ -18607,6 +18705,9 @@ export namespace rollcall {
 
                 /** CallDigest slowestUs */
                 slowestUs?: (number|null);
+
+                /** CallDigest version */
+                version?: (string|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -18881,6 +18982,9 @@ export namespace rollcall {
             /** MapArrow slowestUs. */
             slowestUs: number;
 
+            /** MapArrow versions. */
+            versions: rollcall.v1.VersionFigures.$Properties[];
+
             /**
              * Creates a new MapArrow instance using the specified properties.
              * @param [properties] Properties to set
@@ -18940,12 +19044,104 @@ export namespace rollcall {
                 /** MapArrow slowestUs */
                 slowestUs?: (number|null);
 
+                /** MapArrow versions */
+                versions?: (rollcall.v1.VersionFigures.$Properties[]|null);
+
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
             /** Shape of a MapArrow. */
             type $Shape = rollcall.v1.MapArrow.$Properties;
+        }
+
+        /**
+         * Properties of a VersionFigures.
+         * @deprecated Use rollcall.v1.VersionFigures.$Properties instead.
+         */
+        interface IVersionFigures extends rollcall.v1.VersionFigures.$Properties {
+        }
+
+        /** Represents a VersionFigures. */
+        class VersionFigures {
+
+            /**
+             * Constructs a new VersionFigures.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.VersionFigures.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** VersionFigures version. */
+            version: string;
+
+            /** VersionFigures callsPerMinute. */
+            callsPerMinute: number;
+
+            /** VersionFigures errorsPerMinute. */
+            errorsPerMinute: number;
+
+            /** VersionFigures meanUs. */
+            meanUs: number;
+
+            /** VersionFigures slowestUs. */
+            slowestUs: number;
+
+            /**
+             * Creates a new VersionFigures instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns VersionFigures instance
+             */
+            static create(properties: rollcall.v1.VersionFigures.$Shape): rollcall.v1.VersionFigures & rollcall.v1.VersionFigures.$Shape;
+            static create(properties?: rollcall.v1.VersionFigures.$Properties): rollcall.v1.VersionFigures;
+
+            /**
+             * Encodes the specified VersionFigures message. Does not implicitly {@link rollcall.v1.VersionFigures.verify|verify} messages.
+             * @param message VersionFigures message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.VersionFigures.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a VersionFigures message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.VersionFigures & rollcall.v1.VersionFigures.$Shape} VersionFigures
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.VersionFigures & rollcall.v1.VersionFigures.$Shape;
+        }
+
+        namespace VersionFigures {
+
+            /** Properties of a VersionFigures. */
+            interface $Properties {
+
+                /** VersionFigures version */
+                version?: (string|null);
+
+                /** VersionFigures callsPerMinute */
+                callsPerMinute?: (number|null);
+
+                /** VersionFigures errorsPerMinute */
+                errorsPerMinute?: (number|null);
+
+                /** VersionFigures meanUs */
+                meanUs?: (number|null);
+
+                /** VersionFigures slowestUs */
+                slowestUs?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a VersionFigures. */
+            type $Shape = rollcall.v1.VersionFigures.$Properties;
         }
 
         /**

@@ -26159,11 +26159,134 @@ export const rollcall = $root.rollcall = (() => {
             return Watcher;
         });
 
+        $late(v1, 'RecentCaller', function() {
+
+            const RecentCaller = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            RecentCaller.prototype.via = "";
+            RecentCaller.prototype.identity = "";
+            RecentCaller.prototype.address = "";
+            RecentCaller.prototype.ageMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+
+            RecentCaller.create = function(properties) {
+                return new RecentCaller(properties);
+            };
+
+            RecentCaller.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.via != null && $Object.hasOwnProperty.call(message, "via") && message.via !== "")
+                    writer.uint32(10).string(message.via);
+                if (message.identity != null && $Object.hasOwnProperty.call(message, "identity") && message.identity !== "")
+                    writer.uint32(18).string(message.identity);
+                if (message.address != null && $Object.hasOwnProperty.call(message, "address") && message.address !== "")
+                    writer.uint32(26).string(message.address);
+                if (message.ageMs != null && $Object.hasOwnProperty.call(message, "ageMs") && (typeof message.ageMs === "object" ? message.ageMs.low || message.ageMs.high : message.ageMs !== 0))
+                    writer.uint32(32).uint64(message.ageMs);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            RecentCaller.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.RecentCaller();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.via = value;
+                            else
+                                delete message.via;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.identity = value;
+                            else
+                                delete message.identity;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.address = value;
+                            else
+                                delete message.address;
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.ageMs = value;
+                            else
+                                delete message.ageMs;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return RecentCaller;
+        });
+
         $late(v1, 'ListWatchersResponse', function() {
 
             const ListWatchersResponse = function (properties) {
                 this.watchers = [];
                 this.silentMembers = [];
+                this.recentCallers = [];
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
@@ -26173,6 +26296,8 @@ export const rollcall = $root.rollcall = (() => {
             ListWatchersResponse.prototype.header = null;
             ListWatchersResponse.prototype.watchers = $util.emptyArray;
             ListWatchersResponse.prototype.silentMembers = $util.emptyArray;
+            ListWatchersResponse.prototype.recentCallers = $util.emptyArray;
+            ListWatchersResponse.prototype.recentCallersComplete = false;
 
             ListWatchersResponse.create = function(properties) {
                 return new ListWatchersResponse(properties);
@@ -26193,6 +26318,11 @@ export const rollcall = $root.rollcall = (() => {
                 if (message.silentMembers != null && message.silentMembers.length)
                     for (let i = 0; i < message.silentMembers.length; ++i)
                         writer.uint32(26).string(message.silentMembers[i]);
+                if (message.recentCallers != null && message.recentCallers.length)
+                    for (let i = 0; i < message.recentCallers.length; ++i)
+                        $root.rollcall.v1.RecentCaller.encode(message.recentCallers[i], writer.uint32(34).fork(), _depth + 1).ldelim();
+                if (message.recentCallersComplete != null && $Object.hasOwnProperty.call(message, "recentCallersComplete") && message.recentCallersComplete !== false)
+                    writer.uint32(40).bool(message.recentCallersComplete);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -26246,6 +26376,23 @@ export const rollcall = $root.rollcall = (() => {
                             if (!(message.silentMembers && message.silentMembers.length))
                                 message.silentMembers = [];
                             message.silentMembers.push(reader.stringVerify());
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.recentCallers && message.recentCallers.length))
+                                message.recentCallers = [];
+                            message.recentCallers.push($root.rollcall.v1.RecentCaller.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.recentCallersComplete = value;
+                            else
+                                delete message.recentCallersComplete;
                             continue;
                         }
                     }
@@ -26476,6 +26623,7 @@ export const rollcall = $root.rollcall = (() => {
             CallDigest.prototype.errors = 0;
             CallDigest.prototype.totalUs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             CallDigest.prototype.slowestUs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            CallDigest.prototype.version = "";
 
             CallDigest.create = function(properties) {
                 return new CallDigest(properties);
@@ -26500,6 +26648,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(40).uint64(message.totalUs);
                 if (message.slowestUs != null && $Object.hasOwnProperty.call(message, "slowestUs") && (typeof message.slowestUs === "object" ? message.slowestUs.low || message.slowestUs.high : message.slowestUs !== 0))
                     writer.uint32(48).uint64(message.slowestUs);
+                if (message.version != null && $Object.hasOwnProperty.call(message, "version") && message.version !== "")
+                    writer.uint32(58).string(message.version);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -26585,6 +26735,15 @@ export const rollcall = $root.rollcall = (() => {
                                 message.slowestUs = value;
                             else
                                 delete message.slowestUs;
+                            continue;
+                        }
+                    case 7: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.version = value;
+                            else
+                                delete message.version;
                             continue;
                         }
                     }
@@ -26917,6 +27076,7 @@ export const rollcall = $root.rollcall = (() => {
         $late(v1, 'MapArrow', function() {
 
             const MapArrow = function (properties) {
+                this.versions = [];
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
@@ -26932,6 +27092,7 @@ export const rollcall = $root.rollcall = (() => {
             MapArrow.prototype.errorsPerMinute = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             MapArrow.prototype.meanUs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             MapArrow.prototype.slowestUs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            MapArrow.prototype.versions = $util.emptyArray;
 
             MapArrow.create = function(properties) {
                 return new MapArrow(properties);
@@ -26962,6 +27123,9 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(64).uint64(message.meanUs);
                 if (message.slowestUs != null && $Object.hasOwnProperty.call(message, "slowestUs") && (typeof message.slowestUs === "object" ? message.slowestUs.low || message.slowestUs.high : message.slowestUs !== 0))
                     writer.uint32(72).uint64(message.slowestUs);
+                if (message.versions != null && message.versions.length)
+                    for (let i = 0; i < message.versions.length; ++i)
+                        $root.rollcall.v1.VersionFigures.encode(message.versions[i], writer.uint32(82).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -27076,6 +27240,14 @@ export const rollcall = $root.rollcall = (() => {
                                 delete message.slowestUs;
                             continue;
                         }
+                    case 10: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.versions && message.versions.length))
+                                message.versions = [];
+                            message.versions.push($root.rollcall.v1.VersionFigures.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -27094,6 +27266,140 @@ export const rollcall = $root.rollcall = (() => {
             };
 
             return MapArrow;
+        });
+
+        $late(v1, 'VersionFigures', function() {
+
+            const VersionFigures = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            VersionFigures.prototype.version = "";
+            VersionFigures.prototype.callsPerMinute = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            VersionFigures.prototype.errorsPerMinute = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            VersionFigures.prototype.meanUs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            VersionFigures.prototype.slowestUs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+
+            VersionFigures.create = function(properties) {
+                return new VersionFigures(properties);
+            };
+
+            VersionFigures.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.version != null && $Object.hasOwnProperty.call(message, "version") && message.version !== "")
+                    writer.uint32(10).string(message.version);
+                if (message.callsPerMinute != null && $Object.hasOwnProperty.call(message, "callsPerMinute") && (typeof message.callsPerMinute === "object" ? message.callsPerMinute.low || message.callsPerMinute.high : message.callsPerMinute !== 0))
+                    writer.uint32(16).uint64(message.callsPerMinute);
+                if (message.errorsPerMinute != null && $Object.hasOwnProperty.call(message, "errorsPerMinute") && (typeof message.errorsPerMinute === "object" ? message.errorsPerMinute.low || message.errorsPerMinute.high : message.errorsPerMinute !== 0))
+                    writer.uint32(24).uint64(message.errorsPerMinute);
+                if (message.meanUs != null && $Object.hasOwnProperty.call(message, "meanUs") && (typeof message.meanUs === "object" ? message.meanUs.low || message.meanUs.high : message.meanUs !== 0))
+                    writer.uint32(32).uint64(message.meanUs);
+                if (message.slowestUs != null && $Object.hasOwnProperty.call(message, "slowestUs") && (typeof message.slowestUs === "object" ? message.slowestUs.low || message.slowestUs.high : message.slowestUs !== 0))
+                    writer.uint32(40).uint64(message.slowestUs);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            VersionFigures.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.VersionFigures();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.version = value;
+                            else
+                                delete message.version;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.callsPerMinute = value;
+                            else
+                                delete message.callsPerMinute;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.errorsPerMinute = value;
+                            else
+                                delete message.errorsPerMinute;
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.meanUs = value;
+                            else
+                                delete message.meanUs;
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.slowestUs = value;
+                            else
+                                delete message.slowestUs;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return VersionFigures;
         });
 
         $late(v1, 'GetMapResponse', function() {

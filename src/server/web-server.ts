@@ -94,6 +94,7 @@ export function webServer(options: WebServerOptions): HttpServer {
         quotas,
         replica,
         traffic,
+        noteLookup: traffic.noteLookup,
         view,
         version,
         writes,

@@ -1,6 +1,13 @@
 import * as z from 'zod';
 import { count, document, flag, list, part, text } from './json-parts.ts';
 
+const callFigures = {
+  callsPerMinute: count('each attempt counts'),
+  errorsPerMinute: count('failed attempts'),
+  meanUs: count('their mean duration, in microseconds'),
+  slowestUs: count('the longest one'),
+};
+
 // The output of `rollcall trace` and `map` with `--output json`.
 
 export const callDocuments = {
@@ -9,12 +16,12 @@ export const callDocuments = {
     service: text('as requested'),
     steps: list(
       part('trace-step', {
-        step: text('`registry`, `left-out`, `instance`, `name`, `connection`, `tls` or `answer`'),
+        step: text('`registry`, `left-out`, `instance`, `name`, `connection`, `tls`, `answer`, `redirect` or `body`'),
         ms: count('how long it took'),
         ok: flag('false: the call has failed here'),
         text: text('what happened, for people'),
       }),
-      'in their order',
+      'in their order; each call begins with `instance`',
     ),
   }),
   'rollcall.map.v1': document('rollcall.map.v1', {
@@ -25,10 +32,11 @@ export const callDocuments = {
         target: text('the service that is called, as `namespace/service`'),
         programs: count('caller processes that watch the service'),
         reporting: count('how many of them report call counts; 0: no call statistics'),
-        callsPerMinute: count('each attempt counts'),
-        errorsPerMinute: count('failed attempts'),
-        meanUs: count('their mean duration, in microseconds'),
-        slowestUs: count('the longest one'),
+        ...callFigures,
+        versions: list(
+          part('version-figures', { version: text('of the instances that were called'), ...callFigures }),
+          'at most 16, those with the most errors and calls first; calls without a version count only in the totals',
+        ),
       }),
       'by caller, then by service; only those between services that you may read',
     ),

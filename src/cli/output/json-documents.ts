@@ -18,6 +18,7 @@ import {
   key,
   cause,
   event,
+  recentCaller,
   responseFields,
   drain,
   instanceReport,
@@ -285,6 +286,8 @@ export const jsonDocuments = {
         protocol: text('`grpc`, `http`, ...'),
         name: text('name of the endpoint'),
         weight: count('weight of the instance'),
+        priority: count('0: it gets calls; higher: it is a standby'),
+        share: count('millionths of the calls within its priority; 0 from an older member'),
         zone: text('empty if not given'),
         version: text('empty if not given'),
       }),
@@ -312,6 +315,11 @@ export const jsonDocuments = {
     selector,
     instances: count('how many instances it covers now'),
     acknowledged: z.boolean().nullable().describe('every watcher has acknowledged it; null: without `--wait`'),
+    watchers: count('watchers')
+      .nullable()
+      .describe('their number, up to 1,000 per member; null: unknown, or without `--wait`'),
+    recentCallers: list(recentCaller, 'with `--wait`: callers of the last 15 minutes that cannot acknowledge'),
+    recentCallersComplete: flag('false: there may be more'),
     behind: list(watcher, 'watchers that have not acknowledged it in time'),
     silentMembers: list(z.string(), 'members that did not answer: their watchers are unknown'),
     ...written,

@@ -75,6 +75,13 @@ export const watcher = part('watcher', {
   obeysRoutes: flag('the watcher reports that it applies routes'),
 });
 
+export const recentCaller = part('recent-caller', {
+  via: text('`consul`, `dns` or `resolve`'),
+  identity: text('who it is'),
+  address: text('without a port; for DNS, that of the resolver'),
+  ageMs: count('time since its last query'),
+});
+
 export const fallbackReport = part('fallback-report', {
   namespace: text('namespace of the service'),
   service: text('name of the service'),

@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import {
+  recentCaller,
   responseFields,
   count,
   document,
@@ -95,6 +96,8 @@ export const policyDocuments = {
     policy: policy.nullable().describe('its route; null: it has none'),
     versions: list(version, 'those that the route names, and those with an instance'),
     disobeying: list(watcher, 'watchers that do not report that they apply routes; empty without a route'),
+    recentCallers: list(recentCaller, "callers of DNS and Consul's API in the last 15 minutes; empty without a route"),
+    recentCallersComplete: flag('false: there may be more'),
     ...responseFields,
   }),
   'rollcall.policy-set.v1': document('rollcall.policy-set.v1', {

@@ -1,9 +1,12 @@
 import { type Command, Option } from 'commander';
+import { apiLimits } from '../../base/limits/api-limits.ts';
+import { inspectingCaller } from '../../base/recent-caller.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
-import type { DrainSelector } from '../../client/types.ts';
-import { type LaggingWatchers, watchersBehind, watcherText } from './acknowledgement.ts';
+import type { DrainSelector, WatchersListed } from '../../client/types.ts';
+import { type AwaitedRevision, type LaggingWatchers, watchersBehind, watcherText } from './acknowledgement.ts';
 import { printCallers } from './map-command.ts';
+import { printRecentCallers } from './recent-callers.ts';
 import { coveredText, selectorOption } from '../../format/callable-text.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { originsOf } from '../sync/copy-notes.ts';
@@ -37,7 +40,7 @@ export function addDrainCommand(program: Command, io: CliIo): void {
     .description(
       'Takes instances out of rotation: they stay registered and running, but get no calls. The drain also covers ' +
         'instances that register later. With --wait, returns when every watcher has acknowledged it, or names those ' +
-        'that have not and exits with 7; the drain stays.',
+        'that have not and exits with 7; the drain stays. It also names recent callers that cannot acknowledge.',
     )
     .optionsGroup('What (exactly one):')
     .option('--id <id>', 'this instance', single)
@@ -101,13 +104,38 @@ async function begin(client: RollcallClient, context: CliContext, request: Drain
       ? undefined
       : await watchersBehind(client, { namespace, service, revision, timeoutMs, signal }, knowAll);
   const acknowledged = timeoutMs === undefined ? null : behind !== undefined && knowAll(behind);
+  const all = behind === undefined ? undefined : await allCallers(client, { namespace, service, signal });
   if (output.format === 'json') {
     const { silentMembers = [], watchers = [] } = behind ?? {};
     const facts = { namespace, service, selector, instances, acknowledged, behind: watchers, silentMembers };
-    await output.json('rollcall.drain.v1', { ...facts, ...writtenBy(header) });
+    const { recentCallers = [], recentCallersComplete = false } = all ?? {};
+    const callers = { watchers: all?.watchers.length ?? null, recentCallers, recentCallersComplete };
+    await output.json('rollcall.drain.v1', { ...facts, ...callers, ...writtenBy(header) });
   }
+  if (acknowledged === true) output.message(acknowledgedText(service, all?.watchers.length));
+  if (all !== undefined)
+    printRecentCallers(output, all, 'cannot acknowledge, and may still call the drained instances');
   if (acknowledged === false) throw notAcknowledged(service, timeoutMs ?? 0, behind, signal.aborted);
-  if (acknowledged === true) output.message('every watcher has acknowledged it');
+}
+
+/** Undefined after a failure, which must not hide the result of the wait. */
+async function allCallers(
+  client: RollcallClient,
+  { namespace, service, signal }: Pick<AwaitedRevision, 'namespace' | 'service' | 'signal'>,
+): Promise<WatchersListed | undefined> {
+  try {
+    return await client.listWatchers(service, { namespace, signal });
+  } catch (error) {
+    if (error instanceof ClientError) return undefined;
+    throw error;
+  }
+}
+
+function acknowledgedText(service: string, watchers: number | undefined): string {
+  if (watchers === undefined) return 'every watcher has acknowledged it; other callers could not be listed';
+  if (watchers === 0) return `${service} has no watchers, so no caller has acknowledged it`;
+  const atLeast = watchers >= apiLimits.watchersPerMemberMax ? 'at least ' : '';
+  return `every watcher has acknowledged it (${atLeast}${counted(watchers, 'watcher')})`;
 }
 
 function knowAll({ silentMembers, watchers }: LaggingWatchers): boolean {
@@ -132,7 +160,8 @@ async function tellRest(
     output.message(`${covered}; other registries still offer the originals, such as ${origins[0]}`);
   }
   try {
-    const { callable, registered } = await client.resolve(service, { namespace, limit: 1, minRevision: revision });
+    const query = { namespace, caller: inspectingCaller, limit: 1, minRevision: revision };
+    const { callable, registered } = await client.resolve(service, query);
     output.message(`${callable} of ${registered} instances of ${service} can still be called`);
   } catch (error) {
     // The caller may have permission to drain but not to read.

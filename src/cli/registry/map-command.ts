@@ -12,10 +12,13 @@ Examples:
   rollcall map payments
   rollcall map --output json`;
 
-const columns: readonly Column<MapArrow>[] = [
+/** An edge, or its calls to one version. */
+type Row = MapArrow & { readonly version?: string };
+
+const columns: readonly Column<Row>[] = [
   { title: 'CALLER', cell: callerText },
-  { title: 'SERVICE', cell: ({ target }) => shortName(target) },
-  { title: 'PROGRAMS', cell: ({ programs }) => `${programs}` },
+  { title: 'SERVICE', cell: ({ target, version }) => `${shortName(target)}${version ? `@${version}` : ''}` },
+  { title: 'PROGRAMS', cell: ({ programs, version }) => (version ? '' : `${programs}`) },
   { title: 'CALLS', cell: (arrow) => formatCallStats(arrow).rate },
   { title: 'ERRORS', cell: (arrow) => formatCallStats(arrow).errors },
   { title: 'MEAN', cell: (arrow) => formatCallStats(arrow).mean },
@@ -28,7 +31,8 @@ export function addMapCommand(program: Command, io: CliIo): void {
     .summary('show who calls whom')
     .description(
       'Shows which programs watch which services, in all namespaces. The client library and the gateway add the ' +
-        'rate, errors and latency of their calls. With a service, shows only its callers and what it calls.',
+        'rate, errors and latency of their calls, also for each version if they call several. With a service, ' +
+        'shows only its callers and what it calls.',
     )
     .addHelpText('after', examples)
     .action(async (service: string | undefined, _flags: object, command: Command) => {
@@ -37,11 +41,17 @@ export function addMapCommand(program: Command, io: CliIo): void {
       const map = await withRetryNotices(context, (client) => client.map({ namespace, service }));
       const { arrows, silentMembers, truncated } = map;
       if (output.format === 'json') return output.json('rollcall.map.v1', { arrows, truncated, silentMembers });
-      if (arrows.length > 0) await output.columns(columns, arrows, false);
+      if (arrows.length > 0) await output.columns(columns, arrows.flatMap(rowsOf), false);
       else output.message(`no program watches ${service ?? 'a service'}; the map lacks callers that only poll`);
       if (truncated) output.message('some edges are omitted; `rollcall map SERVICE` shows all for one service');
       for (const member of silentMembers) output.message(`member ${member} does not answer: its clients are missing`);
     });
+}
+
+/** A version with all calls of its edge gets no row, which would only repeat the totals. */
+function rowsOf(arrow: MapArrow): Row[] {
+  const versions = arrow.versions.filter(({ callsPerMinute }) => callsPerMinute < arrow.callsPerMinute);
+  return [arrow, ...versions.map((figures) => ({ ...arrow, ...figures }))];
 }
 
 /** Maximum number of callers listed by name before a drain. */

@@ -13,6 +13,7 @@ import { counted } from '../output/render.ts';
 import { changedByText, reviewText, shareText, shareWords, versionCalls } from '../../format/route-text.ts';
 import { watcherText } from './acknowledgement.ts';
 import { type PolicyKind, showPolicies, showPolicySet } from './policy-list.ts';
+import { printRecentCallers } from './recent-callers.ts';
 
 const examples = `
 Examples:
@@ -112,10 +113,15 @@ async function showRoute(client: RollcallClient, { namespace, output }: CliConte
   const { instances } = await client.discover({ namespace, service });
   const choosable = instances.flatMap((each) => each.endpoints.slice(0, 1).map((main) => choosableOf(each, main)));
   const versions = versionCalls(policy?.route?.shares ?? [], choosable);
-  const watchers = policy === null ? [] : (await client.listWatchers(service, { namespace })).watchers;
-  const disobeying = watchers.filter(({ obeysRoutes }) => !obeysRoutes);
+  const listed = policy === null ? undefined : await client.listWatchers(service, { namespace });
+  const disobeying = listed?.watchers.filter(({ obeysRoutes }) => !obeysRoutes) ?? [];
+  const recent = {
+    // The order and the shares of Resolve include the route.
+    recentCallers: listed?.recentCallers.filter(({ via }) => via !== 'resolve') ?? [],
+    recentCallersComplete: listed?.recentCallersComplete ?? true,
+  };
   if (output.format === 'json') {
-    return output.json('rollcall.route.v1', { namespace, service, policy, versions, disobeying, ...header });
+    return output.json('rollcall.route.v1', { namespace, service, policy, versions, disobeying, ...recent, ...header });
   }
   const nowMs = new SystemClock().wallMs();
   const rows = versions.map(({ callable, percent, registered, share, version }) => {
@@ -135,6 +141,7 @@ async function showRoute(client: RollcallClient, { namespace, output }: CliConte
       output.message(`${version} has no callable instance: the others get its calls`);
     if (share > 0 && percent === 0) output.message(`${version} gets calls anyway: no other version can be called`);
   }
+  printRecentCallers(output, recent, 'cannot follow the percentages, except by SRV weights');
   if (disobeying.length === 0) return;
   output.message(`${counted(disobeying.length, 'watcher')} may ignore the route, as older clients do:`);
   for (const watcher of disobeying.slice(0, namedMax)) output.message(`  ${watcherText(watcher)}`);

@@ -8,7 +8,10 @@ export async function readMap(send: SendOrder, options: MapOptions): Promise<Map
   checkArguments.map('', options);
   const { namespace = defaultNamespace, service = '', signal } = options;
   const answer = await send('getMap', { namespace, service }, { write: false, signal });
-  const arrows = answer.arrows.map((each) => fieldsOf(rollcall.v1.MapArrow, each));
+  const arrows = answer.arrows.map((each) => ({
+    ...fieldsOf(rollcall.v1.MapArrow, each),
+    versions: (each.versions ?? []).map((figures) => fieldsOf(rollcall.v1.VersionFigures, figures)),
+  }));
   return {
     header: fromHeader(answer.header),
     arrows,

@@ -24,6 +24,12 @@ export interface MapArrow {
   readonly errorsPerMinute: number;
   readonly meanUs: number;
   readonly slowestUs: number;
+  /** At most 16, those with the most errors and calls first. Calls without a version count only in the totals. */
+  readonly versions: readonly VersionFigures[];
+}
+
+export interface VersionFigures extends Pick<MapArrow, 'callsPerMinute' | 'errorsPerMinute' | 'meanUs' | 'slowestUs'> {
+  readonly version: string;
 }
 
 export interface MapRead {

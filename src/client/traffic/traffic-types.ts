@@ -38,12 +38,19 @@ export interface ResolvedEndpoint {
   readonly cluster?: string;
 }
 
+export interface RoutedEndpoint extends ResolvedEndpoint {
+  /** 0: it gets calls. Higher: it is a standby. */
+  readonly priority: number;
+  /** Millionths of the calls within its priority, with routes, zones and weights applied. Older members send 0. */
+  readonly share: number;
+}
+
 export interface Resolved {
   /** Set with `cluster`: `stale` if it is unreachable, and its gateway if instances are not called directly. */
   readonly place?: { readonly cluster: string; readonly stale: boolean; readonly gateway: string };
   readonly header: Header;
   /** One per instance, the best first. */
-  readonly endpoints: readonly ResolvedEndpoint[];
+  readonly endpoints: readonly RoutedEndpoint[];
   /** Includes instances with failing checks, because no others are callable, or too few for the route. */
   readonly degraded: boolean;
   /** False if the service is unknown: it has no instances, and the history has none either. */
@@ -137,12 +144,27 @@ export interface Watcher {
   readonly obeysRoutes: boolean;
 }
 
+/** A caller that has read a service's instances without a watch, and so cannot acknowledge changes. */
+export interface RecentCaller {
+  /** `consul`, `dns` or `resolve`. */
+  readonly via: string;
+  readonly identity: string;
+  /** Without a port. For DNS, that of the resolver. */
+  readonly address: string;
+  /** The time since its last query. */
+  readonly ageMs: number;
+}
+
 export interface WatchersListed {
   readonly header: Header;
   /** At most 1,000 of each member. */
   readonly watchers: readonly Watcher[];
   /** Members that did not answer: their watchers are unknown. */
   readonly silentMembers: readonly string[];
+  /** Only without `behindRevision`: at most 100 callers of the last 15 minutes, the most recent first. */
+  readonly recentCallers: readonly RecentCaller[];
+  /** False if that list is full, or a member is too old or did not respond. */
+  readonly recentCallersComplete: boolean;
 }
 
 export interface ReportHealthOptions extends InstanceKey, CallOptions {

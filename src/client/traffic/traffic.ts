@@ -118,9 +118,11 @@ export async function listWatchers(
   checkArguments.listWatchers('', options);
   const { behindRevision = 0, namespace = defaultNamespace, signal } = options;
   const request = withWholeNumbers({ namespace, service, behindRevision });
-  const { header, silentMembers, watchers } = await send('listWatchers', request, { write: false, signal });
+  const response = await send('listWatchers', request, { write: false, signal });
+  const { header, recentCallersComplete, silentMembers, watchers } = response;
+  const recentCallers = response.recentCallers.map((each) => fieldsOf(v1.RecentCaller, each));
   const listed = watchers.map((each) => fieldsOf(v1.Watcher, each));
-  return { header: fromHeader(header), watchers: listed, silentMembers };
+  return { header: fromHeader(header), watchers: listed, silentMembers, recentCallers, recentCallersComplete };
 }
 
 export async function reportHealth(send: SendOrder, options: types.ReportHealthOptions): Promise<types.HealthReported> {

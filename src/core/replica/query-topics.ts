@@ -4,7 +4,17 @@ import type { MemberId } from '../raft/types.ts';
  * The topics of queries between higher-level components on different members. The list index is the wire value, so only
  * append.
  */
-export const peerQueryTopics = ['checks', 'health', 'watchers', 'explain', 'disk', 'route-watchers', 'map'] as const;
+export const peerQueryTopics = [
+  'checks',
+  'health',
+  'watchers',
+  'explain',
+  'disk',
+  'route-watchers',
+  'map',
+  'version-map',
+  'recent-callers',
+] as const;
 
 export type PeerQueryTopic = (typeof peerQueryTopics)[number];
 

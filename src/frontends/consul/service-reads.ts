@@ -6,6 +6,7 @@ import type { ClusterView } from '../../registry/api/traffic/cluster-view.ts';
 import { checkService } from '../../base/limits/field-checks.ts';
 import type { ServiceCounts } from '../../registry/api/registry/service-counts.ts';
 import type { SetQuery } from '../../registry/api/traffic/service-sets.ts';
+import type { NoteLookup } from '../../registry/api/traffic/recent-callers.ts';
 import type { ServiceView } from '../../registry/api/traffic/service-view.ts';
 import type { Caller } from '../../registry/api/types.ts';
 import type { Access } from '../../registry/auth/access.ts';
@@ -38,6 +39,8 @@ export interface ServiceReadsOptions {
   readonly counts: Pick<ServiceCounts, 'follow'>;
   readonly datacenter: string;
   readonly members: Members;
+  /** Default: callers are not recorded. */
+  readonly noteLookup?: NoteLookup;
   readonly registered: RegisteredInstances;
   readonly replica: Replica;
   readonly view: ServiceView;
@@ -153,7 +156,10 @@ export class ServiceReads {
       return { index, body: LazyJson.array(select(set, list), render) };
     }
     const index = await this.#waiting.until(asked, {
-      authorize: () => this.#options.access.check('Resolve', caller, () => [serviceTarget(question)]),
+      authorize: () => {
+        this.#options.access.check('Resolve', caller, () => [serviceTarget(question)]);
+        if (!parameters.path.startsWith('health/checks/')) this.#options.noteLookup?.('consul', question, caller);
+      },
       revision: () => view.read(question).revision,
       changed: (_, signal) => untilCalled<void>((listener) => view.follow(question, listener), signal),
     });

@@ -114,7 +114,9 @@ describe('rollcall watch -- CMD', () => {
     const each = watch('acked', '--obeys-routes', ...taking('acked', `const told = JSON.parse(${last}); ${more}`));
     await until(() => told('acked').length === 1, 'the first run', 50_000);
     const second = await register('acked', 'b');
-    expect((await client.listWatchers('acked')).watchers).toMatchObject([{ acknowledgedRevision: 0, obeysRoutes: true }]);
+    expect((await client.listWatchers('acked')).watchers).toMatchObject([
+      { acknowledgedRevision: 0, obeysRoutes: true },
+    ]);
     finish(1, 0);
     await expect.poll(acknowledged, { timeout: 50_000 }).toBeGreaterThanOrEqual(first);
     finish(2, 1);

@@ -10,7 +10,7 @@ import { caller, TrafficDouble } from '../../kit/doubles/traffic-double.ts';
 const { v1 } = rollcall;
 
 function digest(service: string, figures: Partial<CallDigest> = {}): CallDigest {
-  return { target: `default/${service}`, calls: 0, errors: 0, totalUs: 0, slowestUs: 0, ...figures };
+  return { target: `default/${service}`, version: '', calls: 0, errors: 0, totalUs: 0, slowestUs: 0, ...figures };
 }
 
 function open(level = 8) {
@@ -41,6 +41,30 @@ describe('the service map', () => {
       { caller: '', identity: 'cert:op', target: 'default/cart', programs: 1, reporting: 1, callsPerMinute: 0 },
     ]);
     for (const name of ['shop', 'pay']) expect((await map(name)).arrows).toMatchObject([{ target: 'default/pay' }]);
+  });
+
+  it.each([8, 9])('has figures for each version from level 9, and counts a program once: level %i', async (level) => {
+    const { map, report } = open(level);
+    const canary = digest('pay', { version: 'v2', calls: 1, errors: 1, totalUs: 700 });
+    await report(1, 'shop', [digest('pay', { version: 'v1', calls: 7 }), canary]);
+    await report(2, 'shop', [digest('pay', { calls: 1 }), canary]);
+    const versions = [
+      { version: 'v2', callsPerMinute: 24, errorsPerMinute: 24, meanUs: 700 },
+      { version: 'v1', callsPerMinute: 84, errorsPerMinute: 0 },
+    ];
+    expect((await map()).arrows).toMatchObject([
+      { programs: 2, reporting: 2, callsPerMinute: 120, versions: level === 9 ? versions : [] },
+    ]);
+  });
+
+  it('lists 16 versions of an edge, and fits into one response', async () => {
+    const { map, report } = open(9);
+    const digests = Array.from({ length: 17 }, (_, i) => digest('pay', { version: `${i}`.padEnd(128, '.'), calls: 1 }));
+    for (let port = 0; port < 2_000; port++) await report(port, `c${port}`, digests);
+    const response = await map();
+    expect(response.arrows[0]).toMatchObject({ callsPerMinute: 17 * 12, versions: { length: 16 } });
+    expect(response.truncated).toBe(true);
+    expect(encode(writeGetMapResponse, response).length).toBeLessThanOrEqual(apiLimits.pageBytesMax);
   });
 
   it('forgets a program that stops reporting', async () => {
@@ -104,6 +128,7 @@ describe('the service map', () => {
 it.each<[rollcall.v1.ReportCallsRequest.$Properties, string]>([
   [{ intervalMs: 0 }, 'interval_ms'],
   [{ service: 'No Name' }, 'service'],
+  [{ digests: [{ service: 'a', version: 'v'.repeat(129) }] }, 'digests[0].version'],
   [{ digests: [{}] }, 'digests[0].service'],
   [{ digests: [{ service: 'a' }, { service: 'a', namespace: 'default' }] }, 'digests[1].service'],
   [{ digests: [{ service: 'a', calls: 1, errors: 2 }] }, 'digests[0].errors'],

@@ -11,6 +11,7 @@ import { ServiceView } from '../../../src/registry/api/traffic/service-view.ts';
 import { ReplicatedTrafficApi } from '../../../src/registry/api/traffic/traffic-api.ts';
 import type { ListWatchersResponse } from '../../../src/registry/api/traffic/traffic-types.ts';
 import { must } from '../../../src/base/assert.ts';
+import { recentCallerLimits } from '../../../src/base/recent-caller.ts';
 import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { writeListWatchersResponse } from '../../../src/gen/responses.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
@@ -140,6 +141,55 @@ describe('ListWatchers', () => {
   });
 });
 
+describe('recent callers', () => {
+  const { keptMs, perMemberMax, perServiceMax } = recentCallerLimits;
+  const note = (api: ReplicatedTrafficApi, service: string, origin: string): void =>
+    api.noteLookup('consul', { namespace: 'default', service }, { actor: 'anonymous', origin });
+
+  it('are merged from all members, once for each address', async () => {
+    const { cluster, memberOf } = await startCluster();
+    await cluster.outcome(cluster.register('a', 'i1'));
+    await cluster.run(5_000);
+    note(memberOf('a').api, 's', '10.0.0.1:1');
+    note(memberOf('b').api, 's', '10.0.0.1:2');
+    note(memberOf('b').api, 's', '10.0.0.2:1');
+    expect(await cluster.outcome(list(memberOf('c').api))).toMatchObject({
+      watchers: [],
+      recentCallers: [{ via: 'consul', address: '10.0.0.1' }, { address: '10.0.0.2' }],
+      recentCallersComplete: true,
+    });
+    await cluster.stop();
+  });
+
+  it('are incomplete below level 9, expire, and exclude unknown services', async () => {
+    const { api, replica } = new TrafficDouble({ level: 8 });
+    note(api, 's', 'early:1');
+    replica.driver.register('s', 'i1');
+    note(api, 's', 'host:1');
+    replica.clock.advance(keptMs - 1);
+    expect(await list(api)).toMatchObject({ recentCallers: [{ address: 'host' }], recentCallersComplete: false });
+    replica.clock.advance(1);
+    expect((await list(api)).recentCallers).toEqual([]);
+  });
+
+  it('are limited per service and per member', async () => {
+    const { api, replica } = new TrafficDouble({ level: 9 });
+    for (let i = 0; i < perMemberMax / perServiceMax; i++) {
+      replica.driver.register(`s${i}`, 'i1');
+      for (let host = 0; host <= perServiceMax; host++) note(api, `s${i}`, `h${host}:1`);
+    }
+    const { recentCallers, recentCallersComplete } = await list(api, { service: 's0' });
+    expect([recentCallers.length, recentCallers[0]?.address, recentCallersComplete]).toEqual([
+      perServiceMax,
+      'h1',
+      false,
+    ]);
+    replica.driver.register('s', 'i1');
+    note(api, 's', 'host:1');
+    expect((await list(api, { service: 's0' })).recentCallers).toHaveLength(perServiceMax - 1);
+  });
+});
+
 it('Explain collects lease ages from the leader and check results from the checking members', async () => {
   const { cluster, leader, memberOf } = await startCluster();
   const name = { namespace: 'default', service: 's', id: 'i1' };
@@ -173,6 +223,14 @@ it('keeps the most lagging watchers if the response would exceed 4 MiB', () => {
   const watchers = fittingPage(watchersOf(20_000));
   expect(watchers.length).toBeGreaterThan(8_000);
   expect(watchers.map(({ acknowledgedRevision }) => acknowledgedRevision)).toEqual(watchers.map((_, i) => i + 1));
-  const bytes = encode(writeListWatchersResponse, { header, watchers, silentMembers: [] });
+  const recent = { via: 'resolve', identity: long.identity, address: long.origin, ageMs: 1 };
+  const recentCallers = Array.from({ length: recentCallerLimits.perServiceMax }, () => recent);
+  const bytes = encode(writeListWatchersResponse, {
+    header,
+    watchers,
+    silentMembers: [],
+    recentCallers,
+    recentCallersComplete: false,
+  });
   expect(bytes.length).toBeLessThanOrEqual(apiLimits.pageBytesMax);
 });

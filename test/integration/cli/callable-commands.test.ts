@@ -68,6 +68,12 @@ describe('rollcall resolve', () => {
     expect(request).toMatchObject({ caller: 'me', filter: { tags: ['blue'], versionRange: '^1', zones: [] } });
   });
 
+  it('rejects --shares if the member sends none', async () => {
+    await member(() => v1.ResolveResponse.encode({ header, known: true, endpoints: found }));
+    const stderr = expect.stringContaining('member a is too old for --shares');
+    expect(await cli('resolve', 'web', '--shares')).toEqual({ exitCode: exitCodes.usage, stdout: '', stderr });
+  });
+
   it('says on standard error that all instances fail their checks', async () => {
     await member(() => v1.ResolveResponse.encode({ header, known: true, endpoints: found, degraded: true }));
     const { exitCode, stderr, stdout } = await cli('resolve', 'web');
@@ -174,7 +180,9 @@ describe('rollcall drain', () => {
       if (method === 'undrain') return v1.UndrainResponse.encode({ header, existed: behind > 0 });
       if (method === 'discover') return v1.DiscoverResponse.encode({ header });
       if (method === 'getMap') return v1.GetMapResponse.encode({ header });
-      return v1.ListWatchersResponse.encode({ header, watchers: asked++ < behind ? [watcher] : [] });
+      // The request after the last poll lists all watchers.
+      const watchers = asked++ === behind ? [] : [watcher];
+      return v1.ListWatchersResponse.encode({ header, watchers, recentCallersComplete: true });
     });
   }
 
@@ -198,9 +206,9 @@ describe('rollcall drain', () => {
     const a = await draining(2);
     const { exitCode, stderr } = await cli('drain', 'web', '--id', 'web-1', '--wait', '30s');
     expect(exitCode).toBe(exitCodes.ok);
-    expect(stderr).toMatch(/^3 of 4 .+\nevery watcher has acknowledged it\n$/);
+    expect(stderr).toMatch(/^3 of 4 .+\nevery watcher has acknowledged it \(1 watcher\)\n$/);
     const asked = a.seen.filter(({ method }) => method === 'listWatchers');
-    expect(asked.map(({ request }) => v1.ListWatchersRequest.decode(request).behindRevision)).toEqual([9, 9, 9]);
+    expect(asked.map(({ request }) => v1.ListWatchersRequest.decode(request).behindRevision)).toEqual([9, 9, 9, 0]);
   });
 
   it('with --wait lists watchers that do not acknowledge in time, and exits with 7', async () => {

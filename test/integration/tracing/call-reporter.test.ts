@@ -58,6 +58,29 @@ it.each([
   ]);
 });
 
+it('reports 16 versions of a service, and the calls to further ones without a version', async () => {
+  const { reporter, reports, reportsAfter } = open();
+  const meter = reporter.meterOf({ service: 'pay' });
+  for (let i = 0; i < 20; i++) meter.add(1, false, `v${i}`);
+  await reportsAfter(firstCallReportMs);
+  const counts = reports[0]?.digests?.map(({ calls, version }) => [version, calls]);
+  expect(counts?.slice(15)).toEqual([
+    ['v15', 1],
+    [undefined, 4],
+  ]);
+});
+
+it('repeats a report as totals if an older member rejects its versions', async () => {
+  const { reporter, reports, reportsAfter } = open(ClientError.invalidField('digests[1].service', 'appears twice'));
+  const meter = reporter.meterOf({ service: 'pay' });
+  meter.add(1, false, 'v1');
+  meter.add(2, true, 'v2');
+  expect(await reportsAfter(firstCallReportMs)).toBe(2);
+  expect(reports[1]?.digests).toEqual([
+    { namespace: 'default', service: 'pay', calls: 2, errors: 1, totalUs: 3_000, slowestUs: 2_000 },
+  ]);
+});
+
 it('sends no more digests than a member accepts', async () => {
   const { reporter, reports, reportsAfter } = open();
   for (let i = 0; i <= watchesMax; i++) reporter.meterOf({ service: `s${i}` });

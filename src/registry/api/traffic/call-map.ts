@@ -1,35 +1,39 @@
 import type { Clock } from '../../../base/clock.ts';
-import { peerMessage } from '../../../base/encoding/peer-message.ts';
-import { fields, flag, listOf, text, varint } from '../../../base/encoding/record-shape.ts';
+import { type PeerMessage, peerMessage } from '../../../base/encoding/peer-message.ts';
+import { fields, flag, listOf, type Shape, text, varint } from '../../../base/encoding/record-shape.ts';
+import { levelAllows } from '../../../base/feature-levels.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import { requestAll } from './request-all.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
 import type { LocalCallers } from './local-callers.ts';
-import type { GetMapResponse, MapEdge } from './map-types.ts';
+import type { CallFigures, GetMapResponse, MapEdge, VersionFigures } from './map-types.ts';
 
 type Arrows = Pick<GetMapResponse, 'arrows' | 'truncated'>;
 
-const arrow = fields<MapEdge>({
-  caller: text,
-  identity: text,
-  target: text,
-  programs: varint,
-  reporting: varint,
-  callsPerMinute: varint,
-  errorsPerMinute: varint,
-  meanUs: varint,
-  slowestUs: varint,
-});
+/** Versions per edge. Those with the fewest errors and calls count only in its totals. */
+const versionsMax = 16;
 
-/** The peer request for the edges from and to a service; '' requests all edges. */
+const figures = { callsPerMinute: varint, errorsPerMinute: varint, meanUs: varint, slowestUs: varint };
+const totals = { caller: text, identity: text, target: text, programs: varint, reporting: varint, ...figures };
+const question = peerMessage('question for the map', text);
+
+/** Peer requests for the edges from and to a service; '' requests all edges. Older members know no versions. */
 const messages = {
-  question: peerMessage('question for the map', text),
-  answer: peerMessage('map', fields<Arrows>({ arrows: listOf(arrow, apiLimits.mapArrowsMax), truncated: flag })),
-};
+  map: { question, answer: responseWith({ write: () => undefined, read: () => [] }) },
+  'version-map': {
+    question,
+    answer: responseWith(listOf(fields<VersionFigures>({ version: text, ...figures }), versionsMax)),
+  },
+} as const;
+
+function responseWith(versions: Shape<readonly VersionFigures[]>): PeerMessage<Arrows> {
+  const arrows = listOf(fields<MapEdge>({ ...totals, versions }), apiLimits.mapArrowsMax);
+  return peerMessage('map', fields<Arrows>({ arrows, truncated: flag }));
+}
 
 /** How long a member caches its own edges. */
 const keptMs = 1_000;
-/** Overhead per edge: numbers and length prefixes. */
+/** Overhead per edge and per version: numbers and length prefixes. */
 const arrowHeadBytesMax = 72;
 /** The rest of a page is for the header, and the list of unresponsive members. */
 const arrowsBytesMax = apiLimits.pageBytesMax - 16 * 1024;
@@ -41,21 +45,24 @@ export class CallMap {
 
   constructor(replica: Replica, callers: Pick<LocalCallers, 'arrows'>, clock: Clock) {
     this.#replica = replica;
-    replica.onQuestion('map', async (_from, bytes) => {
-      const name = messages.question.decode(bytes);
-      const atMs = clock.monotonicMs();
-      if (this.#own === undefined || atMs - this.#own.atMs >= keptMs) {
-        this.#own = { atMs, arrows: merged(callers.arrows()) };
-      }
-      const { arrows } = this.#own;
-      const asked = name === '' ? arrows : arrows.filter(({ caller, target }) => caller === name || target === name);
-      return messages.answer.encode(fitting(asked));
-    });
+    for (const topic of ['map', 'version-map'] as const) {
+      replica.onQuestion(topic, async (_from, bytes) => {
+        const name = question.decode(bytes);
+        const atMs = clock.monotonicMs();
+        if (this.#own === undefined || atMs - this.#own.atMs >= keptMs) {
+          this.#own = { atMs, arrows: merged(callers.arrows()) };
+        }
+        const { arrows } = this.#own;
+        const asked = name === '' ? arrows : arrows.filter(({ caller, target }) => caller === name || target === name);
+        return messages[topic].answer.encode(fitting(asked));
+      });
+    }
   }
 
   /** @param sees Whether the caller may read a service. */
   async read(name: string, sees: (target: string) => boolean): Promise<Omit<GetMapResponse, 'header'>> {
-    const answers = await requestAll(this.#replica, 'map', messages, name);
+    const topic = levelAllows(this.#replica.state.featureLevel, 'version-map') ? 'version-map' : 'map';
+    const answers = await requestAll(this.#replica, topic, messages[topic], name);
     const all = merged(answers.flatMap(({ answer }) => answer?.arrows ?? []));
     const { arrows, truncated } = fitting(
       all.filter(({ caller, target }) => sees(target) && (!caller || sees(caller))),
@@ -85,14 +92,30 @@ function merged(arrows: Iterable<MapEdge>): MapEdge[] {
 }
 
 function sum(a: MapEdge, b: MapEdge): MapEdge {
+  const versions = new Map(a.versions.map((each) => [each.version, each]));
+  for (const next of b.versions) {
+    const known = versions.get(next.version);
+    versions.set(next.version, known === undefined ? next : { version: next.version, ...sumFigures(known, next) });
+  }
+  return {
+    ...a,
+    ...sumFigures(a, b),
+    programs: a.programs + b.programs,
+    reporting: a.reporting + b.reporting,
+    versions: [...versions.values()].sort(byErrorsAndCalls).slice(0, versionsMax),
+  };
+}
+
+function byErrorsAndCalls(a: CallFigures, b: CallFigures): number {
+  return b.errorsPerMinute - a.errorsPerMinute || b.callsPerMinute - a.callsPerMinute;
+}
+
+function sumFigures(a: CallFigures, b: CallFigures): CallFigures {
   // Clients may report any numbers, and the sums must still be encoded.
   const both = (name: 'callsPerMinute' | 'errorsPerMinute'): number =>
     Math.min(a[name] + b[name], Number.MAX_SAFE_INTEGER);
   const share = b.callsPerMinute / (a.callsPerMinute + b.callsPerMinute || 1);
   return {
-    ...a,
-    programs: a.programs + b.programs,
-    reporting: a.reporting + b.reporting,
     callsPerMinute: both('callsPerMinute'),
     errorsPerMinute: both('errorsPerMinute'),
     meanUs: Math.min(Math.round(a.meanUs + (b.meanUs - a.meanUs) * share), Number.MAX_SAFE_INTEGER),
@@ -102,12 +125,11 @@ function sum(a: MapEdge, b: MapEdge): MapEdge {
 
 /** Truncates to one response, keeping the edges with the most errors and calls. */
 function fitting(arrows: readonly MapEdge[]): Arrows {
-  const sorted = arrows.toSorted(
-    (a, b) => b.errorsPerMinute - a.errorsPerMinute || b.callsPerMinute - a.callsPerMinute,
-  );
+  const sorted = arrows.toSorted(byErrorsAndCalls);
   let bytes = 0;
-  const count = sorted.findIndex(({ caller, identity, target }, i) => {
+  const count = sorted.findIndex(({ caller, identity, target, versions }, i) => {
     bytes += arrowHeadBytesMax + caller.length + target.length + Buffer.byteLength(identity);
+    for (const { version } of versions) bytes += arrowHeadBytesMax + Buffer.byteLength(version);
     return bytes > arrowsBytesMax || i === apiLimits.mapArrowsMax;
   });
   return count < 0 ? { arrows, truncated: false } : { arrows: sorted.slice(0, count), truncated: true };

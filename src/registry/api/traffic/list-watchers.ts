@@ -6,8 +6,8 @@ import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { requestAll } from './request-all.ts';
 import type { ListWatchersResponse, ListWatchersRequest, Watcher, WatcherSource } from './traffic-types.ts';
 
-/** The rest of `pageBytesMax` is for the header, and the list of unresponsive members. */
-const watchersBytesMax = apiLimits.pageBytesMax - 16 * 1024;
+/** The rest of `pageBytesMax` is for the header, the recent callers, and the list of unresponsive members. */
+const watchersBytesMax = apiLimits.pageBytesMax - 128 * 1024;
 /** Overhead per watcher: numbers and length prefixes. */
 const watcherHeadBytesMax = 32;
 
@@ -51,7 +51,7 @@ export function serveWatcherRequests(replica: Replica, sources: readonly Watcher
 export async function listWatchers(
   replica: Replica,
   request: ListWatchersRequest,
-): Promise<Omit<ListWatchersResponse, 'header'>> {
+): Promise<Pick<ListWatchersResponse, 'silentMembers' | 'watchers'>> {
   const topic = levelAllows(replica.state.featureLevel, 'policies') ? 'route-watchers' : 'watchers';
   const answers = await requestAll(replica, topic, messages[topic], request);
   const watchers = answers.flatMap(({ member, answer = [] }) => answer.map((watcher) => ({ member, ...watcher })));

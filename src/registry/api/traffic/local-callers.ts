@@ -28,7 +28,7 @@ interface Report extends ReportCallsRequest {
 const ownInstancesMax = 8;
 /** A report stays valid for this long after the next one was due. */
 const lateMs = 5_000;
-const unreported = { reporting: 0, callsPerMinute: 0, errorsPerMinute: 0, meanUs: 0, slowestUs: 0 };
+const unreported = { reporting: 0, callsPerMinute: 0, errorsPerMinute: 0, meanUs: 0, slowestUs: 0, versions: [] };
 
 /** Tracks which of this member's clients watch which services. This state is not replicated. */
 export class LocalCallers {
@@ -81,7 +81,7 @@ export class LocalCallers {
     return nextMs;
   }
 
-  /** One edge for each connection and service. */
+  /** One edge for each connection, service and version. */
   *arrows(): Generator<MapEdge, void, undefined> {
     const nowMs = this.#options.clock.monotonicMs();
     const names = this.#registrants(nowMs);
@@ -91,18 +91,21 @@ export class LocalCallers {
       const caller = this.#believed(identity, name) || (names.get(`${origin} ${identity}`) ?? '');
       names.set(`${origin} ${identity}`, caller);
       const perMinute = (count: number): number => Math.ceil((count * 60_000) / intervalMs);
-      for (const { calls, errors, slowestUs, target, totalUs } of digests) {
+      for (const { calls, errors, slowestUs, target, totalUs, version } of digests) {
+        // A program counts once, however many versions it calls.
+        const programs = seen.has(`${origin} ${target}`) ? 0 : 1;
         seen.add(`${origin} ${target}`);
-        const rates = { callsPerMinute: perMinute(calls), errorsPerMinute: perMinute(errors) };
-        const times = { meanUs: calls === 0 ? 0 : Math.round(totalUs / calls), slowestUs };
+        const meanUs = calls === 0 ? 0 : Math.round(totalUs / calls);
+        const figures = { callsPerMinute: perMinute(calls), errorsPerMinute: perMinute(errors), meanUs, slowestUs };
+        const versions = version === '' ? [] : [{ version, ...figures }];
         yield {
           caller,
           identity: caller === '' ? identity : '',
           target,
-          programs: 1,
-          reporting: 1,
-          ...rates,
-          ...times,
+          programs,
+          reporting: programs,
+          versions,
+          ...figures,
         };
       }
     }

@@ -1,10 +1,12 @@
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import type { Header } from '../types.ts';
 
-/** The calls of one program to one service, since its last report. */
+/** The calls of one program to one version of a service, since its last report. */
 export interface CallDigest {
   /** `namespace/service`. */
   readonly target: string;
+  /** '': none, or unknown. */
+  readonly version: string;
   readonly calls: number;
   readonly errors: number;
   readonly totalUs: number;
@@ -21,8 +23,19 @@ export interface ReportCallsRequest {
 /** The service '' stands for the whole map. */
 export type GetMapRequest = ServiceName;
 
+export interface CallFigures {
+  readonly callsPerMinute: number;
+  readonly errorsPerMinute: number;
+  readonly meanUs: number;
+  readonly slowestUs: number;
+}
+
+export interface VersionFigures extends CallFigures {
+  readonly version: string;
+}
+
 /** All programs of one caller that follow one service: rollcall.v1.MapArrow. */
-export interface MapEdge {
+export interface MapEdge extends CallFigures {
   /** `namespace/service`; '': only `identity` is known. */
   readonly caller: string;
   readonly identity: string;
@@ -31,10 +44,8 @@ export interface MapEdge {
   readonly programs: number;
   /** The number of those programs that report their calls. */
   readonly reporting: number;
-  readonly callsPerMinute: number;
-  readonly errorsPerMinute: number;
-  readonly meanUs: number;
-  readonly slowestUs: number;
+  /** Calls without a version count only in the totals. */
+  readonly versions: readonly VersionFigures[];
 }
 
 export interface GetMapResponse {

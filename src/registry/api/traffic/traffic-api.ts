@@ -3,6 +3,7 @@ import type { GuardedMethod } from '../../auth/permissions.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { invalidField } from '../../../base/errors.ts';
 import type { Random } from '../../../base/random.ts';
+import { inspectingCaller } from '../../../base/recent-caller.ts';
 import { quotaKeyOf } from '../../../base/limits/shared-quota.ts';
 import { matchAll } from '../../../core/filter/compile-filter.ts';
 import type { ChecksReport, HealthReport, HealthReports } from '../../health/types.ts';
@@ -23,6 +24,7 @@ import { serveWatcherRequests, listWatchers } from './list-watchers.ts';
 import type { LocalCallers } from './local-callers.ts';
 import type { GetMapResponse, GetMapRequest, ReportCallsRequest } from './map-types.ts';
 import { changePolicy, readPolicies } from './policies.ts';
+import { type NoteLookup, RecentCallers } from './recent-callers.ts';
 import { activeFallbacks, fallbackReport } from './fallback-reports.ts';
 import { assertKnown } from '../registry/remote-watches.ts';
 import { FollowHub, type FollowHubOptions } from '../follow/follow-hub.ts';
@@ -77,6 +79,8 @@ export class ReplicatedTrafficApi implements TrafficApi {
   readonly #options: TrafficApiOptions;
   readonly #watchers: WatcherSource[];
   readonly #map: CallMap;
+  readonly #recent: RecentCallers;
+  readonly noteLookup: NoteLookup;
 
   constructor(options: TrafficApiOptions) {
     const { checks, hub, replica } = options;
@@ -85,6 +89,8 @@ export class ReplicatedTrafficApi implements TrafficApi {
     this.#watchers = [hub, this.follows];
     options.callers.addFollowers(() => this.follows.followers());
     this.#map = new CallMap(replica, options.callers, options.clock);
+    this.#recent = new RecentCallers(replica, options.clock);
+    this.noteLookup = this.#recent.note;
     serveWatcherRequests(replica, this.#watchers);
     serveExplainRequests(replica, checks);
   }
@@ -99,17 +105,19 @@ export class ReplicatedTrafficApi implements TrafficApi {
     const question = { ...request, quotaKey: quotaKeyOf(caller) };
     const attempt = (): Promise<ResolveResult | undefined> =>
       this.#read('Resolve', request, request, caller, () =>
-        clusters.isPending(question) ? undefined : this.#resolved(request),
+        clusters.isPending(question) ? undefined : this.#resolved(request, caller),
       );
     // Wait outside admission control, so that a slow remote cluster cannot block local reads.
     const again = (): Promise<ResolveResult> => clusters.known(question).then(() => this.resolve(request, caller));
     return attempt().then((answer) => answer ?? again());
   }
 
-  #resolved(request: ResolveRequest): ResolveResult {
+  #resolved(request: ResolveRequest, caller: Caller): ResolveResult {
     const { clusters, random, replica } = this.#options;
     const { cluster, consistency, countMax, namespace, service, zone } = request;
     const { set, registered, callable } = clusters.read(request);
+    const isLocal = cluster === undefined || clusters.isOwn(cluster);
+    if (isLocal && request.caller !== inspectingCaller) this.noteLookup('resolve', request, caller);
     const seed = request.caller || `${random.below('order-of-instances', 2 ** 32)}`;
     const answer = {
       header: readHeader(replica, consistency),
@@ -211,7 +219,12 @@ export class ReplicatedTrafficApi implements TrafficApi {
   listWatchers(request: ListWatchersRequest, caller: Caller): Promise<ListWatchersResponse> {
     const { replica } = this.#options;
     return this.#read('ListWatchers', request, linearizable, caller, async () => {
-      return { header: readHeader(replica, 'linearizable'), ...(await listWatchers(replica, request)) };
+      const header = readHeader(replica, 'linearizable');
+      const [watchers, recent] = await Promise.all([
+        listWatchers(replica, request),
+        request.behindRevision === 0 ? this.#recent.list(request) : { recentCallers: [], recentCallersComplete: false },
+      ]);
+      return { header, ...watchers, ...recent };
     });
   }
 

@@ -5,6 +5,7 @@ import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import type { Policy, PolicyRecord } from '../../../core/state-machine/tables/policy-table.ts';
 import type { Freshness } from '../fresh-state.ts';
 import type { GetMapResponse, GetMapRequest, ReportCallsRequest } from './map-types.ts';
+import type { NoteLookup, RecentCallersListed } from './recent-callers.ts';
 import type { RemoteReport } from './remote-types.ts';
 import type { Caller, Header, StreamSink, SubscriptionStream } from '../types.ts';
 
@@ -163,7 +164,7 @@ export interface WatcherSource {
   progressOf(namespace: string, service: string): Iterable<Watcher>;
 }
 
-export interface ListWatchersResponse {
+export interface ListWatchersResponse extends RecentCallersListed {
   readonly header: Header;
   readonly watchers: readonly (Watcher & { readonly member: string })[];
   /** Members that did not respond. */
@@ -182,6 +183,7 @@ export interface TrafficApi {
   setRemote(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyResponse>;
   listRemotes(request: void, caller: Caller): Promise<ListRemotesResult>;
   listWatchers(request: ListWatchersRequest, caller: Caller): Promise<ListWatchersResponse>;
+  readonly noteLookup: NoteLookup;
   /** Resolves with the delay until the next report. */
   reportCalls(request: ReportCallsRequest, caller: Caller): Promise<number>;
   getMap(request: GetMapRequest, caller: Caller): Promise<GetMapResponse>;
