@@ -92,8 +92,10 @@ export function addDiscoverCommand(program: Command, io: CliIo): void {
     });
 }
 
-export function unknownService({ namespace }: CliContext, service: string): CliError {
-  const hint = 'see the services that are registered: `rollcall services`';
+export function unknownService({ namespace }: CliContext, service: string, foundIn?: string): CliError {
+  const hint = foundIn
+    ? `it is registered in another namespace: add --namespace ${foundIn}`
+    : 'see the services that are registered: `rollcall services`';
   const message = `service ${service} is unknown in namespace ${namespace}`;
   return new CliError(exitCodes.notFound, message, hint, { reason: 'UNKNOWN_SERVICE', field: 'service' });
 }

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { formatAge } from '../../base/text/duration.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
-import type { Instance, Resolved, ResolvedEndpoint } from '../../client/types.ts';
+import type { Instance, Resolved, ResolvedEndpoint, RoutedEndpoint } from '../../client/types.ts';
 import { isPortless, stateText } from '../../format/callable-text.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
@@ -13,8 +13,13 @@ import { parseInteger } from '../values.ts';
 import { isOutOfRanges } from './version-text.ts';
 
 const examples = `
+With --shares, each line is HOST:PORT PRIORITY SHARE. Priority 0 gets the calls,
+and the others are standbys. SHARE is in millionths of the calls of its priority,
+and includes routes and weights.
+
 Examples:
   rollcall resolve web
+  rollcall resolve web --shares
   curl "http://$(rollcall resolve web --limit 1)/"
   rollcall resolve web --endpoint admin --zone eu-1a --output json
   rollcall resolve web --tag blue --caller "$HOSTNAME"`;
@@ -26,7 +31,11 @@ interface ResolveFlags extends ConsistencyFlags, ContentFlags {
   readonly limit?: number;
   readonly caller?: string;
   readonly cluster?: string;
+  readonly shares?: true;
 }
+
+/** Maximum number of namespaces searched for an unknown service. */
+const searchedMax = 20;
 
 export function addResolveCommand(program: Command, io: CliIo): void {
   const resolve = program
@@ -41,6 +50,7 @@ export function addResolveCommand(program: Command, io: CliIo): void {
     .option('--cluster <name>', 'resolve in this remote cluster; default: this cluster and its fallbacks')
     .option('--zone <name>', 'your own zone: its instances come first')
     .option('--limit <number>', 'maximum number of instances', (text) => parseInteger(text, 1))
+    .option('--shares', 'also print the priority and share of each instance')
     .option('--caller <text>', 'who you are: the same caller gets the same order');
   withContentOptions(withReadOptions(resolve).optionsGroup('Filters (all must match):'))
     .addHelpText('after', examples)
@@ -64,10 +74,14 @@ async function show(client: RollcallClient, context: CliContext, service: string
     ...filterOf({ ...flags, zone: undefined }),
   });
   const { header, ...found } = answer;
+  if (flags.shares && found.endpoints.length > 0 && found.endpoints.every(({ share }) => share === 0)) {
+    const message = `member ${header.member} is too old for --shares`;
+    throw new CliError(exitCodes.usage, message, 'upgrade it, or leave out --shares', { field: 'shares' });
+  }
   if (output.format === 'json') {
     await output.json('rollcall.resolve.v1', { namespace, service, ...found, ...header });
   } else {
-    await output.lines(found.endpoints.map(hostPort));
+    await output.lines(found.endpoints.map(flags.shares ? shareLine : hostPort));
   }
   const { place } = found;
   if (place?.stale) output.message(`${place.cluster} does not answer: this is ${formatAge(header.ageMs)} old`);
@@ -82,8 +96,27 @@ async function show(client: RollcallClient, context: CliContext, service: string
   }
 }
 
-export function hostPort({ address, port }: ResolvedEndpoint): string {
+export function hostPort({ address, port }: Pick<ResolvedEndpoint, 'address' | 'port'>): string {
   return `${isIPv6(address) ? `[${address}]` : address}:${port}`;
+}
+
+function shareLine(endpoint: RoutedEndpoint): string {
+  return `${hostPort(endpoint)} ${endpoint.priority} ${endpoint.share}`;
+}
+
+/** A namespace in which the service has instances. It only improves a hint, so failures are ignored. */
+async function namespaceWith(client: RollcallClient, service: string): Promise<string | undefined> {
+  const read = { consistency: 'stale', signal: AbortSignal.timeout(2_000) } as const;
+  try {
+    const { namespaces } = await client.listNamespaces(read);
+    for (const { namespace } of namespaces.slice(0, searchedMax)) {
+      const { services } = await client.listServices({ ...read, namespace, prefix: service });
+      if (services.some((each) => each.service === service)) return namespace;
+    }
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+  }
+  return undefined;
 }
 
 function nothingThere(
@@ -110,7 +143,7 @@ export async function notCallableError(
   { header, known, registered }: Resolved,
   { versionRange }: ContentFlags,
 ): Promise<CliError> {
-  if (!known) return unknownService(context, service);
+  if (!known) return unknownService(context, service, await namespaceWith(client, service));
   const { namespace } = context;
   const { consistency, revision: minRevision } = header;
   const all = await client.explain(service, { namespace, consistency, minRevision }).then(
