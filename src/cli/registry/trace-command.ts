@@ -1,39 +1,46 @@
 import { type Command, InvalidArgumentError } from 'commander';
+import { inspectingCaller } from '../../base/recent-caller.ts';
 import { formatAge } from '../../base/text/duration.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import type { RollcallClient } from '../../client/client.ts';
-import type { Resolved } from '../../client/types.ts';
+import type { Resolved, ResolvedEndpoint } from '../../client/types.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
+import { CliError, exitCodes } from '../exit-codes.ts';
 import { tableLines } from '../output/output.ts';
 import { whyText } from './explain-command.ts';
-import { hostPort, notCallableError } from './resolve-command.ts';
-import type { Step } from './traced-call.ts';
+import { notCallableError } from './resolve-command.ts';
+import type { Step, TracedCallOptions } from './traced-call.ts';
 
 const examples = `
 Examples:
   rollcall trace web
   rollcall trace web --path /healthz --from eu-1a/checkout-7
+  rollcall trace web --id web-1
   rollcall trace web --output json`;
 
 interface TraceFlags {
   readonly endpoint?: string;
   readonly from?: string;
+  readonly id?: string;
   readonly path: string;
 }
 
 /** Maximum number of excluded instances shown; `explain` lists all. */
 const leftOutMax = 10;
+/** Maximum number of instances called, all at the same time. */
+const calledMax = 100;
 
 export function addTraceCommand(program: Command, io: CliIo): void {
   const trace = program
     .command('trace <service>')
-    .summary('make one call, and show each step')
+    .summary('call a service, and show each step')
     .description(
-      'Calls one instance from this machine, with a GET or a gRPC health check. Prints each step with its time, ' +
-        'and says what to do if one fails. Exits with 3 if there is nothing to call, with 5 or 7 if the call fails.',
+      'Calls each instance from this machine, with a GET or a gRPC health check. Prints each step with its time, ' +
+        'and says what to do if one fails. Exits with 3 if there is nothing to call, with 5 or 7 if a call fails.',
     )
     .option('--endpoint <name>', 'only endpoints with this name')
-    .option('--from <zone/caller>', 'choose as for this zone and caller; each may be empty')
+    .option('--from <zone/caller>', 'call only the first choice of this zone and caller; each may be empty')
+    .option('--id <id>', 'call only this instance')
     .option('--path <path>', 'path of the GET request', parsePath, '/')
     .addHelpText('after', examples)
     .action(async (service: string, flags: TraceFlags) => {
@@ -56,19 +63,19 @@ async function walk(
   client: RollcallClient,
   context: CliContext,
   service: string,
-  { endpoint, from = '', path }: TraceFlags,
+  { endpoint, from, id, path }: TraceFlags,
   steps: Step[],
 ): Promise<void> {
   const { namespace, timeoutMs } = context;
   const clock = new SystemClock();
-  const [zone, ...caller] = from.split('/');
+  const [zone, ...caller] = (from ?? `/${inspectingCaller}`).split('/');
   const startMs = clock.monotonicMs();
   // Use a stale read, as clients do: it works without a leader.
   const read = { namespace, consistency: 'stale' } as const;
-  const answer = await client.resolve(service, { ...read, endpoint, zone, caller: caller.join('/'), limit: 1 });
-  const [chosen] = answer.endpoints;
+  const answer = await client.resolve(service, { ...read, endpoint, zone, caller: caller.join('/') });
+  const { endpoints } = answer;
   const ms = Math.round(clock.monotonicMs() - startMs);
-  steps.push({ step: 'registry', ms, ok: chosen !== undefined, text: answerText(answer) });
+  steps.push({ step: 'registry', ms, ok: endpoints.length > 0, text: answerText(answer) });
   const { instances } = answer.callable < answer.registered ? await client.explain(service, read) : { instances: [] };
   for (const report of instances.filter(({ instance }) => !instance.callable).slice(0, leftOutMax)) {
     steps.push({
@@ -78,12 +85,31 @@ async function walk(
       text: `${report.instance.id}: ${whyText(report, clock.wallMs())}`,
     });
   }
-  if (chosen === undefined) throw await notCallableError(client, context, service, answer, {});
-  const text = `${chosen.id} at ${hostPort(chosen)}, ${chosen.protocol}${chosen.zone && `, in ${chosen.zone}`}`;
-  steps.push({ step: 'instance', ms: 0, ok: true, text });
+  if (endpoints.length === 0) throw await notCallableError(client, context, service, answer, {});
+  const chosen = endpoints.filter((each) => (id === undefined ? each.priority === 0 : each.id === id));
+  if (chosen.length === 0) {
+    const hint = `see the instances: \`rollcall explain ${service}\``;
+    const facts = { reason: 'NOT_CALLABLE', field: 'id' } as const;
+    throw new CliError(exitCodes.notFound, `callers of ${service} get no instance ${id}`, hint, facts);
+  }
+  if (from === undefined && chosen.length > calledMax) {
+    context.output.message(`calling ${calledMax} of ${chosen.length} instances; name another with --id`);
+  }
+  await callEach(chosen.slice(0, from === undefined ? calledMax : 1), { clock, service, path, timeoutMs }, steps);
+}
+
+/** Appends the steps of all calls, and then rejects with the first failure. */
+async function callEach(
+  endpoints: readonly ResolvedEndpoint[],
+  options: TracedCallOptions,
+  steps: Step[],
+): Promise<void> {
   const { TracedCall } = await import('./traced-call.ts');
-  const call = new TracedCall(chosen, { clock, service, path, timeoutMs });
-  await call.run().finally(() => steps.push(...call.steps));
+  const calls = endpoints.toSorted((a, b) => (a.id < b.id ? -1 : 1)).map((each) => new TracedCall(each, options));
+  const results = await Promise.allSettled(calls.map((call) => call.run()));
+  steps.push(...calls.flatMap((call) => call.steps));
+  const failure = results.find((result) => result.status === 'rejected');
+  if (failure !== undefined) throw failure.reason;
 }
 
 function answerText({ callable, degraded, header: { ageMs, member }, registered }: Resolved): string {

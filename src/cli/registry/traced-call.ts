@@ -8,10 +8,11 @@ import { callFailure } from '../../base/call-failure.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { ResolvedEndpoint } from '../../client/types.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
+import { counted } from '../output/render.ts';
 import { hostPort } from './resolve-command.ts';
 
 export interface Step {
-  readonly step: 'answer' | 'connection' | 'instance' | 'left-out' | 'name' | 'registry' | 'tls';
+  readonly step: 'answer' | 'body' | 'connection' | 'instance' | 'left-out' | 'name' | 'redirect' | 'registry' | 'tls';
   readonly ms: number;
   readonly ok: boolean;
   readonly text: string;
@@ -24,6 +25,13 @@ export interface TracedCallOptions {
   /** Timeout per step. */
   readonly timeoutMs: number;
 }
+
+type Destination = Pick<ResolvedEndpoint, 'address' | 'port' | 'protocol'> & { readonly path: string };
+
+const redirectsMax = 5;
+const redirectStatuses: ReadonlySet<number | undefined> = new Set([301, 302, 303, 307, 308]);
+const correctLocation = 'correct the Location header that the instance sends';
+const bodyBytesMax = 16 * 1024 * 1024;
 
 /** The instance responded with an error. */
 class ErrorResponse extends Error {
@@ -41,15 +49,25 @@ export class TracedCall {
   readonly #endpoint: ResolvedEndpoint;
   readonly #options: TracedCallOptions;
   #socket: Socket | undefined;
+  readonly #redirects: string[] = [];
 
   constructor(endpoint: ResolvedEndpoint, options: TracedCallOptions) {
     this.#endpoint = endpoint;
     this.#options = options;
+    const { id, protocol, zone } = endpoint;
+    const text = `${id} at ${hostPort(endpoint)}, ${protocol}${zone && `, in ${zone}`}`;
+    this.steps.push({ step: 'instance', ms: 0, ok: true, text });
   }
 
   /** Rejects with a CliError after the step that has failed. */
   async run(): Promise<void> {
-    const { address: host, port, protocol } = this.#endpoint;
+    let next: Destination | undefined = { ...this.#endpoint, path: this.#options.path };
+    while (next !== undefined) next = await this.#call(next);
+  }
+
+  /** Returns the destination of a redirect. */
+  async #call(destination: Destination): Promise<Destination | undefined> {
+    const { address: host, port, protocol } = destination;
     try {
       if (isIP(host) === 0) {
         await this.#step('name', async () => (await lookup(host, { all: true })).map(({ address }) => address).join());
@@ -65,12 +83,44 @@ export class TracedCall {
           return `${secure.getProtocol()}; its certificate is valid until ${secure.getPeerCertificate().valid_to}`;
         });
       }
-      const authority = hostPort(this.#endpoint);
-      if (protocol === 'grpc') await this.#step('answer', () => checkHealth(socket, authority));
-      else if (/^https?$/.test(protocol)) await this.#step('answer', () => get(socket, authority, this.#options.path));
+      if (protocol === 'grpc') await this.#step('answer', () => checkHealth(socket, hostPort(destination)));
+      return /^https?$/.test(protocol) ? await this.#get(socket, destination) : undefined;
     } finally {
       this.#socket?.destroy();
     }
+  }
+
+  async #get(socket: Socket, destination: Destination): Promise<Destination | undefined> {
+    const responded = get(socket, destination);
+    await this.#step('answer', async () => statusText(await responded));
+    const response = await responded;
+    const { location } = response.headers;
+    if (location !== undefined && redirectStatuses.has(response.statusCode))
+      return this.#redirect(destination, location);
+    await this.#step('body', () => readBody(response));
+    return undefined;
+  }
+
+  /** Stays on the instance's host: a registration must not send the operator's machine anywhere else. */
+  async #redirect(from: Destination, location: string): Promise<Destination | undefined> {
+    let next: Destination | undefined;
+    await this.#step('redirect', async () => {
+      const shown = location.slice(0, 200);
+      const base = new URL(`${from.protocol}://${hostPort(from)}${from.path}`);
+      const url = URL.canParse(location, base.href) ? new URL(location, base) : undefined;
+      if (url === undefined || !/^https?:$/.test(url.protocol)) {
+        throw new ErrorResponse(`it redirects to ${shown}, which is not an HTTP URL`, correctLocation);
+      }
+      if (url.hostname !== base.hostname) return `to ${shown}; not followed, since it is another host`;
+      if (this.#redirects.push(shown) > redirectsMax) {
+        throw new ErrorResponse(`it redirects more than ${redirectsMax} times`, correctLocation);
+      }
+      const protocol = url.protocol.slice(0, -1);
+      const port = Number(url.port || (protocol === 'https' ? 443 : 80));
+      next = { address: from.address, port, protocol, path: url.pathname + url.search };
+      return `to ${shown}`;
+    });
+    return next;
   }
 
   async #step(step: Step['step'], work: () => Promise<string>): Promise<void> {
@@ -91,8 +141,10 @@ export class TracedCall {
       const { next, what } =
         error instanceof ErrorResponse ? { what: error.message, next: error.next } : callFailure(error);
       note(false, what);
-      const message = `instance ${this.#endpoint.id} of ${service} at ${hostPort(this.#endpoint)}: ${what}`;
-      throw new CliError(error === late ? exitCodes.timeout : exitCodes.unavailable, message, next, {
+      const via = this.#redirects.length === 0 ? '' : `, redirected to ${this.#redirects.at(-1)}`;
+      const hint = via !== '' && step === 'connection' ? correctLocation : next;
+      const message = `instance ${this.#endpoint.id} of ${service} at ${hostPort(this.#endpoint)}${via}: ${what}`;
+      throw new CliError(error === late ? exitCodes.timeout : exitCodes.unavailable, message, hint, {
         reason: 'CALL_FAILED',
       });
     } finally {
@@ -101,9 +153,31 @@ export class TracedCall {
   }
 }
 
-async function get(socket: Socket, host: string, path: string): Promise<string> {
-  const call = request({ createConnection: () => socket, headers: { host }, path }).on('error', () => undefined);
-  const [{ statusCode: status = 0, statusMessage }] = (await once(call.end(), 'response')) as [IncomingMessage];
+async function get(socket: Socket, destination: Destination): Promise<IncomingMessage> {
+  const headers = { host: hostPort(destination) };
+  const call = request({ createConnection: () => socket, headers, path: destination.path }).on(
+    'error',
+    () => undefined,
+  );
+  const [response] = (await once(call.end(), 'response')) as [IncomingMessage];
+  return response;
+}
+
+async function readBody(response: IncomingMessage): Promise<string> {
+  if (/^text\/event-stream/i.test(response.headers['content-type'] ?? '')) return 'an event stream; not read';
+  let bytes = 0;
+  try {
+    for await (const chunk of response as AsyncIterable<Buffer>) {
+      bytes += chunk.length;
+      if (bytes > bodyBytesMax) return `more than ${bodyBytesMax} bytes; the rest is not read`;
+    }
+  } catch {
+    throw new ErrorResponse(`its response breaks off after ${counted(bytes, 'byte')}`, nextAfter(0));
+  }
+  return counted(bytes, 'byte');
+}
+
+function statusText({ statusCode: status = 0, statusMessage }: IncomingMessage): string {
   const text = `it answers GET with ${status} ${statusMessage?.slice(0, 80)}`;
   if (status < 400) return text;
   throw new ErrorResponse(text, nextAfter(status));

@@ -35,6 +35,11 @@ beforeAll(async () => {
   caFile = join(files, 'members-ca.crt');
   const plain = createServer(({ url = '' }, response) => {
     if (url === '/hang') return;
+    if (url === '/stall') return void response.write('part');
+    if (url === '/break') return void response.write('part', () => response.destroy());
+    if (url === '/events') return void response.writeHead(200, { 'content-type': 'text/event-stream' }).write(':');
+    if (url.startsWith('/to?')) return void response.writeHead(302, { location: url.slice(4) }).end();
+    if (url === '/loop') return void response.writeHead(302, { location: url }).end();
     response.writeHead(Number(url.slice(1)) || 200, url === '/large' ? { large: 'x'.repeat(100_000) } : {}).end();
   });
   ports.plain = await portOf(plain);
@@ -110,6 +115,7 @@ it('shows each step of a successful call, and the excluded instances', async () 
     { step: 'connection', ok: true },
     { step: 'tls', text: expect.stringContaining('TLSv1.3') },
     { step: 'answer', text: 'it answers GET with 200 OK' },
+    { step: 'body', text: '0 bytes' },
   ]);
 });
 
@@ -142,4 +148,31 @@ it('sends a health check to a gRPC service', async () => {
     { code: 0, text: expect.stringContaining('has no health service') },
     { code: 5, text: expect.stringContaining('it speaks another protocol') },
   ]);
+});
+
+it('calls each instance, or the one that --id names', async () => {
+  await Promise.all([here.put('mixed', ports.plain), here.put('mixed', ports.none)]);
+  const { code, text } = await trace('mixed');
+  expect([code, text.match(/200 OK|FAILED/g)?.sort()]).toEqual([5, ['200 OK', 'FAILED']]);
+  expect(await trace('mixed', '--id', `i${ports.plain}`)).toMatchObject({ code: 0 });
+  expect(await trace('mixed', '--id', 'gone')).toEqual({ code: 3, text: expect.stringContaining('no instance gone') });
+});
+
+it.each([
+  ['/break', 5, /^body .*FAILED: its response breaks off/m],
+  ['/stall', 7, /^body .*FAILED: it does not answer in time/m],
+  ['/events', 0, /^body .*an event stream/m],
+  ['/to?/204', 0, /^redirect .*to \/204\n.*\n.*204 No Content/m],
+  ['/to?http://127.0.0.1:CLOSED/', 5, /redirected to http:\S+ nothing listens.*\nnext: correct the Location/],
+  ['/to?http://[::1]:CLOSED/', 0, /not followed/],
+  ['/loop', 5, /redirects more than 5 times/],
+])('follows the response to %s to its end', async (path, code, pattern) => {
+  await here.put('web', ports.plain);
+  const result = await trace('web', '--path', path.replace('CLOSED', `${ports.none}`), '--timeout', '5s');
+  expect(result).toEqual({ code, text: expect.stringMatching(pattern) });
+});
+
+it('names the namespace that has the service', async () => {
+  await here.put('staged', ports.plain, { namespace: 'staging' });
+  expect(await trace('staged')).toEqual({ code: 3, text: expect.stringContaining('add --namespace staging') });
 });
