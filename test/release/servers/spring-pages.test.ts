@@ -73,7 +73,7 @@ it('docs/spring-boot.md works as written', async (context) => {
     return command;
   };
   const instances = programs.map((line) => type(line.replace(/ &$/, '')));
-  // Spring keeps a list for 35 s, which is why the page waits. This test calls only when the list is whole.
+  // Spring caches its list, so this test calls only when the list is whole.
   await vi.waitFor(async () => {
     const callable = await rollcall('resolve', 'greeter');
     if ([first, second].every((port) => callable.includes(`127.0.0.1:${port}\n`))) return;
@@ -94,6 +94,20 @@ it('docs/spring-boot.md works as written', async (context) => {
     JSON.parse(await rollcall('discover', 'greeter', '--output', 'json'));
   const check = { kind: 'http', path: '/actuator/health', intervalMs: 10_000 };
   expect(await registered()).toMatchObject({ instances: [{ check }, { check }] });
-  await must(instances[1], 'a second instance').interrupt('SIGTERM');
-  expect(await registered()).toMatchObject({ instances: [{ endpoints: [{ port: first }] }] });
-}, 240_000);
+
+  const untilAnswered = (...ports: readonly unknown[]): Promise<void> =>
+    vi.waitFor(async () => {
+      const answers = new Set<string>();
+      for (let i = 0; i < 6; i++) answers.add(await answerTo(command));
+      expect(answers).toEqual(new Set(ports.map((port) => `hello from ${String(port)}`)));
+    }, patiently);
+  const drain = ['drain', 'greeter', '--id', `greeter-${second}`];
+  await rollcall(...drain);
+  await untilAnswered(first);
+  await rollcall(...drain, '--undo');
+  await untilAnswered(first, second);
+  await must(instances[1], 'a second instance').interrupt('SIGKILL');
+  await untilAnswered(first);
+  await must(instances[0], 'a first instance').interrupt('SIGTERM');
+  expect(await registered()).toMatchObject({ instances: [{ endpoints: [{ port: second }], callable: false }] });
+}, 360_000);
