@@ -28,6 +28,7 @@ const rows = [
   { name: 'map', group: 'Call', bundle: 'main' },
   { name: 'drain', group: 'Call', bundle: 'main' },
   { name: 'route', group: 'Call', bundle: 'main' },
+  { name: 'fail-open', group: 'Call', bundle: 'main' },
   { name: 'fallback', group: 'Call', bundle: 'main' },
   { name: 'secure', group: 'Call', bundle: 'main' },
   { name: 'gateway', group: 'Call', bundle: 'member' },

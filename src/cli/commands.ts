@@ -12,6 +12,7 @@ import { addDrainCommand } from './registry/drain-command.ts';
 import { addExplainCommand } from './registry/explain-command.ts';
 import { addMapCommand } from './registry/map-command.ts';
 import { addTraceCommand } from './registry/trace-command.ts';
+import { addFailOpenCommand } from './registry/fail-open-command.ts';
 import { addFallbackCommand } from './registry/fallback-command.ts';
 import { addRemoteCommand } from './cluster/remote-command.ts';
 import { addGatewayCommand } from './serve/gateway-command.ts';
@@ -59,6 +60,7 @@ const definitions: Readonly<Record<CommandName, AddCommand>> = {
   map: addMapCommand,
   drain: addDrainCommand,
   route: addRouteCommand,
+  'fail-open': addFailOpenCommand,
   fallback: addFallbackCommand,
   secure: addSecureCommand,
   gateway: addGatewayCommand,

@@ -1,3 +1,4 @@
+import { failOpenModes } from '../base/instances/callable-set.ts';
 import { policies } from '../base/balance/balancer.ts';
 import { misspelt } from '../base/text/nearest-name.ts';
 import { ClientError } from './client-error.ts';
@@ -347,6 +348,7 @@ export const checkArguments = {
       'shares',
     ),
     tls: objectOf({ trust: text, certificate: text, names: texts }, 'trust'),
+    failOpen: oneOf(...failOpenModes),
     fallback: objectOf({ clusters: texts, atLeast: whole }, 'clusters'),
     reason: text,
     signal,

@@ -1,4 +1,5 @@
-import { callableSet, type Choosable, isCallable } from '../base/instances/callable-set.ts';
+import { callableSet, type Choosable, type FailOpen, isCallable } from '../base/instances/callable-set.ts';
+import { priorities, routingAnswer } from '../base/instances/routing.ts';
 import { formatAge } from '../base/text/duration.ts';
 import type { Route, TrafficPolicy } from '../client/traffic/policy-types.ts';
 
@@ -16,13 +17,15 @@ export interface VersionCalls {
 }
 
 /** The versions that the route names, then the others that have an instance. */
-export function versionCalls(shares: Route['shares'], instances: readonly Choosable[]): VersionCalls[] {
+export function versionCalls(
+  shares: Route['shares'],
+  instances: readonly Choosable[],
+  failOpen?: FailOpen,
+): VersionCalls[] {
   const gets = new Map<string, number>();
-  for (const { instances: called, share } of callableSet(instances).parts) {
-    const sum = called.reduce((all, { weight }) => all + weight, 0);
-    for (const { version = '', weight } of called) {
-      gets.set(version, (gets.get(version) ?? 0) + share * (sum === 0 ? 1 / called.length : weight / sum));
-    }
+  for (const { instance, priority, share } of routingAnswer(callableSet(instances, failOpen))) {
+    const { version = '' } = instance;
+    if (priority === priorities.called) gets.set(version, (gets.get(version) ?? 0) + share);
   }
   const counts = new Map(shares.map(({ version }) => [version, { callable: 0, registered: 0 }]));
   for (const instance of instances) {

@@ -117,6 +117,7 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
     replica,
     hub,
     access,
+    follows: () => traffic.follows.size,
     sessionStreams: () => sessions.streams,
     certificateExpiresMs: options.tls?.expiresMs,
     clock,

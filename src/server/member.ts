@@ -4,6 +4,7 @@ import type { ClusterView } from '../registry/api/traffic/cluster-view.ts';
 import type { ConfigApi } from '../registry/api/config/config-types.ts';
 import type { KeysApi } from '../registry/api/config/keys-api.ts';
 import type { RetriedWrites } from '../registry/api/retried-writes.ts';
+import { RollcallError } from '../base/errors.ts';
 import type { Quotas } from '../base/limits/shared-quota.ts';
 import type { SessionHub } from '../registry/api/sessions/session-hub.ts';
 import type { ServiceView } from '../registry/api/traffic/service-view.ts';
@@ -312,6 +313,7 @@ export class Member {
   /** Moves clients to other members, shortly before this removed member stops. */
   sendClientsAway(): void {
     this.hub.stop('this member was removed from its cluster');
+    this.traffic.follows.endAll(new RollcallError('NOT_SERVING', 'this member was removed from its cluster'));
     this.#grpc.sendSessionsAway();
   }
 

@@ -190,7 +190,10 @@ class MemberRun {
       configSize: () => sizeOfKeys(member.replica.state.table(configTableName)),
       overdueRoutes: () => countOverdueRoutes(member.replica.state, this.#clock.wallMs()),
       remotes: () => remoteCounts(member.clusters),
-      watchCounts: () => member.hub.counts(),
+      watchCounts: () => {
+        const counts = member.hub.counts();
+        return { ...counts, watches: counts.watches + member.traffic.follows.size };
+      },
       callsInFlight: () => member.callsInFlight,
       quotas: () => member.quotas.all,
       droppedLogLines: () => this.#log.droppedLines(),

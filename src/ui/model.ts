@@ -1,5 +1,7 @@
 // Converts API responses for display.
 import type { Choosable } from '../base/instances/callable-set.ts';
+import { originOf } from '../base/instances/copy-marks.ts';
+import { sourceFields } from '../base/instances/registration-source.ts';
 import { formatAge } from '../base/text/duration.ts';
 import { drainText } from '../format/callable-text.ts';
 import { quoteIfNeeded } from '../format/shell-quote.ts';
@@ -46,9 +48,15 @@ export interface InstanceJson {
     readonly metadata?: Readonly<Record<string, string>>;
     readonly locality?: { readonly zone?: string; readonly region?: string };
     readonly status?: string;
+    readonly consul?: string;
     readonly check?: { readonly kind?: string };
   };
-  readonly meta?: { readonly createTimeMs?: string; readonly modifyTimeMs?: string; readonly leaseId?: string };
+  readonly meta?: {
+    readonly incarnation?: string;
+    readonly createTimeMs?: string;
+    readonly modifyTimeMs?: string;
+    readonly leaseId?: string;
+  };
   readonly condition?: {
     readonly failure?: string;
     readonly failingSinceMs?: string;
@@ -118,12 +126,20 @@ export function instanceOf(json: InstanceJson): Instance {
 
 /** Extracts the fields that determine an instance's share of traffic. */
 export function choosableOf({ id, json, version, zone }: Instance): Choosable {
-  const { condition = {}, route, spec = {} } = json;
+  const { condition = {}, meta = {}, route, spec = {} } = json;
   const failure = Number(wordOf(condition.failure, 'CHECK_FAILURE_') !== '');
   const isUp = ['', 'up'].includes(wordOf(spec.status, 'INSTANCE_STATUS_'));
   const mark = route && { percent: route.percent ?? 0, named: route.named ?? false };
   const drained = !isUp || condition.drain !== undefined;
-  return { id, version, zone, weight: spec.weight ?? 100, status: 0, failure, drained, route: mark };
+  const { consul = '', endpoints: [{ address = '', port = 0 } = {}] = [], metadata = {}, weight = 100 } = spec;
+  const source = sourceFields({
+    consul,
+    weight,
+    isCopy: originOf(metadata) !== undefined,
+    leaseId: Number(meta.leaseId ?? 0),
+  });
+  const incarnation = Number(meta.incarnation ?? 0);
+  return { id, version, zone, address, port, incarnation, status: 0, failure, drained, route: mark, ...source };
 }
 
 export function addressOf({ address = '', port = 0 }: EndpointJson): string {

@@ -55,7 +55,7 @@ export function Service({ id, namespace, service }: ServiceProps) {
           </p>
           <Drains names={{ namespace, service }} drains={drains} onDone={explained.again} />
           {fallback && <FallbackNote report={fallback} />}
-          <RouteNote policy={route.policy} instances={instances} />
+          <RouteNote failOpen={route.failOpen} policy={route.policy} instances={instances} />
           <div class="columns">
             <section aria-label="Instances">
               <Instances instances={instances} names={{ namespace, service }} />

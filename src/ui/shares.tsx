@@ -1,5 +1,7 @@
 import { useState } from 'preact/hooks';
 import { isOverdue, changedByText, reviewText, shareText, shareWords, versionCalls } from '../format/route-text.ts';
+import { type FailOpen, failOpenModes } from '../base/instances/callable-set.ts';
+import { failOpenIn } from '../client/traffic/fail-open.ts';
 import type { Route, TrafficPolicy } from '../client/traffic/policy-types.ts';
 import { call } from './api.ts';
 import { useCall } from './hooks.ts';
@@ -13,6 +15,7 @@ interface Names {
 
 interface PolicyJson extends Names {
   readonly route?: { readonly shares: Route['shares']; readonly reviewAfterMs: string } | null;
+  readonly failOpen?: { readonly mode: string } | null;
   readonly identity: string;
   readonly reason: string;
   readonly timeMs: string;
@@ -22,13 +25,18 @@ interface PolicyJson extends Names {
 export function useRoute(
   names: Names,
   instances: unknown,
-): { readonly policy: TrafficPolicy | undefined; readonly again: () => void } {
+): { readonly policy: TrafficPolicy | undefined; readonly failOpen: FailOpen; readonly again: () => void } {
   const { again, value } = useCall<{ policies: readonly PolicyJson[] }>('traffic/list-policies', names, instances);
+  const failOpen = failOpenIn((value?.policies ?? []).map(modeOf), names.service);
   const json = value?.policies.find(({ route }) => route);
-  if (!json?.route) return { policy: undefined, again };
+  if (!json?.route) return { policy: undefined, failOpen, again };
   const route = { shares: json.route.shares, reviewAfterMs: Number(json.route.reviewAfterMs) };
   const { identity, reason } = json;
-  return { policy: { ...names, route, identity, reason, timeMs: Number(json.timeMs), revision: 0 }, again };
+  return { policy: { ...names, route, identity, reason, timeMs: Number(json.timeMs), revision: 0 }, failOpen, again };
+}
+
+function modeOf({ failOpen, service }: PolicyJson): Pick<TrafficPolicy, 'failOpen' | 'service'> {
+  return { service, failOpen: failOpenModes.find((mode) => failOpen?.mode.endsWith(mode.toUpperCase())) ?? null };
 }
 
 interface RouteProps {
@@ -39,7 +47,11 @@ interface RouteProps {
 }
 
 /** Shows each version's configured and actual share of traffic. */
-export function RouteNote({ instances, policy }: Pick<RouteProps, 'instances' | 'policy'>) {
+export function RouteNote({
+  failOpen,
+  instances,
+  policy,
+}: Pick<RouteProps, 'instances' | 'policy'> & { readonly failOpen: FailOpen }) {
   if (policy?.route === undefined) return null;
   const nowMs = Date.now();
   return (
@@ -48,16 +60,18 @@ export function RouteNote({ instances, policy }: Pick<RouteProps, 'instances' | 
         <strong>Routed</strong> {changedByText(policy, nowMs)}; {reviewText(policy, nowMs)}.
       </p>
       <ul class="shares">
-        {versionCalls(policy.route.shares, instances.map(choosableOf)).map(({ callable, percent, share, version }) => (
-          <li key={version}>
-            <meter value={share} aria-hidden="true" />
-            <span>
-              <strong>{version || 'no version'}</strong> gets {shareText(share)}
-              {percent !== null && shareText(share) !== `${percent}%` && `, though the route says ${percent}%`}
-              {callable === 0 && ': none of it can be called'}
-            </span>
-          </li>
-        ))}
+        {versionCalls(policy.route.shares, instances.map(choosableOf), failOpen).map(
+          ({ callable, percent, share, version }) => (
+            <li key={version}>
+              <meter value={share} aria-hidden="true" />
+              <span>
+                <strong>{version || 'no version'}</strong> gets {shareText(share)}
+                {percent !== null && shareText(share) !== `${percent}%` && `, though the route says ${percent}%`}
+                {callable === 0 && ': none of it can be called'}
+              </span>
+            </li>
+          ),
+        )}
       </ul>
     </section>
   );

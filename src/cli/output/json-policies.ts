@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { failOpenModes } from '../../base/instances/callable-set.ts';
 import {
   recentCaller,
   responseFields,
@@ -13,7 +14,7 @@ import {
   written,
 } from './json-parts.ts';
 
-// The output of `rollcall route`, `secure`, `fallback` and `remote` with `--output json`.
+// The output of `rollcall route`, `secure`, `fail-open`, `fallback` and `remote` with `--output json`.
 
 const share = part('version-share', {
   version: text('as registered'),
@@ -41,6 +42,11 @@ const policy = part('policy', {
     atLeast: count('calls fail over below this many callable instances'),
   })
     .describe('present if it is a fallback')
+    .optional(),
+  failOpen: z
+    .enum(failOpenModes)
+    .nullable()
+    .describe('present if it is a fail-open policy; null in a history: it was removed')
     .optional(),
   identity: text('who set it'),
   reason: text('as the operator gave it; may be empty'),

@@ -5,6 +5,7 @@ import { SystemClock } from '../../base/system-clock.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { choosableOf } from '../../client/resolve/choosable.ts';
+import { failOpenIn } from '../../client/traffic/fail-open.ts';
 import type { Route } from '../../client/types.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
@@ -112,7 +113,7 @@ async function showRoute(client: RollcallClient, { namespace, output }: CliConte
   const policy = policies.find(({ route }) => route !== undefined) ?? null;
   const { instances } = await client.discover({ namespace, service });
   const choosable = instances.flatMap((each) => each.endpoints.slice(0, 1).map((main) => choosableOf(each, main)));
-  const versions = versionCalls(policy?.route?.shares ?? [], choosable);
+  const versions = versionCalls(policy?.route?.shares ?? [], choosable, failOpenIn(policies, service));
   const listed = policy === null ? undefined : await client.listWatchers(service, { namespace });
   const disobeying = listed?.watchers.filter(({ obeysRoutes }) => !obeysRoutes) ?? [];
   const recent = {

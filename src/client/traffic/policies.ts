@@ -1,3 +1,4 @@
+import { failOpenModes } from '../../base/instances/callable-set.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import { checkArguments } from '../arguments.ts';
 import { fieldsOf, type SendOrder } from '../calls/answers.ts';
@@ -24,13 +25,16 @@ export async function setPolicy(
 }
 
 function toPolicy({
+  failOpen,
   fallback,
   route,
   tls,
-}: types.SetPolicyOptions): Pick<rollcall.v1.SetPolicyRequest.$Properties, 'fallback' | 'route' | 'tls'> {
-  if ([route, tls, fallback].filter((given) => given !== undefined).length !== 1) {
-    throw ClientError.invalidField('options', 'must have exactly one of route, tls and fallback');
+}: types.SetPolicyOptions): Pick<rollcall.v1.SetPolicyRequest.$Properties, 'failOpen' | 'fallback' | 'route' | 'tls'> {
+  if ([route, tls, fallback, failOpen].filter((given) => given !== undefined).length !== 1) {
+    throw ClientError.invalidField('options', 'must have exactly one of route, tls, fallback and failOpen');
   }
+  if (failOpen !== undefined)
+    return { failOpen: { mode: failOpen === null ? 0 : failOpenModes.indexOf(failOpen) + 1 } };
   if (fallback !== undefined) {
     const { atLeast = 1, clusters = [] } = fallback ?? {};
     checkWithin('fallback.atLeast', atLeast, 1, 2 ** 32 - 1);
@@ -63,6 +67,7 @@ function fromPolicy(message: rollcall.v1.TrafficPolicy.$Properties): types.Traff
     ...(route && { route: { shares, reviewAfterMs: route.reviewAfterMs ?? 0 } }),
     ...(tls && { tls: { trust: tls.trust ?? '', certificate: tls.certificate ?? '', names: tls.names ?? [] } }),
     ...(message.fallback && { fallback: fieldsOf(v1.Fallback, message.fallback) }),
+    ...(message.failOpen && { failOpen: failOpenModes[(message.failOpen.mode ?? 0) - 1] ?? null }),
     identity,
     reason,
     timeMs,

@@ -1,6 +1,8 @@
+import type { FailOpenMode } from '../../base/instances/callable-set.ts';
 import type { CallOptions, Consistency, Header } from '../registry-types.ts';
 import type { Fallback } from './remote-types.ts';
 
+export type { FailOpenMode };
 export type { RouteMark } from '../../base/route-parts.ts';
 
 /** Gives the named versions their percentages of the calls to a service. All other versions share the rest. */
@@ -29,6 +31,8 @@ export interface SetPolicyOptions extends CallOptions {
   readonly tls?: ServiceTls | null | undefined;
   /** For a fallback, the service `*` sets the default for the namespace. */
   readonly fallback?: Fallback | null | undefined;
+  /** Whether failing instances may be called. The service `*` sets the default for the namespace. */
+  readonly failOpen?: FailOpenMode | null | undefined;
   /** Why; at most 256 bytes. */
   readonly reason?: string | undefined;
 }
@@ -56,6 +60,8 @@ export interface TrafficPolicy {
   readonly namespace: string;
   readonly service: string;
   readonly route?: Route & { readonly reviewAfterMs: number };
+  /** Null in a history: it was removed. */
+  readonly failOpen?: FailOpenMode | null;
   readonly tls?: { readonly trust: string; readonly certificate: string; readonly names: readonly string[] };
   readonly fallback?: { readonly clusters: readonly string[]; readonly atLeast: number };
   readonly identity: string;

@@ -1,8 +1,13 @@
+import { isDeepStrictEqual } from 'node:util';
 import { nodeService } from '../../base/instances/placed-id.ts';
-import { callableSet } from '../../base/instances/callable-set.ts';
+import { callableSet, type FailOpen } from '../../base/instances/callable-set.ts';
+import { priorities, routingAnswer } from '../../base/instances/routing.ts';
+import { addressKeyOf } from '../../base/instances/shared-addresses.ts';
+import { ClientError } from '../../client/client-error.ts';
+import { failOpenIn } from '../../client/traffic/fail-open.ts';
 import { choosableOf } from '../../client/resolve/choosable.ts';
 import type { RollcallClient } from '../../client/client.ts';
-import type { Instance, WatchBatch } from '../../client/types.ts';
+import type { Instance, TrafficPolicy, WatchBatch } from '../../client/types.ts';
 import { type SourceRecord, type SourceUpdate, type Source, SyncError } from '../connector.ts';
 
 /** Rollcall: the instances of one namespace. */
@@ -24,6 +29,7 @@ export class RollcallSource implements Source {
     const services = new Map<string, Map<string, Instance>>();
     const changed = new Set<string>();
     let kind: SourceUpdate['kind'] = 'events';
+    let policies: readonly TrafficPolicy[] = [];
     for await (const batch of watch) {
       if (batch.header.clusterId !== this.#cluster) throw new SyncError('another cluster answers at these addresses');
       if (batch.kind === 'snapshot' || batch.kind === 'reset') {
@@ -33,12 +39,29 @@ export class RollcallSource implements Source {
       apply(batch, services, changed);
       // Combine all queued batches into one update.
       if (watch.hasQueued) continue;
+      const former = policies;
+      // Watches do not report policies, so a change of one arrives with the next progress batch.
+      policies = await this.#failOpenPolicies(former, signal);
+      if (!isDeepStrictEqual(former, policies)) for (const name of services.keys()) changed.add(name);
+      const records = (name: string): readonly SourceRecord[] =>
+        foundIn([...(services.get(name)?.values() ?? [])], failOpenIn(policies, name));
       yield {
         kind,
-        services: new Map([...changed].map((name) => [name, foundIn([...(services.get(name)?.values() ?? [])])])),
+        services: new Map([...changed].map((name) => [name, records(name)])),
       };
       changed.clear();
       kind = 'events';
+    }
+  }
+
+  async #failOpenPolicies(former: readonly TrafficPolicy[], signal: AbortSignal): Promise<readonly TrafficPolicy[]> {
+    try {
+      const { policies } = await this.#client.listPolicies({ consistency: 'stale', signal });
+      return policies.filter(({ failOpen, namespace }) => failOpen && namespace === this.#namespace);
+    } catch (error) {
+      // Members before feature level 8 have no policies.
+      if (error instanceof ClientError && error.code === 'UNIMPLEMENTED') return former;
+      throw error;
     }
   }
 }
@@ -58,11 +81,15 @@ function apply({ events }: WatchBatch, services: Map<string, Map<string, Instanc
 }
 
 /** Marks as `up` the instances that Rollcall's own callers would use, including in degraded mode. */
-function foundIn(instances: readonly Instance[]): readonly SourceRecord[] {
+function foundIn(instances: readonly Instance[], failOpen: FailOpen): readonly SourceRecord[] {
   const set = callableSet(
     instances.flatMap((each) => each.endpoints.slice(0, 1).map((main) => choosableOf(each, main))),
+    failOpen,
   );
-  const called = new Set(set.instances.map(({ id }) => id));
+  const targets = routingAnswer(set).filter(({ priority }) => priority === priorities.called);
+  // Registrations that share an address stay separate, since the other registry's callers filter by tag.
+  const addresses = new Set(targets.map(({ instance }) => addressKeyOf(instance)));
+  const called = new Set(set.instances.filter((each) => addresses.has(addressKeyOf(each))).map(({ id }) => id));
   return instances.map((instance): SourceRecord => {
     const { endpoints, id, metadata, region, tags, version, weight, zone } = instance;
     const reachable = endpoints.filter(({ port }) => port !== 0);

@@ -186,6 +186,11 @@ describe('JSON output', () => {
     await printed('rollcall.remote-set.v1', 'remote', 'add', 'eu', '--servers', '127.0.0.1:1');
     await printed('rollcall.policy-set.v1', 'fallback', 'call', 'eu');
     await printed('rollcall.policies.v1', 'fallback');
+    await printed('rollcall.policy-set.v1', 'fail-open', 'call', 'off');
+    await printed('rollcall.policy-set.v1', 'fail-open', 'call', '--remove');
+    expect(await printed('rollcall.policies.v1', 'fail-open', 'call', '--history')).toMatchObject({
+      policies: [{ failOpen: null }, { failOpen: 'off' }],
+    });
     expect(await printed('rollcall.explain.v1', 'explain', 'call')).toMatchObject({ fallback: { atLeast: 1 } });
     await printed('rollcall.remotes.v1', 'remote', 'list');
     await printed('rollcall.remote-set.v1', 'remote', 'remove', 'eu');

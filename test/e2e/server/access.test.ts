@@ -130,6 +130,12 @@ async function outcome(
   return new Promise((resolve) => {
     const stream = grpc.makeBidiStreamRequest(path, same, same, metadata, { deadline });
     stream.on('data', (bytes: Buffer) => {
+      if (method === 'Follow') {
+        const { errorStatus, followId } = v1.FollowResponse.decode(bytes);
+        if (followId === 0) return;
+        // The second byte of a google.rpc.Status is its code.
+        resolve(nameOf(errorStatus[1] ?? 0));
+      }
       resolve(method === 'Watch' ? v1.WatchResponse.decode(bytes).errorReason || 'OK' : 'OK');
       stream.cancel();
     });
@@ -142,7 +148,7 @@ describe('each method', () => {
   const methods = allMethods.map(({ name }) => name);
   const open = new Set(['WhoAmI']);
   const reads = `WhoAmI RevokeLease KeepAlive RenewLease GetLease Discover ListServices ListNamespaces ListChanges Watch
-    Resolve Explain ListPolicies ListRemotes ListWatchers ReportCalls GetMap Status ListMembers`.split(/\s+/);
+    Resolve Follow Explain ListPolicies ListRemotes ListWatchers ReportCalls GetMap Status ListMembers`.split(/\s+/);
   /** The methods that each caller may call. Not derived from the entries, so that a wrong permission fails here. */
   const allowed: Readonly<Record<string, ReadonlySet<string>>> = {
     nobody: open,

@@ -16,10 +16,10 @@ import { stateMachineLimits } from '../../../src/core/state-machine/types.ts';
 /** Instances by `service/id`, as one namespace holds them. */
 export type InstanceSet = ReadonlyMap<string, Uint8Array>;
 
-export function specOf(name: InstanceName, text: string): Uint8Array {
+export function specOf(name: InstanceName, text: string, port: number = 7400): Uint8Array {
   const out = new WireWriter();
   out.string(1, name.namespace).string(2, name.service).string(3, name.id).beginMessage(4);
-  out.string(1, 'main').string(2, 'grpc').string(3, '127.0.0.1').uint(4, 7400).endMessage();
+  out.string(1, 'main').string(2, 'grpc').string(3, '127.0.0.1').uint(4, port).endMessage();
   return out.string(5, text).finish();
 }
 

@@ -35,6 +35,7 @@ export class TrafficDouble {
   readonly reports: HealthReport[] = [];
   readonly callers: LocalCallers;
   readonly api: ReplicatedTrafficApi;
+  readonly #ports = new Map<string, number>();
 
   constructor({ level = 6, access }: { readonly level?: number; readonly access?: Access } = {}) {
     this.replica.driver.raiseLevel(level);
@@ -67,7 +68,10 @@ export class TrafficDouble {
     changes: rollcall.v1.InstanceSpec.$Properties = {},
     lifetime: Lifetime = { kind: 'persistent' },
   ): void {
-    const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port: 80 }];
+    // Instances with the same address would count as one.
+    const port = this.#ports.get(id) ?? 80 + this.#ports.size;
+    this.#ports.set(id, port);
+    const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port }];
     const name = { namespace: 'default', service: 'web', id };
     this.replica.driver.apply({
       kind: 'register',

@@ -119,8 +119,8 @@ function streamCase(world: World, draw: Draw): FuzzCase {
 function streamOf(world: World, draw: Draw, method: FuzzMethod, wanted: readonly Uint8Array[]): FuzzCase {
   // Some methods take one message, and answer with many.
   const messages = method.requestStream ? wanted : wanted.slice(-1);
-  // A watch lives until somebody ends it; every other stream ends when its client closes its side.
-  const endless = method.name === 'Watch';
+  // Watches and withheld follows stay open; every other stream ends when its client closes its side.
+  const endless = method.name === 'Watch' || method.name === 'Follow';
   const connection = endless ? world.left(targetOf(world, draw)) : world.kept(targetOf(world, draw));
   const options: CallOptions = {
     chunks: chunksOf(messages, draw),

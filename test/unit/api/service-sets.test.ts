@@ -3,9 +3,17 @@ import { describe, expect, it } from 'vitest';
 import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 import { ServiceSets, type SetQuery } from '../../../src/registry/api/traffic/service-sets.ts';
 import { compileFilter, matchAll } from '../../../src/core/filter/compile-filter.ts';
-import { RegistryDriver } from '../../kit/doubles/registry-driver.ts';
+import { registerBody, RegistryDriver, specOf } from '../../kit/doubles/registry-driver.ts';
 import { cases } from '../../kit/project/effort.ts';
 import { anyInstance } from '../filter/any-instance.ts';
+
+/** Gives each instance its own port, since instances with the same address count as one. */
+class Driver extends RegistryDriver {
+  override register(service: string, id: string, text = ''): void {
+    const name = { namespace: 'default', service, id };
+    this.apply(Object.assign(registerBody(name), { spec: specOf(name, text, 1 + this.revision) }));
+  }
+}
 
 function query(service: string, changes: Partial<SetQuery> = {}): SetQuery {
   return { namespace: 'default', service, endpoint: '', protocol: '', matcher: matchAll, ...changes };
@@ -26,7 +34,7 @@ describe('ServiceSets', () => {
     });
     fc.assert(
       fc.property(fc.array(change, { maxLength: 40 }), (changes) => {
-        const driver = new RegistryDriver(5);
+        const driver = new Driver(5);
         const sets = new ServiceSets();
         for (const { service, id, kind } of changes) {
           if (kind === 'register') driver.register(service, id, `${driver.revision}`);
@@ -48,7 +56,7 @@ describe('ServiceSets', () => {
   });
 
   it('decodes only changed instances', () => {
-    const driver = new RegistryDriver();
+    const driver = new Driver();
     const sets = new ServiceSets();
     for (const id of ['a', 'b', 'c']) driver.register('web', id);
     const first = read(sets, driver, query('web'));
@@ -62,7 +70,7 @@ describe('ServiceSets', () => {
   });
 
   it('tells apart services, endpoints, protocols and filters', () => {
-    const driver = new RegistryDriver();
+    const driver = new Driver();
     const sets = new ServiceSets();
     for (const id of ['a', 'b']) driver.register('web', id);
     const matcher = compileFilter({ ...anyInstance, ids: ['b'] });
@@ -77,11 +85,11 @@ describe('ServiceSets', () => {
   });
 
   it(`caches the ${apiLimits.decodedSetsMax} most recently used sets (decodedSetsMax)`, () => {
-    const driver = new RegistryDriver();
+    const driver = new Driver();
     const sets = new ServiceSets();
     const { decodedSetsMax } = apiLimits;
     driver.register('web', 'a');
-    const nth = (i: number) => read(sets, driver, query('web', { matcher: { ...matchAll, key: `${i}` } })).set;
+    const nth = (i: number) => read(sets, driver, query('web', { prefer: [`p${i}`] })).set;
     const all = Array.from({ length: decodedSetsMax }, (_, i) => nth(i));
     expect(sets.instances).toBe(decodedSetsMax);
     expect(nth(0)).toBe(all[0]);
@@ -92,10 +100,10 @@ describe('ServiceSets', () => {
   });
 
   it('keeps decodedInstancesMax instances of all sets together', () => {
-    const driver = new RegistryDriver();
+    const driver = new Driver();
     const sets = new ServiceSets();
     for (let i = 0; i < 100; i++) driver.register('web', `i${i}`);
-    const nth = (i: number) => read(sets, driver, query('web', { matcher: { ...matchAll, key: `${i}` } })).set;
+    const nth = (i: number) => read(sets, driver, query('web', { prefer: [`p${i}`] })).set;
     const all = Array.from({ length: apiLimits.decodedInstancesMax / 100 }, (_, i) => nth(i));
     expect(sets.instances).toBe(apiLimits.decodedInstancesMax);
     nth(all.length);

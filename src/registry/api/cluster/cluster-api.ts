@@ -15,6 +15,8 @@ export interface ClusterApiOptions {
   readonly hub: WatchHub;
   /** Default: everybody may do everything. */
   readonly access?: Access | undefined;
+  /** They count as watches. Default: none. */
+  readonly follows?: () => number;
   readonly sessionStreams: () => number;
   /** Unix ms. Default: the member has no certificate. */
   readonly certificateExpiresMs?: (() => number) | undefined;
@@ -54,7 +56,7 @@ export class ReplicaClusterApi implements ClusterApi {
     const unseen = [...recorded.values()].filter(({ memberId }) => !seen.has(memberId));
     const known = [self, ...peers, ...unseen.map((member) => neverSeen(member, status))];
     const members = known.map((member) => this.#located(member));
-    const { watches } = hub.counts();
+    const watches = hub.counts().watches + (this.#options.follows?.() ?? 0);
     const sessionStreams = this.#options.sessionStreams();
     const counts = { instances, services, leases, sessions, watches, sessionStreams };
     const { bytes: configBytes, followed: configKeys } = sizeOfKeys(replica.state.table(configTableName));

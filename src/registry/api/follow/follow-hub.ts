@@ -58,7 +58,8 @@ export class FollowHub implements WatcherSource {
     };
   }
 
-  get follows(): number {
+  /** The number of follows. */
+  get size(): number {
     return [...this.#streams].reduce((sum, { held }) => sum + held, 0);
   }
 
@@ -66,6 +67,10 @@ export class FollowHub implements WatcherSource {
     const stream = new FollowStream(this.#options, sink, caller);
     if (this.#streams.add(stream).size === 1) this.#scheduleHeartbeat();
     return stream;
+  }
+
+  endAll(error: unknown): void {
+    for (const stream of this.#streams) stream.endWith(error);
   }
 
   progressOf(namespace: string, service: string): Watcher[] {
@@ -88,7 +93,7 @@ export class FollowHub implements WatcherSource {
       const response = heartbeatResponse(readHeader(replica, 'stale'));
       for (const stream of this.#streams) stream.heartbeat(response);
     } catch (error) {
-      for (const stream of this.#streams) stream.endWith(error);
+      this.endAll(error);
     }
   }
 }

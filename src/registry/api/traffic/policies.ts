@@ -5,6 +5,7 @@ import { markDrained } from '../../../core/replica/mark-drained.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { Registry, ServiceName } from '../../../core/state-machine/interfaces.ts';
 import {
+  allServices,
   decodePolicyResult,
   encodePolicyCommand,
   isEmptyPolicy,
@@ -65,7 +66,12 @@ export function readPolicies(
 ): PolicyRecord[] {
   const table = state.table(policyTableName);
   if (request.history) return policyHistory(table, request).slice(0, apiLimits.policyHistoryMax);
-  if (request.service !== '') return policyKinds.flatMap((kind) => policyOf(table, kind, request) ?? []);
+  if (request.service !== '') {
+    const inherited = policyOf(table, 'fail-open', { namespace: request.namespace, service: allServices });
+    return policyKinds.flatMap(
+      (kind) => policyOf(table, kind, request) ?? (kind === 'fail-open' ? (inherited ?? []) : []),
+    );
+  }
   const all = policyKinds.flatMap((kind): PolicyRecord[] => [...policiesOf(table, kind)]);
   return all.filter((record) => !isEmptyPolicy(record.policy) && sees(record));
 }

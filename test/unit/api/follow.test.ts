@@ -1,0 +1,275 @@
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import type { SharedQuota } from '../../../src/base/limits/shared-quota.ts';
+import { rollcall } from '../../../src/gen/rollcall.js';
+import { newClusterMs } from '../../../src/registry/api/cluster-age.ts';
+import { followLimits } from '../../../src/registry/api/follow/limits.ts';
+import { parseSetPolicy } from '../../../src/registry/api/traffic/parse-policies.ts';
+import { ConsulCluster } from '../../kit/doubles/consul-cluster.ts';
+
+const { v1 } = rollcall;
+const root = { actor: 'root', origin: '10.0.0.9:1' };
+const web = { namespace: 'default', service: 'web' };
+let cluster: ConsulCluster;
+
+beforeEach(async () => void (cluster = await ConsulCluster.started()));
+afterEach(() => cluster.stop());
+
+const services = () => must(cluster.services.get(cluster.follower), 'the follower');
+
+function start(port: number, fields: rollcall.v1.InstanceSpec.$Properties = {}) {
+  const name = { ...web, id: `i${port}` };
+  const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port }];
+  const spec = v1.InstanceSpec.encode({ ...name, endpoints, ...fields }).finish();
+  return cluster.execute(cluster.follower, {
+    kind: 'register',
+    name,
+    spec,
+    lifetime: { kind: 'persistent' },
+    ifAbsent: false,
+    ifIncarnation: 0,
+  });
+}
+
+const register = (...args: Parameters<typeof start>) => cluster.outcome(start(...args));
+
+function setPolicy(policy: rollcall.v1.SetPolicyRequest.$Properties) {
+  const request = parseSetPolicy(v1.SetPolicyRequest.encode({ ...web, ...policy }).finish());
+  return cluster.outcome(services().traffic.setPolicy(request, root));
+}
+
+async function watchersBehind(): Promise<number> {
+  const behindRevision = cluster.replica(cluster.follower).state.position.revision;
+  return (await cluster.outcome(services().traffic.listWatchers({ ...web, behindRevision }, root))).watchers.length;
+}
+
+/** A stream at a follower. */
+function connect(caller = root) {
+  const received: rollcall.v1.FollowResponse[] = [];
+  const state = { isReading: true, failure: undefined as unknown, largestBytes: 0 };
+  const stream = services().traffic.openFollow(
+    {
+      send: (bytes) => {
+        state.largestBytes = Math.max(state.largestBytes, bytes.length);
+        received.push(v1.FollowResponse.decode(bytes));
+        return state.isReading;
+      },
+      fail: (error) => {
+        state.failure = error;
+        stream.close();
+      },
+    },
+    caller,
+  );
+  const send = (request: rollcall.v1.FollowRequest.$Properties) =>
+    stream.receive(v1.FollowRequest.encode(request).finish());
+  const open = (
+    followId: number,
+    query: rollcall.v1.ResolveRequest.$Properties = {},
+    more: rollcall.v1.FollowOpen.$Properties = {},
+  ) => send({ followId, open: { query: { ...web, ...query }, ...more } });
+  const take = async (ms = 300) => {
+    await cluster.run(ms);
+    return received.splice(0).filter(({ followId }) => followId !== 0);
+  };
+  return { open, received, send, state, stream, take };
+}
+
+const targetsOf = ({ targets }: rollcall.v1.FollowResponse) =>
+  targets
+    .map(({ endpoint, group, priority, share }) => `${endpoint?.id} group ${group} priority ${priority} ${share}`)
+    .sort();
+const errorOf = ({ errorStatus }: rollcall.v1.FollowResponse) => Buffer.from(errorStatus).toString();
+
+describe('answers', () => {
+  it('have final priorities and shares', async () => {
+    await register(1, { version: 'v1', locality: { zone: 'a' } });
+    await register(2, { version: 'v1', locality: { zone: 'b' } });
+    await register(3, { version: 'v2', locality: { zone: 'b' } });
+    await register(4, { version: 'v1', weight: 0 });
+    await register(5, { status: v1.InstanceStatus.INSTANCE_STATUS_DOWN });
+    await setPolicy({ route: { shares: [{ version: 'v2', percent: 1 }] } });
+    const { open, take } = connect();
+    open(1, { zone: 'a' });
+    const answers = await take();
+    expect(answers.flatMap(targetsOf)).toEqual([
+      'i1 group 1 priority 0 990000',
+      'i2 group 1 priority 1 1000000',
+      'i3 group 0 priority 0 10000',
+      'i4 group 1 priority 2 1000000',
+    ]);
+    expect(answers).toMatchObject([{ followId: 1, sequence: 1, excluded: ['i5: down'] }]);
+  });
+
+  it('wait for the acknowledgement, which drains wait for too', async () => {
+    const { open, send, take } = connect();
+    open(1);
+    expect(await take()).toMatchObject([{ targets: [], whyEmpty: expect.stringContaining('rollcall explain web') }]);
+    await register(1);
+    await register(2);
+    expect(await take()).toEqual([]);
+    send({ followId: 1, ack: 1 });
+    expect(await take()).toMatchObject([{ sequence: 2, targets: [{}, {}] }]);
+    send({ followId: 1, ack: 1 });
+    expect(await watchersBehind()).toBe(1);
+    send({ followId: 1, ack: 2 });
+    expect(await watchersBehind()).toBe(0);
+  });
+
+  it('are not repeated after a change that leaves them equal, which counts as acknowledged', async () => {
+    await register(1, { tags: ['blue'] });
+    const { open, send, take } = connect();
+    open(1, { filter: { tags: ['blue'] } });
+    await take();
+    send({ followId: 1, ack: 1 });
+    await register(2);
+    expect(await take()).toEqual([]);
+    expect(await watchersBehind()).toBe(0);
+  });
+
+  it('become a stable subset above the limit, and above 1 MiB', async () => {
+    const metadata = { text: 'x'.repeat(8_000) };
+    await cluster.outcome(Promise.all(Array.from({ length: 140 }, (_, i) => start(i + 1, { metadata }))));
+    const { open, state, take } = connect();
+    open(1);
+    open(2, { limit: 5 });
+    for (const [i, caller] of ['x', 'x', 'y'].entries()) open(3 + i, { caller }, { withMetadata: true });
+    const answers = await take();
+    const lists = answers.map(targetsOf);
+    expect(lists.map(({ length }) => length)).toEqual([140, 5, 128, 128, 128]);
+    expect(lists[3]).toEqual(lists[2]);
+    expect(lists[4]).not.toEqual(lists[2]);
+    expect(answers[2]?.targets[0]?.metadata).toEqual(metadata);
+    expect(state.largestBytes).toBeLessThan(followLimits.answerBytesMax);
+  });
+
+  it('are never older than the answer of the client', async () => {
+    const { open, take } = connect();
+    const minRevision = cluster.replica(cluster.follower).state.position.revision + 1;
+    open(1, { consistency: v1.Consistency.CONSISTENCY_STALE, minRevision });
+    expect(await take()).toEqual([]);
+    await register(1);
+    expect(await take()).toMatchObject([{ targets: [{}] }]);
+  });
+
+  it('of a new cluster are withheld from the clients of another, except under fail-open off', async () => {
+    await setPolicy({ service: 'db', failOpen: { mode: v1.FailOpenMode.FAIL_OPEN_MODE_OFF } });
+    const { open, take } = connect();
+    const clusterId = 'f'.repeat(32);
+    open(1, { minRevision: 1_000 }, { clusterId });
+    open(2, { service: 'db' }, { clusterId });
+    expect(await take(newClusterMs / 2)).toMatchObject([{ followId: 2, failOpen: v1.FailOpenMode.FAIL_OPEN_MODE_OFF }]);
+    expect(await take(newClusterMs / 2 + followLimits.heartbeatMs)).toMatchObject([{ followId: 1 }]);
+  });
+
+  it('come from a member without a leader if they may be stale, and heartbeats give its age', async () => {
+    await register(1);
+    cluster.isolate(cluster.follower);
+    const { open, received, take } = connect();
+    open(1, { consistency: v1.Consistency.CONSISTENCY_STALE });
+    expect(await take()).toMatchObject([{ targets: [{}] }]);
+    await cluster.run(3 * followLimits.heartbeatMs);
+    expect(received.map(({ followId }) => followId)).toEqual([0, 0, 0]);
+    expect(received[2]?.header?.ageMs).toBeGreaterThanOrEqual(3 * followLimits.heartbeatMs);
+  });
+
+  it('change with the fail-open policy, which covers Consul registrations only by name', async () => {
+    await cluster.call('PUT agent/service/register', {
+      Name: 'web',
+      Port: 80,
+      Check: { TCP: '10.0.0.1:80', Interval: '1s' },
+    });
+    await cluster.run(8_000);
+    cluster.closedPorts.add(80);
+    await cluster.run(8_000);
+    const failOpen = { mode: v1.FailOpenMode.FAIL_OPEN_MODE_CHECKS };
+    await setPolicy({ service: '*', failOpen });
+    const { open, send, take } = connect();
+    open(1);
+    expect(await take()).toMatchObject([{ targets: [] }]);
+    send({ followId: 1, ack: 1 });
+    const { index } = await cluster.call('GET health/service/web?passing');
+    const blocking = cluster.send(`GET health/service/web?passing&index=${index}`);
+    await setPolicy({ failOpen });
+    expect(await take()).toMatchObject([{ targets: [{}], degraded: true }]);
+    expect(JSON.parse((await cluster.outcome(blocking)).text)).toHaveLength(1);
+    expect(await cluster.json('health/state/critical')).toMatchObject([{ ServiceName: 'web' }]);
+  });
+});
+
+describe('an error ends one follow, and the stream stays open', () => {
+  const prefer = (length: number) => Array.from({ length }, (_, i) => `p${i}`);
+
+  it('for invalid requests', async () => {
+    const { open, send, state, take } = connect();
+    for (const [field, request] of [
+      ['request', {}],
+      ['open.query', { open: {} }],
+      ['open.query.service', { open: { query: { service: 'no spaces' } } }],
+      ['open.query.consistency', { open: { query: { ...web, consistency: 99 as number } } }],
+      ['open.query.filter', { open: { query: { ...web, filter: { versionRange: '>>' } } } }],
+      ['cluster', { open: { query: { ...web, cluster: 'unknown' } } }],
+      ['open.cluster_id', { open: { query: web, clusterId: '?' } }],
+      ['open.caller_service', { open: { query: web, callerService: 'a/b/c' } }],
+      ['open.prefer', { open: { query: web, prefer: prefer(followLimits.preferMax + 1) } }],
+    ] as const) {
+      send({ followId: 7, ...request });
+      expect((await take()).map(errorOf)).toEqual([expect.stringContaining(field)]);
+    }
+    for (const id of [1, 1, 2]) open(id);
+    send({ followId: 2, ack: 5 });
+    open(3, {}, { prefer: prefer(followLimits.preferMax) });
+    expect((await take()).map(errorOf)).toEqual([
+      expect.stringContaining('already open'),
+      expect.stringContaining('ack: is 5'),
+      '',
+    ]);
+    expect(state.failure).toBeUndefined();
+    expect(() => send({ cancel: true })).toThrow('follow_id');
+  });
+
+  it('above the limit of the connection', async () => {
+    const [first, second] = [connect(), connect()];
+    for (let id = 1; id <= 10; id++) first.open(id);
+    second.open(1);
+    expect((await second.take()).map(errorOf)).toEqual([expect.stringContaining('already has 10 follows')]);
+    first.send({ followId: 1, cancel: true });
+    second.open(2);
+    expect(await second.take()).toMatchObject([{ followId: 2, sequence: 1 }]);
+    first.stream.close();
+    second.stream.close();
+    expect(services().quotas.all.get('follows')?.used).toBe(0);
+  });
+
+  it('above the limit of the member, for its largest user', async () => {
+    const [large, small] = [connect(), connect({ actor: 'anonymous', origin: '10.0.0.8:1' })];
+    large.open(1);
+    await large.take();
+    (services().quotas.all.get('follows') as SharedQuota).acquire('root', () => undefined, followLimits.followsMax - 1);
+    large.open(2);
+    small.open(1);
+    expect((await large.take()).map(errorOf)).toEqual(Array(2).fill(expect.stringContaining('use another member')));
+    expect(await small.take()).toMatchObject([{ sequence: 1 }]);
+  });
+
+  it('without the permission', async () => {
+    await cluster.enforce({ front: ['read service default/web'] });
+    const { open, take } = connect({ actor: 'token:front', origin: '10.0.0.8:1' });
+    open(1, { service: 'db' });
+    open(2);
+    expect((await take()).map(errorOf)).toEqual([expect.stringContaining('PERMISSION_DENIED'), '']);
+  });
+});
+
+it('queues no answers and few errors for a client that does not read', async () => {
+  const { open, send, state, stream, take } = connect();
+  state.isReading = false;
+  for (const id of [1, 2, 3]) open(id);
+  expect(await take()).toHaveLength(1);
+  stream.drained();
+  expect(await take()).toHaveLength(1);
+  for (let i = 0; i < 20; i++) send({ followId: 9 });
+  expect(state.failure).toBeUndefined();
+  send({ followId: 9 });
+  expect(state.failure).toMatchObject({ reason: 'OVERLOADED' });
+});
