@@ -101,6 +101,9 @@ checks:
 dns:
   # The domains of the services, as in web.service.consul. Default: [rollcall, consul, cluster.local]
   domains: [rollcall, consul, cluster.local]
+  # They resolve registered host names for DNS and xDS, such as ["10.0.0.2:53"]. Empty: as /etc/hosts and
+  # /etc/resolv.conf say. Default: []
+  nameServers: []
   # Only these networks get answers. Default: [127.0.0.0/8, "::1"]
   networks: [127.0.0.0/8, "::1"]
   # Of each of these networks. A query for a large service counts as several. 1 to 1000000. Default: 2000

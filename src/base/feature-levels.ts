@@ -66,6 +66,8 @@ export const featureLevels = {
   'fail-open': 9,
   /** A write through Consul's API is one command with a request id, and a transaction stops at its first excess. */
   'atomic-consul-writes': 9,
+  /** A member without a leader may query its peers for whether they have one. */
+  'freshness-query': 9,
   /** Members exchange the callers that have read a service without a watch. */
   'recent-callers': 9,
   /** Members exchange the figures of the map for each version. */

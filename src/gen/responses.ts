@@ -484,6 +484,7 @@ export interface StatusResponse {
   readonly awaitedMembers: readonly string[];
   readonly splitMembers: readonly string[];
   readonly backupError: string;
+  readonly omittedInstances: readonly string[];
 }
 
 export function writeStatusResponse(writer: WireWriter, message: StatusResponse): void {
@@ -525,6 +526,7 @@ export function writeStatusResponse(writer: WireWriter, message: StatusResponse)
   for (const item of message.awaitedMembers) writer.stringPresent(36, item);
   for (const item of message.splitMembers) writer.stringPresent(37, item);
   writer.string(38, message.backupError);
+  for (const item of message.omittedInstances) writer.stringPresent(45, item);
 }
 
 export interface ListMembersResponse {

@@ -4807,6 +4807,9 @@ export namespace rollcall {
             /** StatusResponse backupError. */
             backupError: string;
 
+            /** StatusResponse omittedInstances. */
+            omittedInstances: string[];
+
             /**
              * Creates a new StatusResponse instance using the specified properties.
              * @param [properties] Properties to set
@@ -4952,6 +4955,9 @@ export namespace rollcall {
 
                 /** StatusResponse backupError */
                 backupError?: (string|null);
+
+                /** StatusResponse omittedInstances */
+                omittedInstances?: (string[]|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

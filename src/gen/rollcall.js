@@ -6483,6 +6483,7 @@ export const rollcall = $root.rollcall = (() => {
                 this.members = [];
                 this.awaitedMembers = [];
                 this.splitMembers = [];
+                this.omittedInstances = [];
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
@@ -6527,6 +6528,7 @@ export const rollcall = $root.rollcall = (() => {
             StatusResponse.prototype.awaitedMembers = $util.emptyArray;
             StatusResponse.prototype.splitMembers = $util.emptyArray;
             StatusResponse.prototype.backupError = "";
+            StatusResponse.prototype.omittedInstances = $util.emptyArray;
 
             StatusResponse.create = function(properties) {
                 return new StatusResponse(properties);
@@ -6618,6 +6620,9 @@ export const rollcall = $root.rollcall = (() => {
                         writer.uint32(298).string(message.splitMembers[i]);
                 if (message.backupError != null && $Object.hasOwnProperty.call(message, "backupError") && message.backupError !== "")
                     writer.uint32(306).string(message.backupError);
+                if (message.omittedInstances != null && message.omittedInstances.length)
+                    for (let i = 0; i < message.omittedInstances.length; ++i)
+                        writer.uint32(362).string(message.omittedInstances[i]);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -6988,6 +6993,14 @@ export const rollcall = $root.rollcall = (() => {
                                 message.backupError = value;
                             else
                                 delete message.backupError;
+                            continue;
+                        }
+                    case 45: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.omittedInstances && message.omittedInstances.length))
+                                message.omittedInstances = [];
+                            message.omittedInstances.push(reader.stringVerify());
                             continue;
                         }
                     }

@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { listOf } from '../base/checked-list.ts';
+import { defaultDomains } from '../frontends/dns/names.ts';
 import { wireNames } from '../frontends/grpc/client-wire.ts';
 import { grpcLimits } from '../frontends/grpc/limits.ts';
 import { parseNetwork } from '../daemon/net/targets.ts';
@@ -20,6 +21,7 @@ import {
   hostName,
   listenAddress,
   memberId,
+  nameServer,
   network,
   optionalDirectory,
   optionalListenAddress,
@@ -51,6 +53,8 @@ const networks = () =>
   });
 
 const domainsMax = 16;
+
+const nameServersMax = 3;
 
 const webNamesMax = 100;
 
@@ -120,7 +124,12 @@ export const configSchema = z.strictObject({
         empty: 'is empty; write a domain, such as "consul"',
         max: domainsMax,
         tooMany: `has more than ${domainsMax} domains; remove some`,
-      }).default(['rollcall', 'consul', 'cluster.local']),
+      }).default([...defaultDomains]),
+      nameServers: listOf(nameServer(), {
+        other: 'write a list of addresses, such as ["10.0.0.2:53"]',
+        max: nameServersMax,
+        tooMany: `has more than ${nameServersMax} name servers; remove some`,
+      }).default([]),
       networks: networks().default(['127.0.0.0/8', '::1'].flatMap((text) => parseNetwork(text) ?? [])),
       queriesPerSecondMax: wholeNumber(1, 1_000_000, 'queries').default(2_000),
       ttlSeconds: wholeNumber(0, 3_600, 'seconds').default(5),

@@ -1,26 +1,35 @@
 import type { Clock } from '../base/clock.ts';
 import { SystemRandom } from '../base/system-random.ts';
 import { DnsResponder } from '../frontends/dns/responder.ts';
-import { DnsServer, type DnsServerOptions } from '../frontends/dns/dns-server.ts';
+import { DnsServer } from '../frontends/dns/dns-server.ts';
 import { ResolverCacheTracker } from '../frontends/dns/resolver-cache-tracker.ts';
+import { StateTrust } from '../frontends/dns/state-trust.ts';
 import type { MemberConfig } from './config.ts';
 import type { Member } from './member.ts';
+import type { MeshTelemetry } from './telemetry/mesh-telemetry.ts';
 
 /** The port `listen.dns`. */
 export function dnsServer(
-  {
-    clusters: view,
-    onError,
-    quotas,
-    replica,
-    traffic,
-  }: Pick<Member, 'clusters' | 'onError' | 'quotas' | 'replica' | 'traffic'>,
+  { clusters: view, hosts, omitted, onError, quotas, replica, traffic }: Member,
   { dns }: Pick<MemberConfig, 'dns'>,
   clock: Clock,
-  onQuery: DnsServerOptions['onQuery'],
+  telemetry: Pick<MeshTelemetry, 'queried' | 'unresolved'>,
 ): DnsServer {
   const given = new ResolverCacheTracker(() => replica.state, clock, dns.ttlSeconds * 1_000);
   traffic.addWatchers(given);
-  const answerer = new DnsResponder({ ...dns, given, random: new SystemRandom(), replica, view });
-  return new DnsServer({ ...dns, answerer, clock, onError, onQuery, quotas });
+  const answerer = new DnsResponder({
+    ...dns,
+    given,
+    random: new SystemRandom(),
+    replica,
+    view,
+    clock,
+    hosts: hosts.resolver,
+    trust: new StateTrust(replica, clock),
+    onOmitted: (...omission) => {
+      omitted.note(...omission);
+      telemetry.unresolved(...omission);
+    },
+  });
+  return new DnsServer({ ...dns, answerer, clock, onError, onQuery: telemetry.queried, quotas });
 }

@@ -4,7 +4,7 @@ import { ReplicatedConfigApi } from '../registry/api/config/config-api.ts';
 import { ReplicatedKeysApi } from '../registry/api/config/keys-api.ts';
 import { LocalCallers } from '../registry/api/traffic/local-callers.ts';
 import { ReplicatedLocksApi } from '../registry/api/locks/locks-api.ts';
-import { ReplicaClusterApi } from '../registry/api/cluster/cluster-api.ts';
+import { type ClusterApiOptions, ReplicaClusterApi } from '../registry/api/cluster/cluster-api.ts';
 import { permissions } from '../registry/api/methods/all.ts';
 import { ReplicatedRegistryApi } from '../registry/api/registry/registry-api.ts';
 import { ClusterView } from '../registry/api/traffic/cluster-view.ts';
@@ -41,6 +41,7 @@ export interface MemberServicesOptions {
   readonly clientAddress: string;
   /** See ClusterApiOptions. Default: none. */
   readonly configuredClientAddresses?: ReadonlyMap<string, string>;
+  readonly omittedInstances?: ClusterApiOptions['omittedInstances'];
   readonly limits: {
     readonly callsInFlightMax: number;
     readonly callsPerIdentityMax?: number;
@@ -119,6 +120,7 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
     access,
     follows: () => traffic.follows.size,
     sessionStreams: () => sessions.streams,
+    omittedInstances: options.omittedInstances,
     certificateExpiresMs: options.tls?.expiresMs,
     clock,
     version: options.version,

@@ -42,8 +42,11 @@ import { NodeDisk } from '../core/storage/disk/node-disk.ts';
 import { measuredDisk, type OnDiskWrite } from './telemetry/measured-disk.ts';
 import { GrpcTransport } from '../core/transport/grpc-transport.ts';
 import type { WatchHub } from '../core/watch/watch-hub.ts';
+import { OmittedInstances } from '../frontends/dns/hosts/omitted-instances.ts';
+import { reportFreshness } from '../frontends/dns/state-trust.ts';
 import { type XdsObserver, XdsServer } from '../frontends/xds/xds-server.ts';
 import { startConsensusThread } from './consensus-thread.ts';
+import { type HostNames, hostNames, type HostNameSettings } from './host-names.ts';
 import { ownListeners } from './own-listeners.ts';
 import { composeServices } from './member-services.ts';
 import { consensusStorage, openServingStorage } from './member-storage.ts';
@@ -120,6 +123,8 @@ export interface MemberOptions
   readonly grpcObserver: GrpcObserver;
   /** Default: calls are not traced. */
   readonly spans?: SpanSource | undefined;
+  /** Default: the default domains, and the machine's name servers. */
+  readonly dns?: HostNameSettings;
   readonly xdsObserver?: XdsObserver;
   /** Called for each durable write of the log, the hard state and other small files. */
   readonly onDiskWrite: OnDiskWrite;
@@ -149,6 +154,8 @@ export class Member {
   readonly onError: (error: unknown) => void;
   readonly view: ServiceView;
   readonly clusters: ClusterView;
+  readonly hosts: HostNames;
+  readonly omitted: OmittedInstances;
   readonly #remotes: Remotes;
   readonly #options: MemberOptions;
   readonly #lock: DirectoryLock;
@@ -164,7 +171,7 @@ export class Member {
     this.#options = options;
     this.#lock = lock;
     this.replica = replica;
-    const { clock, limits } = options;
+    const { clock } = options;
     const advertised = [options.clientAddress, options.peerAddress];
     const onFatal = (error: unknown): void => options.replicaObserver.fatal(error);
     this.onError = options.grpcObserver.requestFailed?.bind(options.grpcObserver) ?? onFatal;
@@ -175,8 +182,10 @@ export class Member {
       quotas: () => this.quotas,
       onContact: options.onRemoteContact,
     });
+    this.omitted = new OmittedInstances(clock);
     const services = composeServices({
       ...options,
+      omittedInstances: (isVisible) => this.omitted.recent(isVisible),
       remotes: this.#remotes,
       replica,
       health: { probe: this.#probe(), listeners: () => ownListeners(this.#listening(), advertised) },
@@ -196,32 +205,9 @@ export class Member {
     this.quotas = services.quotas;
     this.view = services.view;
     this.clusters = services.clusters;
-    this.#grpc = new GrpcServer({
-      services: (context) => {
-        const xds = new XdsServer(
-          { replica, view: this.clusters, access: this.access, observer: options.xdsObserver, quotas: this.quotas },
-          context,
-        );
-        this.traffic.addWatchers(xds);
-        services.callers.addFollowers(() => xds.followers());
-        return [...ownServices(context, { ...services, access: services.access.admin }), ...xds.services];
-      },
-      access: this.access,
-      jwt: options.jwt,
-      clock,
-      observer: options.grpcObserver,
-      tls: options.tls,
-      wire: options.wire,
-      spans: options.spans,
-      limits: {
-        ...grpcLimits,
-        connectionsMax: limits.connectionsMax,
-        connectionsPerAddressMax: limits.connectionsPerAddressMax,
-        streamsPerConnectionMax: limits.streamsPerConnectionMax,
-      },
-      quotas: this.quotas,
-      onError: this.onError,
-    });
+    this.hosts = hostNames(this, clock, options.dns);
+    reportFreshness(replica);
+    this.#grpc = this.#grpcServer(services);
     this.calls = this.#grpc.calls;
     let { revision } = this.access;
     replica.onApplied(() => {
@@ -323,6 +309,46 @@ export class Member {
     return this.#stopping;
   }
 
+  #grpcServer(services: ReturnType<typeof composeServices>): GrpcServer {
+    const options = this.#options;
+    const { clock, limits } = options;
+    const { replica } = this;
+    return new GrpcServer({
+      services: (context) => {
+        const xds = new XdsServer(
+          {
+            replica,
+            view: this.clusters,
+            access: this.access,
+            observer: options.xdsObserver,
+            quotas: this.quotas,
+            hosts: this.hosts.resolver,
+            onStillOmitted: this.omitted.note,
+          },
+          context,
+        );
+        this.traffic.addWatchers(xds);
+        services.callers.addFollowers(() => xds.followers());
+        return [...ownServices(context, { ...services, access: services.access.admin }), ...xds.services];
+      },
+      access: this.access,
+      jwt: options.jwt,
+      clock,
+      observer: options.grpcObserver,
+      tls: options.tls,
+      wire: options.wire,
+      spans: options.spans,
+      limits: {
+        ...grpcLimits,
+        connectionsMax: limits.connectionsMax,
+        connectionsPerAddressMax: limits.connectionsPerAddressMax,
+        streamsPerConnectionMax: limits.streamsPerConnectionMax,
+      },
+      quotas: this.quotas,
+      onError: this.onError,
+    });
+  }
+
   #listening(): readonly ListenAddress[] {
     const { furtherListeners, listenClient, listenPeer } = this.#options;
     const { host } = listenClient;
@@ -351,6 +377,7 @@ export class Member {
     this.#remotes.stop();
     this.hub.stop('the member is stopping');
     await this.#grpc.drain(graceMs);
+    this.hosts.stop();
     try {
       await this.replica.stop(graceMs);
     } finally {

@@ -269,6 +269,7 @@ class MemberRun {
       ...config.raft,
       ...config.storage,
       checks: config.checks,
+      dns: config.dns,
       backupError: () => this.#backups?.error ?? '',
       furtherListeners: () => this.#httpListeners,
       limits: config.limits,
@@ -345,7 +346,7 @@ class MemberRun {
   async #startDns(member: Member): Promise<string | undefined> {
     const { dns } = this.#config.listen;
     if (dns === '') return undefined;
-    this.#dns = dnsServer(member, this.#config, this.#clock, this.#mesh.queried);
+    this.#dns = dnsServer(member, this.#config, this.#clock, this.#mesh);
     return this.#listen(this.#dns, dns);
   }
 

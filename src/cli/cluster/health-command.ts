@@ -10,7 +10,7 @@ import { exitCodes } from '../exit-codes.ts';
 import type { Output } from '../output/output.ts';
 import { counted } from '../output/render.ts';
 import { requireLeader } from './status-command.ts';
-import { type Note, notesOf } from './status-notes.ts';
+import { type Note, notesOf, omissionNotes } from './status-notes.ts';
 
 const examples = `
 Examples:
@@ -47,7 +47,8 @@ export function addHealthCommand(program: Command, io: CliIo, done: (exitCode: n
         const first = await survey(timeoutGiven ? timeoutMs : answerMsMax);
         const last = first.leader === undefined && !timeoutGiven ? await survey(timeoutMs) : first;
         const signal = AbortSignal.timeout(answerMsMax);
-        return [last, last.leader === undefined ? [] : await notesOf(client, signal, nowMs)] as const;
+        const ofCluster = last.leader === undefined ? [] : await notesOf(client, signal, nowMs);
+        return [last, [...ofCluster, ...omissionNotes(last.asked.flatMap(({ report }) => report ?? []))]] as const;
       });
       const isOfVariable = command.getOptionValueSourceWithGlobals('server') === 'env';
       const view = isOfVariable ? withoutStrays(found, output) : found;

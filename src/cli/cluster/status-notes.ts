@@ -45,6 +45,15 @@ export async function notesOf(client: RollcallClient, signal: AbortSignal, nowMs
   }
 }
 
+/** @param reports The status of each member that responded. */
+export function omissionNotes(reports: readonly { readonly omittedInstances: readonly string[] }[]): Note[] {
+  return [...new Set(reports.flatMap(({ omittedInstances }) => omittedInstances))].map((text) => ({
+    kind: 'instance-omitted',
+    message: `DNS or xDS callers do not get instance ${text}`,
+    next: 'see "Host names" in docs/dns.md, or "TLS between services" in docs/xds.md',
+  }));
+}
+
 function commandFor(word: string, { namespace, service }: Pick<TrafficPolicy, 'namespace' | 'service'>): string {
   return `\`rollcall ${word} ${service}${namespace === 'default' ? '' : ` --namespace ${namespace}`}\``;
 }

@@ -138,6 +138,11 @@ const member = part('member', {
   writesLimited: flag('this leader rejects writes that need space: too few members have free disk space').optional(),
   awaitedMembers: list(z.string(), 'voters that have not joined since a restore on this member').optional(),
   splitMembers: list(z.string(), 'members that run a second cluster after a restore').optional(),
+  omittedInstances: z
+    .array(z.string())
+    .readonly()
+    .describe('instances that DNS or xDS omit, with the reason')
+    .optional(),
   backupError: text('why its last scheduled backup failed; empty: it did not').optional(),
   logBytes: count('bytes of its log').optional(),
   waitingFor: text('what it waits for before it serves: other members, or its repair').optional(),

@@ -34,6 +34,8 @@ export interface MemberReport {
   readonly configKeys: number;
   /** Includes previous versions. */
   readonly configBytes: number;
+  /** Callable instances that DNS or xDS omitted in the last minute, with the reason; one for each service. */
+  readonly omittedInstances: readonly string[];
   readonly diskFreeBytes: number;
   /** This leader rejects writes that need disk space, because too few members have enough. */
   readonly writesLimited: boolean;

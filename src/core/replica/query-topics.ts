@@ -14,6 +14,7 @@ export const peerQueryTopics = [
   'map',
   'version-map',
   'recent-callers',
+  'freshness',
 ] as const;
 
 export type PeerQueryTopic = (typeof peerQueryTopics)[number];

@@ -64,7 +64,7 @@ export function guardStreams(
  *
  * Call it before the first connection. It wraps a private method, too.
  */
-export function guardSessions(server: Server): void {
+export function guardSessions(server: Server, onSession?: (session: ServerHttp2Session) => void): void {
   const guarded = server as unknown as { _sessionHandler?: SessionHandler };
   const original = guarded._sessionHandler;
   assert(typeof original === 'function', 'this version of grpc-js takes connections by another method');
@@ -78,6 +78,7 @@ export function guardSessions(server: Server): void {
         return true;
       };
       Object.assign(session, { ping: guardedPing });
+      onSession?.(session);
       handle(session);
     };
   };

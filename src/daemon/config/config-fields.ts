@@ -193,6 +193,12 @@ export function reachableAddress() {
   );
 }
 
+export function nameServer() {
+  return address(1, ({ host }) =>
+    !isIPv4(host) && !isIPv6(host) ? 'write an IP address and a port, such as 10.0.0.2:53' : undefined,
+  );
+}
+
 function address(portMin: number, refuse: (parsed: HostPort) => string | undefined) {
   return leaf((value): HostPort | WrongValue => {
     const parsed = parsedAddress(value, portMin);

@@ -1,4 +1,3 @@
-import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import type { Clock, Timer } from '../../base/clock.ts';
@@ -7,6 +6,7 @@ import type { Network } from '../../daemon/net/targets.ts';
 import type { QuerySource, DnsResult, DnsResponder } from './responder.ts';
 import { NetworkLimits } from './network-limits.ts';
 import { readQuery, type ResponseCode } from './query.ts';
+import { UdpListener } from './udp-listener.ts';
 
 /** The response code of a query, or why it was not served: an unlisted network, or the rate limit. */
 export type QueryOutcome = ResponseCode | 'unlisted' | 'limited';
@@ -42,7 +42,7 @@ export class DnsServer {
   readonly #connections = new Set<Socket>();
   readonly #quota: SharedQuota;
   #tcp: Server | undefined;
-  #udp: UdpSocket | undefined;
+  #udp: UdpListener | undefined;
   #limited = 0;
 
   constructor(options: DnsServerOptions) {
@@ -74,19 +74,13 @@ export class DnsServer {
   async #listen(host: string, wanted: number): Promise<number> {
     const tcp = (this.#tcp = createServer({ noDelay: true }, (socket) => this.#accept(socket)));
     await once(tcp.listen({ host, port: wanted }), 'listening');
-    const { address, family, port } = tcp.address() as AddressInfo;
-    const udp = (this.#udp = createSocket(family === 'IPv6' ? 'udp6' : 'udp4'));
-    udp.on('message', (bytes, from) => {
-      // Only a forged sender has no port.
-      if (from.port === 0) return;
-      this.#answer(bytes, { address: from.address, isTcp: false }, (answer) => {
-        if (udp === this.#udp) udp.send(answer, from.port, from.address, ignore);
-      });
-    });
-    await once(udp.bind({ address, port }), 'listening');
     tcp.on('error', ignore);
-    udp.on('error', ignore);
-    return port;
+    const bound = tcp.address() as AddressInfo;
+    this.#udp = new UdpListener(this.#options.clock, (bytes, address, respond) => {
+      this.#answer(bytes, { address, isTcp: false }, respond);
+    });
+    await this.#udp.listen(bound);
+    return bound.port;
   }
 
   #accept(socket: Socket): void {

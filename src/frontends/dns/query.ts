@@ -3,8 +3,9 @@
 export const headerBytes = 12;
 export const recordTypes = {
   a: 1,
-  cname: 5,
+  ns: 2,
   soa: 6,
+  ptr: 12,
   aaaa: 28,
   srv: 33,
   opt: 41,
@@ -31,10 +32,19 @@ export interface Query {
   readonly type: number;
   /** The largest UDP response that the client accepts; undefined without EDNS. */
   readonly ednsBytes: number | undefined;
+  /** It has the DNSSEC OK flag and a cookie, as BIND's queries do and those of programs do not. */
+  readonly isLikeBind?: boolean;
   /** The error code to return regardless of the queried name. */
   readonly problem: ResponseCode | undefined;
 }
 
+interface Edns {
+  readonly bytes: number;
+  readonly version: number;
+  readonly isLikeBind: boolean;
+}
+
+const cookieOption = 10;
 const nameBytesMax = 255;
 const labelBytesMax = 63;
 const pointer = 0xc0;
@@ -60,7 +70,7 @@ export function readQuery(bytes: Buffer): Query | undefined {
     if (asked !== classes.internet && asked !== classes.any) return 'REFUSED';
     return type === recordTypes.axfr || type === recordTypes.ixfr ? 'NOTIMP' : undefined;
   };
-  return { ...query, ednsBytes: edns?.bytes, problem: problemOf() };
+  return { ...query, ednsBytes: edns?.bytes, isLikeBind: edns?.isLikeBind === true, problem: problemOf() };
 }
 
 /** The first name in a message cannot contain a compression pointer. */
@@ -76,17 +86,27 @@ function readName(bytes: Buffer): { readonly labels: string[]; readonly end: num
 }
 
 /** The OPT records after the question section, or undefined if the records are malformed. */
-function readOptions(bytes: Buffer, start: number): { readonly bytes: number; readonly version: number }[] | undefined {
+function readOptions(bytes: Buffer, start: number): Edns[] | undefined {
   const options = [];
   let at = start;
   for (let left = bytes.readUInt16BE(6) + bytes.readUInt16BE(8) + bytes.readUInt16BE(10); left > 0; left--) {
     at = endOfName(bytes, at);
     if (at + 10 > bytes.length) return undefined;
     const isOption = bytes.readUInt16BE(at) === recordTypes.opt;
-    if (isOption) options.push({ bytes: bytes.readUInt16BE(at + 2), version: bytes.readUInt8(at + 5) });
+    if (isOption) options.push(readEdns(bytes.subarray(at, at + 10 + bytes.readUInt16BE(at + 8))));
     at += 10 + bytes.readUInt16BE(at + 8);
   }
   return at > bytes.length ? undefined : options;
+}
+
+/** @param record An OPT record without its name. */
+function readEdns(record: Buffer): Edns {
+  let hasCookie = false;
+  for (let at = 10; at + 4 <= record.length; at += 4 + record.readUInt16BE(at + 2)) {
+    hasCookie ||= record.readUInt16BE(at) === cookieOption;
+  }
+  const isDnssecOk = (record.readUInt8(6) & 0x80) !== 0;
+  return { bytes: record.readUInt16BE(2), version: record.readUInt8(5), isLikeBind: isDnssecOk && hasCookie };
 }
 
 function endOfName(bytes: Buffer, start: number): number {

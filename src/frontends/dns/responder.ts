@@ -1,26 +1,31 @@
 import type { ClusterView } from '../../registry/api/traffic/cluster-view.ts';
 import { assertKnown } from '../../registry/api/registry/remote-watches.ts';
-import {
-  type NamedService,
-  queryOf,
-  serviceOfLabels,
-  serviceOfPath,
-} from '../../registry/api/traffic/service-names.ts';
+import { type NamedService, queryOf } from '../../registry/api/traffic/service-names.ts';
 import type { ServiceSet } from '../../registry/api/traffic/service-sets.ts';
 import { RollcallError } from '../../base/errors.ts';
+import type { Clock } from '../../base/clock.ts';
+import { addressBytes } from '../../base/net/ip-address.ts';
 import type { Random } from '../../base/random.ts';
 import type { Replica } from '../../core/replica/types.ts';
+import { hostLimits } from './hosts/host-cache.ts';
+import { hostNamesOf, type HostResolver, type ResolvedHosts } from './hosts/host-resolver.ts';
+import type { OnOmitted } from './hosts/omitted-instances.ts';
+import { addressOfReverseName } from './names.ts';
 import type { ResolverCacheTracker } from './resolver-cache-tracker.ts';
 import { type Query, recordTypes, type ResponseCode } from './query.ts';
 import { DnsResponse } from './response.ts';
-import { ServiceRecords } from './service-records.ts';
+import { ServiceRecords, srvTargetOf } from './service-records.ts';
+import type { StateTrust } from './state-trust.ts';
 
 export interface DnsResponderOptions {
-  readonly replica: Pick<Replica, 'ageMs' | 'state'>;
+  readonly replica: Pick<Replica, 'assertServing' | 'state'>;
   readonly view: ClusterView;
   readonly given: Pick<ResolverCacheTracker, 'note'>;
   readonly random: Random;
-  readonly domains: readonly string[];
+  readonly clock: Clock;
+  readonly hosts: HostResolver;
+  readonly trust: StateTrust;
+  readonly onOmitted: OnOmitted;
   readonly ttlSeconds: number;
 }
 
@@ -35,41 +40,44 @@ export interface QuerySource {
   readonly isTcp: boolean;
 }
 
-/** After this long without leader contact, a member no longer returns NXDOMAIN. */
-const staleMs = 15_000;
+/** One attempt to respond to a query. */
+interface Attempt {
+  readonly query: Query;
+  readonly source: QuerySource;
+  readonly response: DnsResponse;
+  /** Until when the response may wait for lookups. */
+  readonly deadlineMs: number;
+}
+
+/** The records of a service, valid while its host names resolve to the same key. */
+interface CachedRecords {
+  readonly hostNames: readonly string[];
+  readonly hostsKey: string;
+  readonly records: ServiceRecords;
+}
+
+type Outcome = DnsResult | Promise<DnsResult>;
+
 const plainUdpBytes = 512;
 /** HAProxy advertises this size, and never falls back to TCP. */
 const udpBytesMax = 8_192;
 const tcpBytesMax = 65_535;
-/** Reserved labels that determine how a name is interpreted. */
-const markers: ReadonlySet<string> = new Set(['service', 'svc', 'addr', 'ns', 'dc']);
+/** The port of the service `consul` in Consul's API. */
+const consulServerPort = 8_300;
+const validName = /^(?=.{1,253}$)[\w-]{1,63}(?:\.[\w-]{1,63})*$/;
 
-/** Answers queries for the domains of this member from its applied state. It never asks another server. */
+/** Answers queries for the domains of this member from its applied state. It forwards no query. */
 export class DnsResponder {
   readonly #options: DnsResponderOptions;
-  /** The longest first. */
-  readonly #domains: readonly (readonly string[])[];
-  readonly #records = new WeakMap<ServiceSet, ServiceRecords>();
+  readonly #records = new WeakMap<ServiceSet, CachedRecords>();
 
   constructor(options: DnsResponderOptions) {
     this.#options = options;
-    const domains = options.domains.map((domain) => domain.toLowerCase().replace(/\.$/, '').split('.'));
-    this.#domains = domains.sort((a, b) => b.length - a.length);
   }
 
-  /** Returns a promise while the first response from a remote cluster is pending. */
-  answer(query: Query, asker: QuerySource): DnsResult | Promise<DnsResult> {
-    const { ednsBytes = plainUdpBytes, labels, problem } = query;
-    const domainLabels = this.#domains.find((domain) => endsWith(labels, domain))?.length ?? 0;
-    const bytesMax = asker.isTcp ? tcpBytesMax : Math.min(udpBytesMax, Math.max(plainUdpBytes, ednsBytes));
-    const response = new DnsResponse(query, { bytesMax, domainLabels, ttlSeconds: this.#options.ttlSeconds });
-    if (problem !== undefined || domainLabels === 0) return finished(response, problem ?? 'REFUSED');
-    try {
-      return this.#ofName(response, query, labels.slice(0, -domainLabels), asker);
-    } catch (error) {
-      if (!(error instanceof RollcallError)) throw error;
-      return finished(response, error.reason === 'PERMISSION_DENIED' ? 'REFUSED' : 'SERVFAIL');
-    }
+  /** Returns a promise if the response must wait for a remote cluster, a peer or a host name. */
+  answer(query: Query, source: QuerySource): Outcome {
+    return this.#attempt({ query, source, deadlineMs: this.#options.clock.monotonicMs() + hostLimits.waitMsMax });
   }
 
   /** A response without records. @param isCut Sets the truncation flag, so the client retries over TCP. */
@@ -83,64 +91,157 @@ export class DnsResponder {
     return finished(new DnsResponse(query, { bytesMax: plainUdpBytes, domainLabels: 0, ttlSeconds: 0 }), 'SERVFAIL');
   }
 
+  #attempt({ deadlineMs, query, source }: Omit<Attempt, 'response'>): Outcome {
+    const { hosts, trust, ttlSeconds } = this.#options;
+    const { ednsBytes = plainUdpBytes, labels, problem } = query;
+    const reversed = query.type === recordTypes.ptr ? addressOfReverseName(labels) : undefined;
+    const domainLabels = reversed === undefined ? hosts.domains.suffixLength(labels) : labels.length;
+    const bytesMax = source.isTcp ? tcpBytesMax : Math.min(udpBytesMax, Math.max(plainUdpBytes, ednsBytes));
+    const response = new DnsResponse(query, { bytesMax, domainLabels, ttlSeconds });
+    if (problem !== undefined || domainLabels === 0) return finished(response, problem ?? 'REFUSED');
+    const attempt = { query, source, response, deadlineMs };
+    try {
+      const later = this.#retryInTime(attempt, trust.refresh());
+      if (later !== undefined) return later;
+      if (trust.isSuperseded) return finished(response, 'SERVFAIL');
+      if (reversed !== undefined) return this.#ofReverseName(attempt, reversed);
+      return this.#ofName(attempt, labels.slice(0, -domainLabels));
+    } catch (error) {
+      if (!(error instanceof RollcallError)) throw error;
+      return finished(response, error.reason === 'PERMISSION_DENIED' ? 'REFUSED' : 'SERVFAIL');
+    }
+  }
+
+  /** Starts again after `pending`, since the state may change meanwhile. That also reports its failure. */
+  #retry(attempt: Attempt, pending: Promise<unknown>): Promise<DnsResult> {
+    const again = (): Outcome => this.#attempt(attempt);
+    return pending.then(again, again);
+  }
+
+  #retryInTime(attempt: Attempt, pending: Promise<unknown> | undefined): Promise<DnsResult> | undefined {
+    const mayWait = pending !== undefined && this.#options.clock.monotonicMs() < attempt.deadlineMs;
+    return mayWait ? this.#retry(attempt, pending) : undefined;
+  }
+
   /** @param labels Without the domain. */
-  #ofName(
-    response: DnsResponse,
-    query: Query,
-    labels: readonly string[],
-    asker: QuerySource,
-  ): DnsResult | Promise<DnsResult> {
-    const [first = '', second] = labels;
-    if (labels.length === 0 && query.type === recordTypes.soa) {
-      response.addAuthority(this.#options.replica.state.position.revision, true);
-    } else if (second === 'addr' && labels.length <= 3 && /^(?:[0-9a-f]{8}|[0-9a-f]{32})$/.test(first)) {
-      const wanted = first.length === 8 ? recordTypes.a : recordTypes.aaaa;
-      if (query.type === wanted || query.type === recordTypes.any) response.addAddress(Buffer.from(first, 'hex'));
-    } else if (labels.some((label) => /[./]/.test(label))) {
-      return this.#unknown(response);
-    } else if (!this.#leadsOn(labels)) {
-      const named = labels.length === 1 ? serviceOfPath(first) : serviceOfLabels(labels);
-      return named === undefined ? this.#unknown(response) : this.#ofService(response, query, named, asker);
+  #ofName(attempt: Attempt, labels: readonly string[]): Outcome {
+    const { hosts, replica, view } = this.#options;
+    const { query, response } = attempt;
+    const name = hosts.parse(labels);
+    switch (name.kind) {
+      case 'service':
+        // `node.consul` is a service's short name, and also the parent of the nodes.
+        return (
+          this.#ofService(attempt, name.service) ??
+          (labels.join('.') === 'node' ? this.#found(response) : this.#unknown(response))
+        );
+      case 'node':
+        return view.isOwn(name.cluster) ? this.#ofNode(attempt, name.node) : this.#unknown(response);
+      case 'address':
+        return this.#ofHosts(attempt, [name.address]);
+      case 'name-server':
+        return this.#ofHosts(attempt, hosts.nodes.memberAddresses());
+      case 'apex':
+        if (query.type === recordTypes.ns) {
+          return this.#ofHosts(attempt, hosts.nodes.memberAddresses(), (all) => response.addNameServer(all));
+        }
+        if (query.type === recordTypes.soa) response.addAuthority(replica.state.position.revision, true);
+        return this.#found(response);
+      case 'parent':
+        return this.#found(response);
+      case 'unknown':
+        return this.#unknown(response);
+    }
+  }
+
+  /** Undefined: the service has no callable instance. */
+  #ofService(attempt: Attempt, named: NamedService): Outcome | undefined {
+    const { given, onOmitted, random, view } = this.#options;
+    const { query, response, source } = attempt;
+    const setQuery = { ...queryOf(named), maybePortless: true };
+    const set = view.of(setQuery, { actor: 'dns', origin: source.address });
+    const isOwn = view.isOwn(named.cluster);
+    if (isOwn && set.registered === 0 && isConsulService(named)) return this.#ofMembers(attempt);
+    if (view.isPending(setQuery)) return this.#retry(attempt, view.known(setQuery));
+    if (!isOwn) assertKnown(view.elsewhere(named.cluster, named));
+    const { records, resolved } = this.#recordsOf(set);
+    if (records.isEmpty) return undefined;
+    const later = this.#retryInTime(attempt, resolved.pending);
+    if (later !== undefined) return later;
+    if (records.omitted !== undefined) onOmitted(named, records.omitted.id, records.omitted.reason);
+    if (isOwn) given.note(named, set.revision);
+    for (const [service, revision] of resolved.aliases) given.note(service, revision);
+    const seed = `${random.below('order-of-records', 2 ** 32)}`;
+    if (query.type === recordTypes.srv) {
+      const isComplete = records.addServices(response, query, { subset: source.address, order: seed });
+      if (!isComplete && !source.isTcp) return finished(response, 'NOERROR', true);
+    } else if (acceptsAddress(query, 4) || acceptsAddress(query, 16)) {
+      // Resolvers would cache an empty response, and not try another member.
+      if (!records.hasAddresses) return finished(response, 'SERVFAIL');
+      records.addAddresses(response, query, seed);
     }
     return this.#found(response);
   }
 
-  /** Whether a name is an empty non-terminal. After NXDOMAIN, a resolver would not query the names below it. */
-  #leadsOn(labels: readonly string[]): boolean {
-    const [first = '', second = ''] = labels;
-    if (labels.length === 0 || (labels.length === 1 && this.#isCluster(first))) return true;
-    if (first.startsWith('_') && !second.startsWith('_')) return true;
-    if (labels.length > 1 && serviceOfLabels(labels) !== undefined) return false;
-    return markers.has(first) || markers.has(second);
+  #recordsOf(set: ServiceSet): { readonly records: ServiceRecords; readonly resolved: ResolvedHosts } {
+    const cached = this.#records.get(set);
+    const hostNames = cached?.hostNames ?? hostNamesOf(set);
+    const resolved = this.#options.hosts.resolve(hostNames);
+    if (cached?.hostsKey === resolved.key) return { records: cached.records, resolved };
+    const records = new ServiceRecords(set, resolved);
+    this.#records.set(set, { hostNames, hostsKey: resolved.key, records });
+    return { records, resolved };
   }
 
-  #ofService(
-    response: DnsResponse,
-    query: Query,
-    named: NamedService,
-    asker: QuerySource,
-  ): DnsResult | Promise<DnsResult> {
-    const { given, random, view } = this.#options;
-    const { address, isTcp } = asker;
-    if (!this.#isCluster(named.cluster)) return this.#unknown(response);
-    const question = { ...queryOf(named), maybePortless: true };
-    const set = view.of(question, { actor: 'dns', origin: address });
-    // The remote may be removed meanwhile; the second attempt then reports that.
-    const again = (): DnsResult | Promise<DnsResult> => this.answer(query, asker);
-    if (view.isPending(question)) return view.known(question).then(again, again);
-    if (!view.isOwn(named.cluster)) assertKnown(view.elsewhere(named.cluster, named));
-    const records = this.#records.get(set) ?? new ServiceRecords(set);
-    this.#records.set(set, records);
-    if (records.isEmpty) return this.#unknown(response);
-    if (view.isOwn(named.cluster)) given.note(named, set.revision);
-    const isIncomplete = records.addTo(response, query, `${random.below('order-of-records', 2 ** 32)}`);
-    // Without EDNS, return a subset untruncated: some forwarders strip the records from truncated responses.
-    const isCut = isIncomplete && !isTcp && (query.ednsBytes !== undefined || response.answers === 0);
-    return isCut ? finished(response, 'NOERROR', true) : this.#found(response);
+  #ofMembers(attempt: Attempt): Outcome {
+    const { query, response } = attempt;
+    const members = this.#options.hosts.nodes.memberAddresses();
+    if (query.type !== recordTypes.srv) return this.#ofHosts(attempt, members);
+    return this.#ofHosts(attempt, members, (addresses) => {
+      const targets = addresses.map(srvTargetOf);
+      for (const target of targets.slice(0, response.countFitting(targets))) {
+        response.addService(target, consulServerPort, 1);
+      }
+    });
   }
 
-  #isCluster(name: string): boolean {
-    return this.#options.view.isOwn(name) || this.#options.view.isRemote(name);
+  #ofNode(attempt: Attempt, node: string): Outcome {
+    const { hosts, replica } = this.#options;
+    replica.assertServing();
+    const loading = hosts.nodes.loading();
+    if (loading !== undefined) return this.#retry(attempt, loading);
+    const address = hosts.nodes.addressOf(node);
+    return address === undefined ? this.#unknown(attempt.response) : this.#ofHosts(attempt, [address]);
+  }
+
+  #ofReverseName(attempt: Attempt, address: string): Outcome {
+    const { hosts, replica, view } = this.#options;
+    const { response } = attempt;
+    replica.assertServing();
+    const loading = hosts.nodes.loading();
+    if (loading !== undefined) return this.#retry(attempt, loading);
+    for (const node of hosts.nodes.namesAt(address)) {
+      const name = `${node}.node.${view.name}.${hosts.domains.preferred}`;
+      if (validName.test(name)) response.addPointer(name);
+    }
+    // Members do not own the reverse zones, so they cannot say that an address has no name.
+    return finished(response, response.answers === 0 ? 'REFUSED' : 'NOERROR');
+  }
+
+  /** @param add Writes the records. Default: A or AAAA records. */
+  #ofHosts(attempt: Attempt, names: readonly string[], add?: (addresses: readonly Buffer[]) => void): Outcome {
+    const { hosts, random } = this.#options;
+    const { query, response } = attempt;
+    const resolved = hosts.resolve(names);
+    const later = this.#retryInTime(attempt, resolved.pending);
+    if (later !== undefined) return later;
+    const distinct = new Set(names.flatMap((name) => resolved.of(name).addresses));
+    const addresses = [...distinct].flatMap((address) => addressBytes(address) ?? []);
+    if (addresses.length === 0) return finished(response, 'SERVFAIL');
+    addresses.push(...addresses.splice(0, random.below('order-of-records', addresses.length)));
+    if (add !== undefined) add(addresses);
+    else for (const address of addresses) if (acceptsAddress(query, address.length)) response.addAddress(address);
+    return this.#found(response);
   }
 
   #found(response: DnsResponse): DnsResult {
@@ -149,9 +250,9 @@ export class DnsResponder {
   }
 
   #unknown(response: DnsResponse): DnsResult {
-    const { replica } = this.#options;
+    const { replica, trust } = this.#options;
     // Resolvers then ask another member.
-    if (replica.ageMs() > staleMs) return finished(response, 'SERVFAIL');
+    if (trust.mayLackNames) return finished(response, 'SERVFAIL');
     response.addAuthority(replica.state.position.revision, false);
     return finished(response, 'NXDOMAIN');
   }
@@ -161,6 +262,10 @@ function finished(response: DnsResponse, code: ResponseCode, isCut = false): Dns
   return { code, bytes: response.finish(code, isCut) };
 }
 
-function endsWith(labels: readonly string[], domain: readonly string[]): boolean {
-  return domain.every((label, i) => labels[labels.length - domain.length + i] === label);
+function acceptsAddress({ type }: Query, bytes: number): boolean {
+  return type === recordTypes.any || type === (bytes === 4 ? recordTypes.a : recordTypes.aaaa);
+}
+
+function isConsulService({ endpoint, namespace, service, tag }: NamedService): boolean {
+  return service === 'consul' && namespace === 'default' && tag === '' && endpoint === '';
 }

@@ -1,7 +1,12 @@
 import { headerBytes, type Query, recordTypes, type ResponseCode, responseCodes } from './query.ts';
 
-/** The target of an SRV record: an external host name, or an address named `HEX.addr.DOMAIN`. */
-export type SrvTarget = { readonly host: string } | { readonly address: Buffer };
+/** A name that a record points to, and its addresses for the additional section. */
+export interface RecordTarget {
+  readonly name: string;
+  /** The domain of the query follows the name. */
+  readonly isRelative: boolean;
+  readonly addresses: readonly Buffer[];
+}
 
 export interface ResponseOptions {
   readonly bytesMax: number;
@@ -27,8 +32,8 @@ export class DnsResponse {
   readonly #ttlSeconds: number;
   readonly #domainAt: number;
   readonly #isAuthoritative: boolean;
-  /** The additional section: addresses of SRV targets, keyed by name without the domain. */
-  readonly #further = new Map<string, Buffer>();
+  /** The additional section, by name. */
+  readonly #further = new Map<string, RecordTarget>();
   #room: number;
   #at: number;
   #answers = 0;
@@ -60,28 +65,34 @@ export class DnsResponse {
     return this.#answer(addressType(address), address);
   }
 
-  addAlias(host: string): boolean {
-    return this.#answer(recordTypes.cname, nameOf(host));
+  addPointer(name: string): boolean {
+    return this.#answer(recordTypes.ptr, nameOf(name));
   }
 
-  /** How many of these SRV records fit, from the first on, each with the address of its target. */
-  countFitting(targets: readonly SrvTarget[]): number {
+  /** Adds the domain's NS record, with as many of its addresses as fit. */
+  addNameServer(addresses: readonly Buffer[]): void {
+    const target = { name: 'ns', isRelative: true, addresses: [...addresses] };
+    if (!this.#answer(recordTypes.ns, this.#targetName(target))) return;
+    while (additionalBytes(target) > this.#room) target.addresses.pop();
+    this.#further.set(target.name, target);
+  }
+
+  /** How many of these SRV records fit, from the first on, each with the addresses of its target. */
+  countFitting(targets: readonly RecordTarget[]): number {
     const seen = new Set<string>();
     let room = this.#room;
     const end = targets.findIndex((target) => {
       room -= recordBytes + srvHeadBytes + this.#targetName(target).length;
-      if ('host' in target) return room < 0;
-      const labels = addressLabels(target.address);
-      if (!seen.has(labels)) room -= labels.length + 1 + recordBytes + target.address.length;
-      seen.add(labels);
+      if (!seen.has(target.name)) room -= additionalBytes(target);
+      seen.add(target.name);
       return room < 0;
     });
     return end < 0 ? targets.length : end;
   }
 
-  /** Adds an SRV record counted by `countFitting`, plus its target's address to save clients a query. */
-  addService(target: SrvTarget, port: number, weight: number): void {
-    if ('address' in target) this.#further.set(addressLabels(target.address), target.address);
+  /** Adds an SRV record counted by `countFitting`, plus its target's addresses to save clients a query. */
+  addService(target: RecordTarget, port: number, weight: number): void {
+    this.#further.set(target.name, target);
     const head = Buffer.of(0, 1, weight >> 8, weight & 0xff, port >> 8, port & 0xff);
     this.#answer(recordTypes.srv, Buffer.concat([head, this.#targetName(target)]));
   }
@@ -102,9 +113,13 @@ export class DnsResponse {
   /** @param isCut Sets the truncation flag, so the client retries over TCP. */
   finish(code: ResponseCode, isCut = false): Buffer {
     const { ednsBytes, head } = this.#query;
-    for (const [labels, address] of this.#further) {
-      this.#at += labelsOf(labels).copy(buffer, this.#at);
-      this.#write(this.#domainAt, addressType(address), address);
+    let further = ednsBytes === undefined ? 0 : 1;
+    for (const { addresses, isRelative, name } of this.#further.values()) {
+      for (const address of addresses) {
+        this.#at += (isRelative ? labelsOf(name) : nameOf(name)).copy(buffer, this.#at);
+        this.#write(isRelative ? this.#domainAt : undefined, addressType(address), address);
+      }
+      further += addresses.length;
     }
     const number = responseCodes[code];
     if (ednsBytes !== undefined) {
@@ -115,16 +130,14 @@ export class DnsResponse {
     // The opcode and "recursion desired" are copied from the query.
     buffer.writeUInt8(0x80 | (head.readUInt8(2) & 0x79) | (isAuthoritative ? 0x04 : 0) | (isCut ? 0x02 : 0), 2);
     buffer.writeUInt8(number & 0x0f, 3);
-    const further = this.#further.size + (ednsBytes === undefined ? 0 : 1);
     const counts = [head.length > headerBytes ? 1 : 0, this.#answers, this.#authorities, further];
     for (const [i, count] of counts.entries()) buffer.writeUInt16BE(count, 4 + 2 * i);
     return Buffer.from(buffer.subarray(0, this.#at));
   }
 
   /** RFC 2782 forbids name compression in SRV targets. */
-  #targetName(target: SrvTarget): Buffer {
-    if ('host' in target) return nameOf(target.host);
-    return Buffer.concat([labelsOf(addressLabels(target.address)), this.#query.head.subarray(this.#domainAt, -4)]);
+  #targetName({ isRelative, name }: RecordTarget): Buffer {
+    return isRelative ? Buffer.concat([labelsOf(name), this.#query.head.subarray(this.#domainAt, -4)]) : nameOf(name);
   }
 
   #answer(type: number, data: Buffer): boolean {
@@ -135,9 +148,9 @@ export class DnsResponse {
     return true;
   }
 
-  /** @param nameAt Offset of the record's name, or its suffix, in the question. */
-  #write(nameAt: number, type: number, data: Buffer): void {
-    let at = buffer.writeUInt16BE(pointerMark | nameAt, this.#at);
+  /** @param nameAt Offset of the record's name, or its suffix, in the question. Undefined: it is already written. */
+  #write(nameAt: number | undefined, type: number, data: Buffer): void {
+    let at = nameAt === undefined ? this.#at : buffer.writeUInt16BE(pointerMark | nameAt, this.#at);
     at = buffer.writeUInt16BE(type, at);
     at = buffer.writeUInt16BE(1, at);
     at = buffer.writeUInt32BE(this.#ttlSeconds, at);
@@ -146,8 +159,8 @@ export class DnsResponse {
   }
 }
 
-function addressLabels(address: Buffer): string {
-  return `${address.toString('hex')}.addr`;
+function additionalBytes({ addresses, name }: RecordTarget): number {
+  return addresses.reduce((sum, { length }) => sum + name.length + 1 + recordBytes + length, 0);
 }
 
 function addressType(address: Buffer): number {

@@ -28,6 +28,8 @@ export interface CallContext {
   readonly callers?: Callers;
   /** Closes a caller's connection after a short delay to flush pending data. */
   readonly disconnect?: (origin: string) => void;
+  /** Makes a client open a new connection for its next call. Calls in flight continue. */
+  readonly goAway?: (origin: string) => void;
   /** Default: calls are not traced. */
   readonly spans?: SpanSource | undefined;
   /** Registers each unary method, for the other front ends. */

@@ -22,5 +22,7 @@ export interface Wire {
   accept(socket: Socket): void;
   /** Sends GOAWAY. Each connection closes when its calls have ended. */
   drain(graceMs: number): void;
+  /** Sends GOAWAY on one connection. @param peer `address:port` of its client, without brackets. */
+  drainPeer(peer: string): void;
   close(): void;
 }

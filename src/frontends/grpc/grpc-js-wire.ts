@@ -1,5 +1,5 @@
 import { Server, ServerCredentials, type ServerOptions } from '@grpc/grpc-js';
-import type { ServerOptions as Http2ServerOptions } from 'node:http2';
+import type { Http2Session, ServerOptions as Http2ServerOptions } from 'node:http2';
 import { connectionIdOf } from '../../registry/auth/connections.ts';
 import { assert } from '../../base/assert.ts';
 import { guardSessions, guardStreams } from '../../core/transport/stream-guard.ts';
@@ -16,12 +16,18 @@ export function grpcJsWire({ limits, refusal }: WireOptions): Wire {
     headers[connectionHeader] = connectionId;
     return refusal(path, connectionId, headers.authorization !== undefined);
   });
-  guardSessions(server);
+  const sessions = new Map<string, Http2Session>();
+  guardSessions(server, (session) => {
+    const peer = `${session.socket.remoteAddress}:${session.socket.remotePort}`;
+    sessions.set(peer, session);
+    session.once('close', () => sessions.get(peer) === session && sessions.delete(peer));
+  });
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   return {
     addService: (definition, implementation) => server.addService(definition, implementation),
     accept: (socket) => injector.injectConnection(socket),
     drain: (graceMs) => injector.drain(graceMs),
+    drainPeer: (peer) => sessions.get(peer)?.close(),
     close: () => server.forceShutdown(),
   };
 }

@@ -90,6 +90,7 @@ export class GrpcServer {
       callers,
       spans: options.spans,
       disconnect: (origin) => this.#listener.disconnect(origin),
+      goAway: (origin) => this.#wire.drainPeer(origin.replace(/[[\]]/g, '')),
       onUnary: (method) => unary.set(method.name, method),
     };
     this.calls = new LocalCalls(context, unary);

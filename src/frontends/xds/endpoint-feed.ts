@@ -1,9 +1,12 @@
-import type { Candidate } from '../../registry/api/traffic/candidate.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
 import { type ClusterView, type ClusterQuery, unlessRejected } from '../../registry/api/traffic/cluster-view.ts';
 import { queryOf } from '../../registry/api/traffic/service-names.ts';
 import { keyOf, type ServiceSet } from '../../registry/api/traffic/service-sets.ts';
-import type { ServiceName } from '../../core/state-machine/interfaces.ts';
+import { hostLimits } from '../dns/hosts/host-cache.ts';
+import { hostNamesOf, type HostResolver, type ResolvedHosts } from '../dns/hosts/host-resolver.ts';
+import type { OnOmitted } from '../dns/hosts/omitted-instances.ts';
 import { assignmentOf, usableInstances } from './endpoints.ts';
+import type { UsableInstances } from './localities.ts';
 import type { NamedCluster } from './names.ts';
 import type { XdsNode } from './node.ts';
 
@@ -14,19 +17,30 @@ export interface FollowedEndpoints {
   leave(): void;
 }
 
-export type OnLeftOut = (service: ServiceName, id: string, why: string) => void;
+export interface EndpointFeedOptions {
+  readonly view: Pick<ClusterView, 'follow' | 'isPending' | 'read' | 'sources'>;
+  readonly hosts: Pick<HostResolver, 'resolve'>;
+  readonly clock: Clock;
+  /** Called once for each instance that becomes omitted. */
+  readonly onLeftOut: OnOmitted;
+  /** Called every second for one omitted instance of each service. */
+  readonly onStillOmitted: OnOmitted;
+}
 
 interface Shared {
-  readonly question: ClusterQuery;
+  readonly query: ClusterQuery;
+  readonly isPlaintext: boolean;
   readonly listeners: Set<() => void>;
   /** Undefined: the service has changed, and nobody has read it since. */
   present: Present | undefined;
-  /** Ids of the instances that were left out last time, so that each is logged once. */
-  leftOut: ReadonlySet<string>;
+  /** Reasons by id from the last evaluation, so that each instance is logged once. */
+  omitted: ReadonlyMap<string, string>;
+  /** Since when updates have been waiting for lookups of host names. */
+  waitingSinceMs?: number | undefined;
 }
 
 interface Present {
-  readonly usable: readonly Candidate[];
+  readonly usable: UsableInstances;
   /** Undefined if unknown, in which case clients keep their current endpoints. */
   readonly set: ServiceSet | undefined;
   /** By kind of client and zone. */
@@ -34,23 +48,31 @@ interface Present {
   readonly stop: () => void;
 }
 
+/** How often host names are compared, which also keeps them fresh in the cache. */
+const pollMs = 1_000;
+const pendingPollMs = 50;
 const preferred = { grpc: ['grpc'], http: ['http', 'https'], '': [] } as const;
 
 /** Encodes the endpoints of a cluster once for all streams, and only when one of them is about to send. */
 export class EndpointFeed {
-  readonly #view: Pick<ClusterView, 'follow' | 'isPending' | 'read' | 'sources'>;
-  readonly #onLeftOut: OnLeftOut;
+  readonly #options: EndpointFeedOptions;
   readonly #shared = new Map<string, Shared>();
 
-  constructor(view: Pick<ClusterView, 'follow' | 'isPending' | 'read' | 'sources'>, onLeftOut: OnLeftOut) {
-    this.#view = view;
-    this.#onLeftOut = onLeftOut;
+  constructor(options: EndpointFeedOptions) {
+    this.#options = options;
   }
 
   follow(cluster: NamedCluster, listener: () => void, quotaKey?: string): FollowedEndpoints {
-    const question = { ...queryOf(cluster), prefer: preferred[cluster.calls], quotaKey };
-    const key = `${cluster.cluster} ${keyOf(question)}`;
-    const shared = this.#shared.get(key) ?? { question, listeners: new Set(), present: undefined, leftOut: new Set() };
+    const query = { ...queryOf(cluster), prefer: preferred[cluster.calls], quotaKey };
+    const { isPlaintext } = cluster;
+    const key = `${cluster.cluster} ${isPlaintext} ${keyOf(query)}`;
+    const shared = this.#shared.get(key) ?? {
+      query,
+      isPlaintext,
+      listeners: new Set(),
+      present: undefined,
+      omitted: new Map(),
+    };
     this.#shared.set(key, shared);
     shared.listeners.add(listener);
     return {
@@ -74,30 +96,57 @@ export class EndpointFeed {
   }
 
   #present(shared: Shared): Present {
-    const { question } = shared;
-    const set = this.#known(question);
-    const leftOut = new Set<string>();
-    const onLeftOut = ({ id }: Candidate, why: string): void => {
-      leftOut.add(id);
-      if (!shared.leftOut.has(id)) this.#onLeftOut(question, id, why);
+    const { clock, hosts, onStillOmitted, view } = this.#options;
+    const { query } = shared;
+    const known = this.#known(query);
+    const names = known === undefined ? [] : hostNamesOf(known);
+    const resolved = hosts.resolve(names);
+    const isWaiting = this.#waits(shared, resolved);
+    const set = isWaiting ? undefined : known;
+    const usable = set === undefined ? new Map() : this.#usable(shared, set, resolved);
+    let timer: Timer | undefined;
+    const stop = (): void => {
+      unfollow();
+      timer?.cancel();
     };
-    const usable = set === undefined ? [] : usableInstances(set, onLeftOut);
-    shared.leftOut = leftOut;
     // During a burst, only its first change costs an evaluation.
-    const stop = this.#view.follow(question, () => {
+    const changed = (): void => {
       stop();
       shared.present = undefined;
       for (const listener of shared.listeners) listener();
-    });
+    };
+    const unfollow = view.follow(query, changed);
+    const poll = (): void => {
+      const [omitted] = shared.omitted;
+      if (omitted !== undefined) onStillOmitted(query, ...omitted);
+      if (omitted === undefined && names.length === 0) return;
+      const compare = (): void => (isWaiting || hosts.resolve(names).key !== resolved.key ? changed() : poll());
+      timer = clock.setTimer(isWaiting ? pendingPollMs : pollMs, compare, { unref: true });
+    };
+    poll();
     return { usable, set, encoded: new Map(), stop };
   }
 
-  #known(question: ClusterQuery): ServiceSet | undefined {
+  /** A client that comes from another member must not lose the instances whose names this one is still looking up. */
+  #waits(shared: Shared, { pending }: ResolvedHosts): boolean {
+    const nowMs = this.#options.clock.monotonicMs();
+    shared.waitingSinceMs = pending === undefined ? undefined : (shared.waitingSinceMs ?? nowMs);
+    return shared.waitingSinceMs !== undefined && nowMs - shared.waitingSinceMs < hostLimits.waitMsMax;
+  }
+
+  #usable(shared: Shared, set: ServiceSet, resolved: ResolvedHosts): UsableInstances {
+    const { omitted, usable } = usableInstances(set, resolved, shared.isPlaintext);
+    for (const [id, reason] of omitted) if (!shared.omitted.has(id)) this.#options.onLeftOut(shared.query, id, reason);
+    shared.omitted = omitted;
+    return usable;
+  }
+
+  #known(query: ClusterQuery): ServiceSet | undefined {
+    const { view } = this.#options;
     // One name of a cluster that does not exist must not end the stream.
     const [set] = unlessRejected(() => {
-      const isUnheard =
-        question.cluster !== undefined && this.#view.sources(question).some(({ instances }) => !instances);
-      return isUnheard || this.#view.isPending(question) ? undefined : this.#view.read(question);
+      const isUnheard = query.cluster !== undefined && view.sources(query).some(({ instances }) => !instances);
+      return isUnheard || view.isPending(query) ? undefined : view.read(query);
     });
     return set;
   }

@@ -1,50 +1,48 @@
-import { isIP } from 'node:net';
-import { routingAnswer, type RoutingTarget } from '../../base/instances/routing.ts';
+import { millionths, priorities } from '../../base/instances/routing.ts';
 import type { Candidate } from '../../registry/api/traffic/candidate.ts';
 import type { ServiceSet } from '../../registry/api/traffic/service-sets.ts';
 import { WireWriter } from '../../base/encoding/wire-writer.ts';
+import { hostProblem, type ResolvedHosts } from '../dns/hosts/host-resolver.ts';
+import { localitiesOf, type Locality, type UsableInstances } from './localities.ts';
 import type { XdsNode } from './node.ts';
 
-/** Instances that get equal shares: gRPC obeys the weights of localities, but not those of endpoints. */
-interface Locality {
-  readonly zone: string;
-  /** This is identical with and without a route, so that a route changes only weights and no connection. */
-  readonly subZone: string;
-  readonly rank: number;
-  readonly instances: Pick<Candidate, 'address' | 'port'>[];
-  share: number;
-}
-
-/** The weights of one priority add up to about this. */
-const weightSum = 1_000_000;
-const healthy = 1;
+const health = { healthy: 1, degraded: 5 } as const;
+/** In percent. With the default of 140, Envoy moves calls to the next priority once 29 % of one are ejected. */
+const overprovisioningFactor = 100_000;
 /** gRPC for Java keeps calling the old instances after an empty list, so send port 0, where nothing listens. */
 const nowhere: Locality = {
   zone: '',
   subZone: 'none',
-  rank: 0,
+  priority: priorities.called,
   share: 1,
-  instances: [{ address: '127.0.0.1', port: 0 }],
+  endpoints: [{ address: '127.0.0.1', port: 0 }],
 };
+const tlsProtocols: ReadonlySet<string> = new Set(['https', 'grpcs', 'wss']);
 const writer = new WireWriter();
 
 /**
- * The instances that xDS clients can call. One invalid address would make a client reject the whole service.
- *
- * @param onLeftOut Called for each omitted instance.
+ * The instances that xDS clients can call, and by id why they cannot call the others. One invalid address would make a
+ * client reject the whole service.
  */
-export function usableInstances(set: ServiceSet, onLeftOut: (instance: Candidate, why: string) => void): Candidate[] {
-  return set.set.instances.filter((instance) => {
-    const why = problemOf(instance);
-    if (why !== undefined) onLeftOut(instance, why);
-    return why === undefined;
-  });
-}
-
-function problemOf({ address }: Candidate): string | undefined {
-  return isIP(address) !== 0 && !address.includes('%')
-    ? undefined
-    : 'xDS does not support host names; register an IP address';
+export function usableInstances(
+  { set }: Pick<ServiceSet, 'set'>,
+  hosts: Pick<ResolvedHosts, 'of'>,
+  isPlaintext: boolean,
+): { readonly usable: UsableInstances; readonly omitted: ReadonlyMap<string, string> } {
+  const usable = new Map<Candidate, readonly string[]>();
+  const omitted = new Map<string, string>();
+  for (const instance of set.instances) {
+    const { address, id, protocol } = instance;
+    const addresses = hosts.of(address).addresses.filter((each) => !each.includes('%'));
+    // Both families usually lead to the same machine, and many callers have no IPv6 route.
+    const v4 = addresses.filter((each) => !each.includes(':'));
+    if (isPlaintext && tlsProtocols.has(protocol)) {
+      omitted.set(id, `Envoy would call its ${protocol} endpoint without TLS; see \`rollcall secure --help\``);
+    } else if (addresses.length === 0) {
+      omitted.set(id, hostProblem(address, hosts) ?? 'its address names a network interface');
+    } else usable.set(instance, v4.length > 0 ? v4 : addresses);
+  }
+  return { usable, omitted };
 }
 
 /**
@@ -52,45 +50,32 @@ function problemOf({ address }: Candidate): string | undefined {
  * clients lose calls when the clusters of a route change.
  */
 export function assignmentOf(
-  usable: readonly Candidate[],
-  set: ServiceSet,
+  usable: UsableInstances,
+  set: Pick<ServiceSet, 'set'>,
   { isEnvoy, zone }: Pick<XdsNode, 'isEnvoy' | 'zone'>,
 ): Uint8Array {
-  const listed = new Set(usable);
-  const targets = routingAnswer(set.set, { zone, isUsable: (instance) => listed.has(instance) });
-  const localities = usable.length === 0 && !isEnvoy ? [nowhere] : localitiesOf(targets);
-  // Clients reject a gap between priorities.
-  const ranks = [...new Set(localities.map(({ rank }) => rank))].sort((a, b) => a - b);
+  const localities = usable.size === 0 && !isEnvoy ? [nowhere] : localitiesOf(usable, set, zone);
+  // Clients reject a gap between priorities. Envoy's retries move on to the next priority, so there the last resort
+  // joins the previous one, as degraded endpoints: these get calls only while no healthy one is left.
+  const levels = [...new Set(localities.map(({ priority }) => priority))].filter(
+    (priority) => !isEnvoy || priority !== priorities.lastResort,
+  );
   writer.reset();
-  for (const { instances, rank, share, subZone, zone: own } of localities) {
-    const weight = Math.max(1, Math.round(share * weightSum));
+  for (const { endpoints, priority, share, subZone, zone: own } of localities) {
+    const weight = millionths(share);
+    const endpointWeight = Math.ceil(weight / endpoints.length);
+    const status = isEnvoy && priority >= priorities.lastResort ? health.degraded : health.healthy;
     writer.beginMessage(2).beginMessage(1).string(2, own).string(3, subZone).endMessage();
-    for (const { address, port } of instances) {
+    for (const { address, port } of endpoints) {
       writer.beginMessage(2).beginMessage(1).beginMessage(1).beginMessage(1).string(2, address).uintPresent(3, port);
-      writer.endMessage().endMessage().endMessage().uint(2, healthy);
+      writer.endMessage().endMessage().endMessage().uint(2, status);
       // For static Envoy clusters that do not use locality weights.
-      if (isEnvoy)
-        writer
-          .beginMessage(4)
-          .uint(1, Math.ceil(weight / instances.length))
-          .endMessage();
+      if (isEnvoy) writer.beginMessage(4).uint(1, endpointWeight).endMessage();
       writer.endMessage();
     }
-    writer.beginMessage(3).uint(1, weight).endMessage().uint(5, ranks.indexOf(rank)).endMessage();
+    const level = levels.findLastIndex((each) => each <= priority);
+    writer.beginMessage(3).uint(1, weight).endMessage().uint(5, level).endMessage();
   }
+  if (isEnvoy) writer.beginMessage(4).beginMessage(3).uint(1, overprovisioningFactor).endMessage().endMessage();
   return writer.finish();
-}
-
-function localitiesOf(shares: readonly RoutingTarget<Candidate>[]): Locality[] {
-  const localities = new Map<string, Locality>();
-  for (const { instance, priority: rank, share } of shares) {
-    const { version, weight, zone } = instance;
-    const subZone = `${version} weight ${weight}`.trimStart();
-    const key = `${rank} ${zone.length} ${zone}${subZone}`;
-    const locality = localities.get(key) ?? { zone, subZone, rank, instances: [], share: 0 };
-    localities.set(key, locality);
-    locality.instances.push(instance);
-    locality.share += share;
-  }
-  return [...localities.values()];
 }

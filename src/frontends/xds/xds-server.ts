@@ -14,7 +14,8 @@ import { OpenStreams } from '../grpc/open-streams.ts';
 import type { Replica } from '../../core/replica/types.ts';
 import { policyTableName } from '../../core/state-machine/tables/policy-table.ts';
 import { xdsLimits } from './limits.ts';
-import { EndpointFeed, type OnLeftOut } from './endpoint-feed.ts';
+import type { OnOmitted } from '../dns/hosts/omitted-instances.ts';
+import { EndpointFeed, type EndpointFeedOptions } from './endpoint-feed.ts';
 import { Pacer } from '../../base/pacer.ts';
 import { Versions } from './versions.ts';
 import { type StreamParts, type XdsMethod, XdsStream } from './xds-stream.ts';
@@ -24,10 +25,10 @@ export interface XdsObserver {
   /** A client rejected a response (NACK) and keeps its previous resources. */
   readonly rejected: StreamParts['onRejected'];
   /** An instance is omitted from xDS responses. */
-  readonly leftOut: OnLeftOut;
+  readonly leftOut: OnOmitted;
 }
 
-export interface XdsServerOptions {
+export interface XdsServerOptions extends Pick<EndpointFeedOptions, 'hosts' | 'onStillOmitted'> {
   readonly replica: Pick<Replica, 'ageMs' | 'assertServing' | 'clusterId' | 'onApplied' | 'onReplaced' | 'state'>;
   readonly view: ClusterView;
   readonly access: Access;
@@ -59,13 +60,13 @@ export class XdsServer implements WatcherSource {
 
   constructor(options: XdsServerOptions, context: CallContext) {
     const { access, observer = { rejected: () => undefined, leftOut: () => undefined }, replica, view } = options;
-    const { quotas = new Quotas() } = options;
+    const { hosts, onStillOmitted, quotas = new Quotas() } = options;
     this.#options = options;
     this.#open = new OpenStreams((open) => context.observer.streamsChanged('Xds', open));
     this.#parts = {
       access,
       context,
-      feed: new EndpointFeed(view, observer.leftOut),
+      feed: new EndpointFeed({ view, hosts, clock: context.clock, onLeftOut: observer.leftOut, onStillOmitted }),
       pacer: new Pacer(context.clock, () => replica.state.position.revision, pacing),
       versions: new Versions(replica, context.clock),
       state: () => replica.state,

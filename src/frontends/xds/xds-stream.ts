@@ -118,8 +118,8 @@ export class XdsStream {
     const why = versions.danger(this.#has) ?? trouble;
     if (why === undefined || context.clock.monotonicMs() - this.#openedMs < xdsLimits.silentMsMax) return;
     this.endWith(new RollcallError('NOT_SERVING', `${why}; keep the current resources and try another member`));
-    // A gRPC library would open its next stream on the same connection.
-    context.disconnect?.(this.caller.origin);
+    // A gRPC library would open its next stream on the same connection, which a proxy may share among clients.
+    context.goAway?.(this.caller.origin);
   }
 
   /** @param target `namespace/service`. Undefined: the client does not follow it. */

@@ -396,6 +396,8 @@ export interface ClusterStatus {
   readonly configKeys: number;
   /** Includes old versions. */
   readonly configBytes: number;
+  /** Callable instances that DNS or xDS omitted in the last minute, with the reason; one for each service. */
+  readonly omittedInstances: readonly string[];
   /** Unix ms; 0: the member has no certificate. */
   readonly certificateExpiresMs: number;
 }

@@ -38,7 +38,11 @@ export class MeshTelemetry implements XdsObserver {
 
   readonly leftOut: XdsObserver['leftOut'] = ({ namespace, service }, id, why) => {
     this.#options.metrics.xdsLeftOut.inc();
-    this.#warn(why, `an instance is omitted from xDS responses: ${why}`, { namespace, service, id });
+    this.#warn('left out', `an instance is omitted from xDS responses: ${why}`, { namespace, service, id });
+  };
+
+  readonly unresolved: XdsObserver['leftOut'] = ({ namespace, service }, id, why) => {
+    this.#warn('unresolved', `an instance is omitted from DNS addresses: ${why}`, { namespace, service, id });
   };
 
   readonly queried = (outcome: QueryOutcome, address: string): void => {

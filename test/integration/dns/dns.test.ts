@@ -1,74 +1,16 @@
-// dns-packet encodes the queries and decodes the responses, as an independent implementation.
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import {
-  type Answer,
-  type DecodedPacket,
-  decode,
-  encode,
-  type Packet,
-  type RecordType,
-  streamEncode,
-} from 'dns-packet';
+import { type Answer, type DecodedPacket, decode, encode, type SrvData, streamEncode } from 'dns-packet';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { permissions } from '../../../src/registry/api/methods/all.ts';
-import { Access } from '../../../src/registry/auth/access.ts';
 import { must } from '../../../src/base/assert.ts';
-import { SeededRandom } from '../../../src/base/random.ts';
-import { type DnsResult, DnsResponder } from '../../../src/frontends/dns/responder.ts';
 import { dnsLimits, DnsServer } from '../../../src/frontends/dns/dns-server.ts';
-import { ResolverCacheTracker } from '../../../src/frontends/dns/resolver-cache-tracker.ts';
-import { readQuery } from '../../../src/frontends/dns/query.ts';
+import { NetworkLimits } from '../../../src/frontends/dns/network-limits.ts';
+import { reportFreshness } from '../../../src/frontends/dns/state-trust.ts';
 import { parseNetwork } from '../../../src/daemon/net/targets.ts';
-import {
-  type AccessCommand,
-  accessTableName,
-  encodeAccessCommand,
-} from '../../../src/core/state-machine/tables/access-table.ts';
-import { caller, loneCluster, TrafficDouble } from '../../kit/doubles/traffic-double.ts';
-
-type Reply = DecodedPacket & { readonly rcode: string; readonly bytes: number };
-const web = 'web.service.consul';
-
-function queryOf(name: string, type: RecordType = 'A', udpPayloadSize = 0): Packet {
-  const additionals = udpPayloadSize === 0 ? [] : [{ type: 'OPT', name: '.', udpPayloadSize } as Answer];
-  return { type: 'query', id: 7, flags: 0x100, questions: [{ name, type }], additionals };
-}
-
-function setUp(instances = 0) {
-  const double = new TrafficDouble({ level: 8 });
-  const { replica } = double;
-  const nothing = (): void => undefined;
-  const access = new Access({
-    permissions,
-    state: () => replica.state,
-    administrators: [],
-    wallMs: () => 1,
-    onRefused: nothing,
-    onChanged: nothing,
-  });
-  const given = new ResolverCacheTracker(() => replica.state, replica.clock, 5_000);
-  const settings = { domains: ['consul', 'cluster.local', 'Example.Internal.'], ttlSeconds: 5 };
-  const view = loneCluster(replica, access);
-  const answerer = new DnsResponder({ ...settings, replica, view, given, random: new SeededRandom(1) });
-  const add = (id: string, address: string, more: Parameters<TrafficDouble['register']>[1] = {}, port = 80): void =>
-    double.register(id, { endpoints: [{ name: 'main', protocol: 'http', address, port }], ...more });
-  for (let i = 0; i < instances; i++) add(`i${i}`, `10.0.${i >> 8}.${i & 0xff}`);
-  const answer = (query: Buffer, isTcp = false): Buffer | undefined => {
-    const read = readQuery(query);
-    return read && (answerer.answer(read, { address: '127.0.0.1', isTcp }) as DnsResult).bytes;
-  };
-  const send = (query: Packet, isTcp = false): Reply => {
-    const bytes = must(answer(encode(query), isTcp), 'answer');
-    return { ...decode(bytes), bytes: bytes.length } as Reply;
-  };
-  const ask = (...query: Parameters<typeof queryOf>): Reply => send(queryOf(...query));
-  return { add, answer, answerer, ask, double, given, replica, send };
-}
-
-const dataOf = ({ answers = [] }: Reply): unknown[] => answers.map((each) => ('data' in each ? each.data : undefined));
+import { caller } from '../../kit/doubles/traffic-double.ts';
+import { dataOf, queryOf, setUp, web } from './dns-setup.ts';
 
 describe('names', () => {
   it.each([
@@ -101,6 +43,8 @@ describe('names', () => {
     // Resolvers that query label by label must not get NXDOMAIN for these.
     ['consul', 'A', 'NOERROR'],
     ['service.consul', 'NS', 'NOERROR'],
+    ['node.consul', 'A', 'NOERROR'],
+    ['node.dc1.consul', 'A', 'NOERROR'],
     ['service.dc1.consul', 'A', 'NOERROR'],
     ['_tcp.service.consul', 'A', 'NOERROR'],
     ['default.svc.cluster.local', 'A', 'NOERROR'],
@@ -122,19 +66,19 @@ describe('names', () => {
 });
 
 describe('records', () => {
-  it('of type SRV include port, weight and the target address', () => {
-    const { add, ask } = setUp();
+  it('of type SRV include port, weight and the target address', async () => {
+    const { add, ask, resolve } = setUp();
     add('a', '10.0.0.1', { weight: 100 }, 81);
     add('b', 'fd00::1', { weight: 200 }, 82);
     add('c', 'web.example.com', { weight: 300 }, 83);
     add('spare', '10.0.0.9', { weight: 0 });
-    const reply = ask(web, 'SRV');
+    const reply = await resolve(web, 'SRV');
     const v6 = 'fd000000000000000000000000000001.addr.consul';
     expect(new Set(dataOf(reply))).toEqual(
       new Set([
-        { priority: 1, weight: 50, port: 81, target: '0a000001.addr.consul' },
-        { priority: 1, weight: 100, port: 82, target: v6 },
-        { priority: 1, weight: 150, port: 83, target: 'web.example.com' },
+        { priority: 1, weight: 20_480, port: 81, target: '0a000001.addr.consul' },
+        { priority: 1, weight: 40_960, port: 82, target: v6 },
+        { priority: 1, weight: 61_440, port: 83, target: 'web.example.com' },
       ]),
     );
     expect(reply.additionals).toHaveLength(2);
@@ -146,10 +90,8 @@ describe('records', () => {
     ]);
   });
 
-  it('list each address once, and use a CNAME only if there is no address', () => {
+  it('list each address once', () => {
     const { add, ask } = setUp();
-    add('a', 'web.example.com');
-    expect(ask(web).answers).toMatchObject([{ type: 'CNAME', data: 'web.example.com' }]);
     for (const port of [1, 2]) add(`p${port}`, '10.0.0.1', {}, port);
     expect(dataOf(ask(web))).toEqual(['10.0.0.1']);
   });
@@ -177,7 +119,7 @@ describe('records', () => {
       additionals: [{ type: 'OPT' }],
       answers: { length: 74 },
     });
-    expect(ask(web, 'SRV')).toMatchObject({ flag_tc: false, answers: { length: 6 }, additionals: { length: 6 } });
+    expect(ask(web, 'SRV')).toMatchObject({ flag_tc: true, answers: { length: 6 }, additionals: { length: 6 } });
     expect(ask(web, 'SRV', 1_232)).toMatchObject({ flag_tc: true, answers: { length: 16 } });
     for (const size of [100, 512, 700, 4_096, 65_000]) {
       expect(ask(web, 'SRV', size).bytes).toBeLessThanOrEqual(Math.min(8_192, Math.max(512, size)));
@@ -193,10 +135,100 @@ it('a member without a leader serves known names, and returns SERVFAIL instead o
   expect([ask(web).rcode, ask('db.service.consul').rcode]).toEqual(['NOERROR', 'SERVFAIL']);
 });
 
+it('a member without a leader returns SERVFAIL only while a peer has one', async () => {
+  const { clock, replica, resolve } = setUp(1);
+  const { replica: peer } = setUp();
+  reportFreshness(peer);
+  const peers = [{ memberId: 'b', connected: true, levels: { min: 1, max: 9 } }] as never;
+  const status = { ...replica.status(), peers };
+  replica.status = () => status;
+  replica.ask = (_member, ...query) => peer.ask(peer.memberId, ...query);
+  const codeAt = async (ownAgeMs: number, peerAgeMs: number): Promise<string> => {
+    [replica.stateAgeMs, peer.stateAgeMs] = [ownAgeMs, peerAgeMs];
+    clock.advance(4_000);
+    return (await resolve(web)).rcode;
+  };
+  expect(await codeAt(15_000, 0)).toBe('NOERROR');
+  expect(await codeAt(15_001, 0)).toBe('SERVFAIL');
+  expect(await codeAt(15_001, 14_000)).toBe('NOERROR');
+  replica.ask = () => new Promise(() => undefined);
+  const withSilentPeer = codeAt(15_001, 0);
+  clock.advance(250);
+  expect(await withSilentPeer).toBe('NOERROR');
+});
+
+it('returns SERVFAIL instead of NXDOMAIN for a minute after a restore', () => {
+  const { ask, clock, replica } = setUp(1);
+  Object.defineProperty(replica.state, 'restored', { value: replica.state.position });
+  clock.advance(59_999);
+  expect([ask(web).rcode, ask('db.service.consul').rcode]).toEqual(['NOERROR', 'SERVFAIL']);
+  clock.advance(1);
+  expect(ask('db.service.consul').rcode).toBe('NXDOMAIN');
+});
+
+it('an SRV subset is stable for each client, and keeps the share of each version in HAProxy', async () => {
+  const { add, double, resolve } = setUp(40);
+  add('canary', '10.1.0.1', { version: 'v2' }, 81);
+  const policy = { kind: 'route', shares: [{ version: 'v2', percent: 10 }], reviewAfterMs: 1 } as const;
+  await double.api.setPolicy({ namespace: 'default', service: 'web', reason: '', policy }, caller);
+  const subset = async (client: string): Promise<Set<SrvData>> =>
+    new Set(dataOf(await resolve(web, 'SRV', client)) as SrvData[]);
+  const first = await subset('10.5.0.1');
+  expect(await subset('10.5.0.1')).toEqual(first);
+  expect(await subset('10.5.0.2')).not.toEqual(first);
+  const weightAt = (port: number): number =>
+    [...first].filter((each) => each.port === port).reduce((sum, { weight = 0 }) => sum + Math.ceil(weight / 256), 0);
+  expect(weightAt(81) / (weightAt(80) + weightAt(81))).toBeCloseTo(0.1, 2);
+});
+
+it.each(['A', 'SRV'] as const)('BIND gets at most 100 %s records', (type) => {
+  const options = [{ code: 10, data: Buffer.alloc(8) }];
+  const additionals = [{ type: 'OPT', name: '.', flags: 0x8000, options } as Answer];
+  expect(setUp(200).send({ ...queryOf(web, type), additionals }, true).answers).toHaveLength(100);
+});
+
+it('the members are the name servers and the service consul', () => {
+  const { ask } = setUp();
+  const glue = { type: 'A', name: 'ns.consul' };
+  expect(ask('consul', 'NS')).toMatchObject({ answers: [{ data: 'ns.consul' }], additionals: [glue, glue] });
+  for (const name of ['ns.consul', 'consul.service.consul']) {
+    expect(new Set(dataOf(ask(name)))).toEqual(new Set(['10.9.0.1', '10.9.0.2']));
+  }
+  expect(dataOf(ask('consul.service.consul', 'SRV'))).toMatchObject([{ port: 8_300 }, { port: 8_300 }]);
+});
+
+it('nodes have addresses and PTR records', () => {
+  const { ask, nodes } = setUp();
+  nodes.set('db1.rack2', '10.0.0.7').set('v6', 'fd00::1').set('x'.repeat(64), '10.0.0.8');
+  for (const suffix of ['consul', 'dc1.consul', 'dc1.dc.consul']) {
+    expect(dataOf(ask(`DB1.rack2.node.${suffix}`))).toEqual(['10.0.0.7']);
+  }
+  expect([ask('other.node.consul').rcode, ask('v6.node.dc2.consul').rcode]).toEqual(['NXDOMAIN', 'NXDOMAIN']);
+  expect(dataOf(ask('7.0.0.10.in-addr.arpa', 'PTR'))).toEqual(['db1.rack2.node.dc1.consul']);
+  expect(dataOf(ask(`1.${'0.'.repeat(29)}d.f.ip6.arpa`, 'PTR'))).toEqual(['v6.node.dc1.consul']);
+  for (const last of [8, 9]) expect(ask(`${last}.0.0.10.in-addr.arpa`, 'PTR').rcode).toBe('REFUSED');
+});
+
+it('the rate limit of a network rejects its busiest address first', () => {
+  const { clock } = setUp();
+  const limits = new NetworkLimits([must(parseNetwork('10.0.0.0/8'), 'network')], 100, clock);
+  const clients = [2, 20, 1_000].map((everyMs, i) => ({ address: `10.0.0.${i}`, everyMs, served: 0 }));
+  for (let ms = 0; ms < 20_000; ms += 2) {
+    for (const client of clients.filter(({ everyMs }) => ms % everyMs === 0)) {
+      const allowance = limits.of(client.address);
+      if (allowance?.isLeft !== true) continue;
+      allowance.spend(0);
+      client.served += 1;
+    }
+    clock.advance(2);
+  }
+  const [busiest, ...others] = clients.map(({ served }) => served);
+  expect(others).toEqual([1_000, 20]);
+  expect(busiest).toBeCloseTo(2_100 - 1_020, -1);
+});
+
 it('queries use the permissions of dns, not of anonymous', () => {
-  const { ask, replica } = setUp(1);
-  const change = (command: AccessCommand) =>
-    replica.driver.apply({ kind: 'change-table', table: accessTableName, command: encodeAccessCommand(command) });
+  const { ask, change } = setUp(1);
   const role = { kind: 'put-role', name: 'r', rules: [{ verbs: ['read'], kind: 'service', name: '*' }] } as const;
   change({ kind: 'enforce', enforcement: 'on' });
   change({ ...role, identities: ['anonymous'] });

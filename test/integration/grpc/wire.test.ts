@@ -125,7 +125,7 @@ describe('calls', () => {
     metadata.set('long', 'x'.repeat(40_000));
     heldIn(peer).emit('error', { code: 3, details: 'ä 100%\ud800', metadata });
     await peer.pass(0);
-    const trailers = { 'grpc-status': '3', 'grpc-message': '%C3%A4%20100%25%EF%BF%BD', long: 'x'.repeat(40_000) };
+    const trailers = { 'grpc-status': '3', 'grpc-message': '%C3%A4 100%25%EF%BF%BD', long: 'x'.repeat(40_000) };
     expect(peer.of(continuation, 1).at(-1)?.headers).toMatchObject(trailers);
   });
 

@@ -19,6 +19,7 @@ import { parseXdsRequest } from '../../../src/frontends/xds/messages.ts';
 import { parseNode } from '../../../src/frontends/xds/node.ts';
 import { XdsServer } from '../../../src/frontends/xds/xds-server.ts';
 import { RecordingObserver } from '../../kit/doubles/grpc-harness.ts';
+import { hostsDouble } from '../../kit/doubles/hosts-double.ts';
 import { ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { SmallQuotas } from '../../kit/doubles/small-quotas.ts';
 import { loneCluster } from '../../kit/doubles/traffic-double.ts';
@@ -61,9 +62,14 @@ function setUp(quotas?: SmallQuotas) {
     limits: grpcLimits,
     observer: new RecordingObserver(),
     onError,
-    disconnect: (origin: string) => disconnected.push(origin),
+    goAway: (origin: string) => disconnected.push(origin),
   };
-  const server = new XdsServer({ replica, view: loneCluster(replica), access, observer: undefined, quotas }, context);
+  const view = loneCluster(replica);
+  const { hosts } = hostsDouble(view, clock);
+  const server = new XdsServer(
+    { replica, view, hosts, onStillOmitted: nothing, access, observer: undefined, quotas },
+    context,
+  );
   const [service] = server.services;
   if (service?.permissions !== 'anybody') access.permit(service?.permissions ?? {});
   const open = (resourceNames: readonly string[], versionInfo = '', peer = '127.0.0.1:9'): Call => {
@@ -198,6 +204,8 @@ it('many slow names are evaluated a few in each turn, and never while a change i
   const { applied, clock, driver, open } = setUp();
   driver.register('web', 'a');
   applied();
+  // Names with a tag share one further scan, of the whole service.
+  open(['other.web.service.consul']).emit('cancelled');
   const scans = vi.spyOn(driver.state, 'views').mock;
   const nowMs = clock.monotonicMs.bind(clock);
   vi.spyOn(clock, 'monotonicMs').mockImplementation(() => nowMs() + scans.calls.length);

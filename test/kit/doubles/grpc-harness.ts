@@ -93,6 +93,7 @@ export const sampleStatus: ClusterStatus = {
   sessions: 6,
   configKeys: 7,
   configBytes: 700,
+  omittedInstances: [],
   sessionStreams: 4,
   watches: 1,
   certificateExpiresMs: 1_800_000_000_000,

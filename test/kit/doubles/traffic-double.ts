@@ -72,7 +72,7 @@ export class TrafficDouble {
     const port = this.#ports.get(id) ?? 80 + this.#ports.size;
     this.#ports.set(id, port);
     const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port }];
-    const name = { namespace: 'default', service: 'web', id };
+    const name = { namespace: 'default', service: changes.service ?? 'web', id };
     this.replica.driver.apply({
       kind: 'register',
       name,

@@ -17,7 +17,10 @@ export interface XdsLocality {
   readonly locality: { readonly zone?: string; readonly subZone?: string };
   readonly loadBalancingWeight: { readonly value: number };
   readonly priority?: number;
-  readonly lbEndpoints: readonly { endpoint: { address: { socketAddress: { address: string; portValue: number } } } }[];
+  readonly lbEndpoints: readonly {
+    healthStatus: number;
+    endpoint: { address: { socketAddress: { address: string; portValue: number } } };
+  }[];
 }
 
 export interface XdsResource {

@@ -57,7 +57,7 @@ function fieldsOf(metadata: Metadata): Field[] {
   );
 }
 
-/** Encodes like grpc-js, but tolerates lone surrogates. */
+/** Tolerates lone surrogates. Inner spaces stay, since Envoy logs the text without decoding it. */
 function percentEncoded(text: string): string {
-  return encodeURI(Buffer.from(text).toString());
+  return encodeURI(Buffer.from(text).toString()).replace(/(?<!^)%20(?!$)/g, ' ');
 }

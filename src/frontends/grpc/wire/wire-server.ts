@@ -37,6 +37,7 @@ export class WireServer implements Wire {
   /** By path. */
   readonly #methods = new Map<string, WireMethod>();
   readonly #connections = new Set<WireConnection>();
+  readonly #byPeer = new Map<string, WireConnection>();
   #isDraining = false;
 
   constructor({ clock, limits, refusal }: WireOptions) {
@@ -65,9 +66,13 @@ export class WireServer implements Wire {
       turn: this.#turn,
       limits: this.#limits,
       onStream: (stream, head) => this.#open(stream, head, origin),
-      onClosed: () => this.#connections.delete(connection),
+      onClosed: () => {
+        this.#connections.delete(connection);
+        if (this.#byPeer.get(peer) === connection) this.#byPeer.delete(peer);
+      },
     });
     this.#connections.add(connection);
+    this.#byPeer.set(peer, connection);
     if (this.#isDraining) connection.drain();
   }
 
@@ -76,9 +81,14 @@ export class WireServer implements Wire {
     for (const connection of this.#connections) connection.drain();
   }
 
+  drainPeer(peer: string): void {
+    this.#byPeer.get(peer)?.drain();
+  }
+
   /** The owner of the sockets destroys them. */
   close(): void {
     this.#connections.clear();
+    this.#byPeer.clear();
   }
 
   #open(stream: Stream, head: RequestHead | undefined, origin: CallOrigin): void {

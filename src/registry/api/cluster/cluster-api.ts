@@ -18,6 +18,8 @@ export interface ClusterApiOptions {
   /** They count as watches. Default: none. */
   readonly follows?: () => number;
   readonly sessionStreams: () => number;
+  /** Describes the instances that DNS or xDS omit, for the services that pass the test. Default: none. */
+  readonly omittedInstances?: ((isVisible: (target: string) => boolean) => readonly string[]) | undefined;
   /** Unix ms. Default: the member has no certificate. */
   readonly certificateExpiresMs?: (() => number) | undefined;
   readonly clock: Clock;
@@ -60,6 +62,7 @@ export class ReplicaClusterApi implements ClusterApi {
     const sessionStreams = this.#options.sessionStreams();
     const counts = { instances, services, leases, sessions, watches, sessionStreams };
     const { bytes: configBytes, followed: configKeys } = sizeOfKeys(replica.state.table(configTableName));
+    const isVisible = (target: string): boolean => !caller || (this.#options.access?.sees(caller, target) ?? true);
     return {
       replica: status,
       members: members.toSorted((a, b) => (a.memberId < b.memberId ? -1 : 1)),
@@ -67,6 +70,7 @@ export class ReplicaClusterApi implements ClusterApi {
       ...counts,
       configKeys,
       configBytes,
+      omittedInstances: this.#options.omittedInstances?.(isVisible) ?? [],
       certificateExpiresMs: this.#options.certificateExpiresMs?.() ?? 0,
     };
   }

@@ -1,0 +1,72 @@
+import type { Clock } from '../../base/clock.ts';
+import { levelAllows } from '../../base/feature-levels.ts';
+import type { Replica } from '../../core/replica/types.ts';
+import { ClusterAge } from '../../registry/api/cluster-age.ts';
+
+type TrustedReplica = Pick<Replica, 'ageMs' | 'ask' | 'onReplaced' | 'state' | 'status'>;
+
+/** After this long without leader contact, a member's state is stale. */
+const staleMs = 15_000;
+/** Far below `staleMs`: members that lose their leader together must not send callers to each other. */
+const freshMs = 5_000;
+const pollMs = 1_000;
+/** How long a peer's report counts. */
+const reportMs = 3_000;
+
+/** Lets a member tell its peers whether it has a live leader. */
+export function reportFreshness(replica: Pick<Replica, 'ageMs' | 'onQuestion'>): void {
+  replica.onQuestion('freshness', async () => Uint8Array.of(Number(replica.ageMs() <= freshMs)));
+}
+
+/** Decides when a member responds with SERVFAIL instead of its state, so that resolvers query another member. */
+export class StateTrust {
+  readonly #replica: TrustedReplica;
+  readonly #clock: Clock;
+  readonly #age: ClusterAge;
+  #polledMs = -Infinity;
+  #freshPeerMs = -Infinity;
+  #firstPoll: Promise<void> | undefined;
+
+  constructor(replica: TrustedReplica, clock: Clock) {
+    this.#replica = replica;
+    this.#clock = clock;
+    this.#age = new ClusterAge(replica, clock);
+  }
+
+  /** This member is stale, and another one is not. */
+  get isSuperseded(): boolean {
+    return this.#clock.monotonicMs() - this.#freshPeerMs <= reportMs && this.#replica.ageMs() > staleMs;
+  }
+
+  /** A name that is absent here may exist. */
+  get mayLackNames(): boolean {
+    const replica = this.#replica;
+    return replica.ageMs() > staleMs || (replica.state.restored !== undefined && this.#age.isNew);
+  }
+
+  /** Polls the peers while this member is stale. Returns a promise if `isSuperseded` is not known yet. */
+  refresh(): Promise<void> | undefined {
+    const replica = this.#replica;
+    if (replica.ageMs() <= staleMs) return undefined;
+    const nowMs = this.#clock.monotonicMs();
+    const pauseMs = nowMs - this.#polledMs;
+    if (pauseMs < pollMs) return this.#firstPoll;
+    this.#polledMs = nowMs;
+    const peers = replica
+      .status()
+      .peers.filter(({ connected, levels }) => connected && levels && levelAllows(levels.max, 'freshness-query'));
+    const polls = peers.map(async ({ memberId }) => {
+      const response = await replica.ask(memberId, 'freshness', new Uint8Array());
+      if (response?.[0] === 1) this.#freshPeerMs = this.#clock.monotonicMs();
+    });
+    if (polls.length > 0 && pauseMs > reportMs - pollMs) this.#firstPoll = this.#briefly(Promise.all(polls));
+    return this.#firstPoll;
+  }
+
+  /** A silent peer must not make the resolver time out. */
+  async #briefly(work: Promise<unknown>): Promise<void> {
+    const timeout = new Promise<void>((resolve) => this.#clock.setTimer(pollMs / 4, resolve, { unref: true }));
+    await Promise.race([work, timeout]);
+    this.#firstPoll = undefined;
+  }
+}
