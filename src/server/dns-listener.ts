@@ -20,6 +20,7 @@ export function dnsServer(
   const answerer = new DnsResponder({
     ...dns,
     given,
+    noteLookup: traffic.noteLookup,
     random: new SystemRandom(),
     replica,
     view,

@@ -1,6 +1,7 @@
 import type { ClusterView } from '../../registry/api/traffic/cluster-view.ts';
 import { assertKnown } from '../../registry/api/registry/remote-watches.ts';
 import { type NamedService, queryOf } from '../../registry/api/traffic/service-names.ts';
+import type { NoteLookup } from '../../registry/api/traffic/recent-callers.ts';
 import type { ServiceSet } from '../../registry/api/traffic/service-sets.ts';
 import { RollcallError } from '../../base/errors.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -21,6 +22,8 @@ export interface DnsResponderOptions {
   readonly replica: Pick<Replica, 'assertServing' | 'state'>;
   readonly view: ClusterView;
   readonly given: Pick<ResolverCacheTracker, 'note'>;
+  /** Default: callers are not recorded. */
+  readonly noteLookup?: NoteLookup;
   readonly random: Random;
   readonly clock: Clock;
   readonly hosts: HostResolver;
@@ -156,10 +159,11 @@ export class DnsResponder {
 
   /** Undefined: the service has no callable instance. */
   #ofService(attempt: Attempt, named: NamedService): Outcome | undefined {
-    const { given, onOmitted, random, view } = this.#options;
+    const { given, noteLookup, onOmitted, random, view } = this.#options;
     const { query, response, source } = attempt;
     const setQuery = { ...queryOf(named), maybePortless: true };
-    const set = view.of(setQuery, { actor: 'dns', origin: source.address });
+    const caller = { actor: 'dns', origin: source.address };
+    const set = view.of(setQuery, caller);
     const isOwn = view.isOwn(named.cluster);
     if (isOwn && set.registered === 0 && isConsulService(named)) return this.#ofMembers(attempt);
     if (view.isPending(setQuery)) return this.#retry(attempt, view.known(setQuery));
@@ -169,8 +173,12 @@ export class DnsResponder {
     const later = this.#retryInTime(attempt, resolved.pending);
     if (later !== undefined) return later;
     if (records.omitted !== undefined) onOmitted(named, records.omitted.id, records.omitted.reason);
-    if (isOwn) given.note(named, set.revision);
-    for (const [service, revision] of resolved.aliases) given.note(service, revision);
+    const note: typeof given.note = (service, revision) => {
+      given.note(service, revision);
+      noteLookup?.('dns', service, caller);
+    };
+    if (isOwn) note(named, set.revision);
+    for (const [service, revision] of resolved.aliases) note(service, revision);
     const seed = `${random.below('order-of-records', 2 ** 32)}`;
     if (query.type === recordTypes.srv) {
       const isComplete = records.addServices(response, query, { subset: source.address, order: seed });

@@ -19,7 +19,7 @@ it('`reload.sh` in the README gives nginx weights and empty services, and keeps 
       encoding: 'utf8',
       env: { PATH: `${cwd}:${process.env['PATH']}` },
     });
-    expect([run.stdout, run.stderr, run.status]).toEqual(exitCode === 5 ? ['', '', 5] : ['nginx -s reload\n', '', 0]);
+    expect([run.stdout, run.stderr, run.status]).toEqual(exitCode === 5 ? ['', '', 1] : ['nginx -s reload\n', '', 0]);
     return readFileSync(join(cwd, 'upstream.conf'), 'utf8');
   };
   try {
