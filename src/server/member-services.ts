@@ -19,7 +19,7 @@ import { RollcallError } from '../base/errors.ts';
 import { certifies } from '../base/member-ids.ts';
 import type { Random } from '../base/random.ts';
 import { Quotas } from '../base/limits/shared-quota.ts';
-import { AliasUpdater } from '../frontends/consul/registrations/alias-updater.ts';
+import { consulHealth } from '../frontends/consul/consul-health.ts';
 import type { Listener } from '../registry/health/check-messages.ts';
 import { MemberHealth } from '../registry/health/member-health.ts';
 import type { Probe } from '../registry/health/probe.ts';
@@ -130,8 +130,8 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
   });
   const { listeners = () => [], probe } = options.health ?? {};
   const writes = new RetriedWrites({ access, admission, clock, random, replica });
-  const tasks = [new AliasUpdater({ access, clock, replica, writes })];
-  const health = new MemberHealth({ replica, clock, random, probe, listeners, tasks });
+  const consul = consulHealth({ access, clock, replica, writes });
+  const health = new MemberHealth({ replica, clock, random, probe, listeners, ...consul });
   const parts = { replica, hub, view, clusters, admission, random, access, callers, clock };
   const traffic = new ReplicatedTrafficApi({
     ...parts,

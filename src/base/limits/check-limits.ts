@@ -1,7 +1,9 @@
 /** Limits and defaults of health checks. Times are in ms. */
 export const checkLimits = {
   /** In addition to the first check. */
-  moreMax: 15,
+  moreMax: 63,
+  /** Members that lack feature level 9 run no more than these. */
+  moreMaxBelowLevel9: 15,
   intervalMsMin: 1_000,
   intervalMsMax: 3_600_000,
   intervalMsDefault: 10_000,

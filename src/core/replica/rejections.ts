@@ -99,7 +99,7 @@ export function rejectOnFullDisk(command: Command, state: Registry, members: rea
 function registered({ body }: Command): readonly InstanceName[] {
   if (body.kind === 'register' || body.kind === 'register-chosen') return [body.name];
   if (body.kind === 'batch-register') return body.items.map(({ name }) => name);
-  if (body.kind === 'change-instances') return body.items.flatMap(({ kind, name }) => (kind === 'put' ? name : []));
+  if (body.kind === 'change-instances') return body.items.flatMap((item) => ('spec' in item ? item.name : []));
   return body.kind === 'write-session' ? body.operations.map(({ name }) => name) : [];
 }
 

@@ -108,7 +108,19 @@ export type InstanceChange =
   | ({ readonly kind: 'put'; readonly spec: Uint8Array } & ExpectedInstance)
   | ({ readonly kind: 'remove' } & ExpectedInstance)
   /** Only the condition: another item was derived from this instance. */
-  | ({ readonly kind: 'verify' } & ExpectedInstance);
+  | ({ readonly kind: 'verify' } & ExpectedInstance)
+  | ({ readonly kind: 'put-checked' } & CheckedPut & ExpectedInstance);
+
+/** Like `put`, for a spec that holds the state of each check: it also sets the condition that follows from them. */
+interface CheckedPut {
+  readonly spec: Uint8Array;
+  /** A rollcall.v1.CheckFailure; 0: healthy. */
+  readonly failure: number;
+  /** Only the state of checks changes, which must stay possible when the cluster is full. */
+  readonly isStatusOnly: boolean;
+  /** The command is rejected in another term. 0: any term. */
+  readonly term: number;
+}
 
 /** An aggregate check result. Ignored if the instance was re-registered or changed after the check. */
 export interface InstanceCheckResult {
@@ -187,7 +199,10 @@ export function mayGrow({ body }: Command): boolean {
   if (body.kind === 'change-instances') {
     // A deregistration must stay possible, although it updates the alias checks of other instances.
     const removes = body.items.some(({ kind }) => kind === 'remove');
-    return body.items.some(({ ifRevision, kind }) => kind === 'put' && (ifRevision === 0 || !removes));
+    const puts = body.items.filter(
+      (item) => item.kind === 'put' || (item.kind === 'put-checked' && !item.isStatusOnly),
+    );
+    return puts.some(({ ifRevision }) => ifRevision === 0 || !removes);
   }
   // Locks are few, and must keep changing hands when the state is full.
   if (body.kind === 'change-table' && body.table === 'locks') return false;

@@ -40,7 +40,7 @@ export class CatalogPaths implements PathHandler {
   async checksOnNode(asked: ConsulRequest, name: string): Promise<ConsulResponse> {
     const index = await this.#untilChanged(asked);
     const filter = filterFor(asked.parameters, sample.Checks[0]);
-    // Each service repeats the check of its node.
+    // Each service repeats the checks of its node.
     const isNew = firstOccurrence();
     const body = LazyJson.array(this.#entriesOn(asked, name), ({ Checks: checks }) =>
       checks.filter((check) => isNew(`${check.ServiceName} ${check.CheckID}`) && filter(check)),

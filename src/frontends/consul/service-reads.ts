@@ -111,11 +111,11 @@ export class ServiceReads {
     const filter = filterFor(asked.parameters, sample.Checks[0]);
     const index = await this.#waiting.until(asked, this.allServices(asked));
     await this.#options.registered.whole(asked.signal);
-    // Each service repeats the check of its node.
-    const isNewNode = firstOccurrence();
+    // Each service repeats the checks of its node.
+    const isNew = firstOccurrence();
     const body = LazyJson.array(this.#allEntries(asked), (entry) =>
       (entry?.Checks ?? [])
-        .filter((check) => check.CheckID !== 'serfHealth' || isNewNode(check.Node))
+        .filter((check) => check.ServiceID !== '' || isNew(JSON.stringify([check.Node, check.CheckID, check.Status])))
         .filter((check) => (status === 'any' || check.Status === status) && filter(check)),
     );
     return { index, body };
@@ -231,9 +231,8 @@ export class ServiceReads {
   #entryOf(instance: Instance, isOffered: boolean): ServiceEntry {
     const written = consulFieldsOf(instance);
     const namespace = instance.spec?.namespace || 'default';
-    const node = written && this.#options.registered.recordOf(namespace, written.node.name);
-    const seen = node === undefined ? written : written && { ...written, node };
-    return entryOf(instance, isOffered, this.#site, seen);
+    const record = written && this.#options.registered.recordEntry(namespace, written.node.name)?.recordFields;
+    return entryOf(instance, isOffered, this.#site, written, record);
   }
 }
 

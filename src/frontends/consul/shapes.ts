@@ -1,12 +1,11 @@
 import { createHash } from 'node:crypto';
 import { isIPv4, isIPv6 } from 'node:net';
 import { nodeService } from '../../base/instances/placed-id.ts';
-import { checkFailures, failureText } from '../../base/instances/check-failures.ts';
+import { type VisibleCheck, visibleChecks } from './visible-checks.ts';
 import {
   type Instance,
   type Status,
   type ConsulFields,
-  type StoredCheck,
   type StoredNode,
   consulFieldsOf,
 } from './registrations/consul-fields.ts';
@@ -14,11 +13,7 @@ import {
 /** Consul's clients compare it to know what a server can do. */
 export const consulVersion = '1.14.11';
 
-const statusStarting = 1;
-const statusUp = 2;
 const weightOfOne = 100;
-/** The values of rollcall.v1.CheckFailure for TTL checks: silent and reported. */
-const ownFailures: ReadonlySet<number> = new Set([8, 9]);
 
 export interface Node {
   readonly ID: string;
@@ -45,7 +40,7 @@ export interface Check {
   readonly Interval: string;
   readonly Timeout: string;
   readonly ExposedPort: number;
-  readonly Definition: Readonly<Record<string, never>>;
+  readonly Definition: Readonly<Record<string, string | true>>;
   readonly CreateIndex: number;
   readonly ModifyIndex: number;
 }
@@ -120,28 +115,29 @@ export function uuidOf(text: string): string {
 }
 
 /**
- * @param isOffered Whether the instance is callable. Consul's clients filter by check status again, so its checks must
- * read as passing even under fail-open.
+ * @param readsAsPassing Only for a degraded response to `?passing`, since some clients filter by status again.
+ * @param record The record of the instance's node.
  */
 export function entryOf(
   instance: Instance,
-  isOffered: boolean,
+  readsAsPassing: boolean,
   site: Site,
   written: ConsulFields | undefined = consulFieldsOf(instance),
+  record?: ConsulFields,
 ): ServiceEntry {
   const { meta, spec } = instance;
   const [main, ...others] = spec?.endpoints ?? [];
   const address = main?.address ?? '';
   const CreateIndex = site.at(Number(meta?.createRevision ?? 0));
   const ModifyIndex = site.at(Number(meta?.modifyRevision ?? 0));
-  const { node: place = { name: address, address } } = written ?? {};
+  const { node: place = { name: address, address } } = record ?? written ?? {};
   const node = withRecord(nodeOf(place.name, place.address, CreateIndex, site.datacenter), place);
   const service: Service = {
     ...(written?.kind === undefined ? {} : { Kind: written.kind }),
     ID: written?.id ?? spec?.id ?? '',
     Service: written?.name ?? spec?.service ?? '',
     Tags: written?.tags ?? spec?.tags ?? [],
-    Address: written?.isAtNode === true ? '' : address,
+    Address: written?.isAtNode === true ? '' : (written?.address ?? address),
     TaggedAddresses:
       written === undefined
         ? Object.fromEntries(
@@ -151,7 +147,7 @@ export function entryOf(
             ...(written.agent !== true || written.isAtNode === true ? {} : ownAddress(address, main?.port ?? 0)),
             ...written.tagged,
           },
-    Meta: { ...spec?.metadata },
+    Meta: { ...metaOf(instance), ...written?.meta },
     Port: main?.port ?? 0,
     Weights: {
       Passing: Math.max(1, Math.round((spec?.weight ?? weightOfOne) / weightOfOne)),
@@ -163,19 +159,11 @@ export function entryOf(
     CreateIndex,
     ModifyIndex,
   };
-  const checkOf = ({
-    id,
-    isOfNode = written?.isNode === true,
-    name,
-    output = '',
-    status,
-    ...others
-  }: SeenCheck): Check => ({
+  const checkOf = ({ id, isOfNode, name, output = '', status, ...others }: VisibleCheck): Check => ({
     Node: node.Node,
     CheckID: id,
     Name: name,
-    // Clients of Consul filter by the checks once more.
-    Status: isOffered && status === 'critical' ? 'passing' : status,
+    Status: readsAsPassing && status === 'critical' ? 'passing' : status,
     Notes: others.notes ?? '',
     Output: output,
     ServiceID: isOfNode ? '' : service.ID,
@@ -185,11 +173,11 @@ export function entryOf(
     Interval: others.interval ?? '',
     Timeout: others.timeout ?? '',
     ExposedPort: 0,
-    Definition: {},
+    Definition: others.definition ?? {},
     CreateIndex,
     ModifyIndex,
   });
-  return { Node: node, Service: service, Checks: seenChecks(instance, service, written).map(checkOf) };
+  return { Node: node, Service: service, Checks: visibleChecks(instance, written, record).map(checkOf) };
 }
 
 /** The tagged addresses that Consul derives from a service's address. */
@@ -200,60 +188,11 @@ function ownAddress(address: string, port: number): Service['TaggedAddresses'] {
   return { [`lan_ipv${version}`]: at, [`wan_ipv${version}`]: at };
 }
 
-/** A check with its present status. */
-interface SeenCheck extends Omit<StoredCheck, 'status'> {
-  readonly status: Status;
-  readonly isOfNode?: boolean;
-}
-
-function seenChecks({ condition, spec }: Instance, service: Service, written: ConsulFields | undefined): SeenCheck[] {
-  const failure = condition?.failure ?? 0;
-  const problem = failure === 0 ? '' : failureText(checkFailures[failure - 1]);
-  const isAwaited = problem === '' && spec?.status === statusStarting;
-  const verdict = isAwaited
-    ? ({ status: 'critical', output: 'the check has not passed yet' } as const)
-    : ({ status: problem === '' ? 'passing' : 'critical', output: problem } as const);
-  const drain = condition?.drain;
-  const maintenance = written?.maintenance ?? (drain && (drain.reason || 'an operator has taken it out'));
-  const nodeMaintenance = written?.nodeMaintenance;
-  const maintained = (id: string, name: string, notes: string, isOfNode: boolean): SeenCheck => {
-    return { id, name, type: 'maintenance', status: 'critical', notes, isOfNode };
-  };
-  const drained = [
-    ...(nodeMaintenance === undefined
-      ? []
-      : [maintained('_node_maintenance', 'Node Maintenance Mode', nodeMaintenance, true)]),
-    ...(typeof maintenance === 'string'
-      ? [maintained(`_service_maintenance:${service.ID}`, 'Service Maintenance Mode', maintenance, false)]
-      : []),
-  ];
-  if (written === undefined) {
-    const isUp = (spec?.status ?? 0) === 0 || spec?.status === statusUp;
-    const own = isUp
-      ? verdict
-      : ({ status: 'critical', output: 'the instance says that it cannot be called' } as const);
-    return [{ id: `service:${service.ID}`, name: `Service '${service.Service}' check`, type: '', ...own }, ...drained];
-  }
-  const isOwn = ownFailures.has(failure);
-  const hasProbed = written.checks.some(({ status }) => status === undefined);
-  const checks = written.checks.map((check): SeenCheck => {
-    if (check.status === undefined) return { ...check, ...(isOwn ? { status: 'passing' } : verdict) };
-    // An expired TTL overrides the last reported status.
-    return { ...check, status: check.status, ...(isOwn && check.type === 'ttl' ? verdict : {}) };
-  });
-  const agent: SeenCheck[] =
-    written.agent === true
-      ? [
-          {
-            id: 'serfHealth',
-            name: 'Serf Health Status',
-            type: '',
-            isOfNode: true,
-            ...(isOwn || hasProbed ? { status: 'passing', output: 'the machine is alive' } : verdict),
-          },
-        ]
-      : [];
-  return [...agent, ...checks, ...drained];
+/** Consul has no fields for version, zone and region, so its clients look for them in `Meta`. */
+function metaOf({ spec }: Instance): Service['Meta'] {
+  const { locality, metadata, version } = spec ?? {};
+  const { region, zone } = locality ?? {};
+  return { ...(version && { version }), ...(zone && { zone }), ...(region && { region }), ...metadata };
 }
 
 /** Has every field that a filter may name. */

@@ -55,7 +55,9 @@ export function checkOf(view: Uint8Array): Check | undefined {
   if (!mayHaveCheck(view)) return undefined;
   const spec = specOf(view);
   try {
-    return hasCheck(spec) ? completed(rollcall.v1.InstanceSpec.decode(spec)) : undefined;
+    if (!hasCheck(spec)) return undefined;
+    const { check, endpoints, moreChecks } = rollcall.v1.InstanceSpec.decode(spec);
+    return combinedCheck([check ?? {}, ...moreChecks.slice(0, checkLimits.moreMax)], endpoints);
   } catch {
     return undefined;
   }
@@ -78,8 +80,11 @@ function hasCheck(spec: Uint8Array): boolean {
   return false;
 }
 
-function completed({ check, endpoints, moreChecks }: rollcall.v1.InstanceSpec): Check | undefined {
-  const checks = [check ?? {}, ...moreChecks.slice(0, checkLimits.moreMax)];
+/** Undefined if this version understands none of the checks. */
+export function combinedCheck(
+  checks: readonly HealthCheck[],
+  endpoints: readonly rollcall.v1.Endpoint.$Properties[],
+): Check | undefined {
   const silences = checks.filter(({ kind }) => kind === CheckKind.CHECK_KIND_TTL);
   // Checks that this version does not understand are left out.
   const probed = checks.flatMap((one) => {

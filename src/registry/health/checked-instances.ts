@@ -5,13 +5,16 @@ import type { StoredCondition } from '../../core/state-machine/codecs/condition-
 import type { InstanceName } from '../../core/state-machine/types.ts';
 import { metaOf, specOf, specRevisionOf, statusOf } from '../../core/state-machine/codecs/view-codec.ts';
 import { type Check, checkOf } from './check.ts';
+import { checkName, type SeparateCheck, type SeparateChecks } from './separate-checks.ts';
 import type { InstanceReader } from './state-follower.ts';
 
-/** One incarnation of an instance, for as long as it is checked in the same way. */
+/** One incarnation of an instance, or one of its separate checks, for as long as it is checked in the same way. */
 export interface CheckedInstance {
   readonly name: InstanceName;
   readonly key: string;
-  /** The hash of `key`. */
+  /** Set for a separate check. */
+  readonly checkId?: string;
+  /** The hash of the instance's key, so that the same members run all its checks. */
   readonly hash: number;
   readonly incarnation: number;
   /** See specRevisionOf. */
@@ -53,6 +56,13 @@ export class CheckedInstances implements InstanceReader {
   /** Counts how often the whole state was read. */
   #reading = 0;
   #isWhole = false;
+  readonly #separate: Pick<SeparateChecks, 'of'> | undefined;
+  /** The keys of separate checks, by the key of their instance. */
+  readonly #checkKeys = new Map<string, Set<string>>();
+
+  constructor(separate?: Pick<SeparateChecks, 'of'>) {
+    this.#separate = separate;
+  }
 
   /** Whether the scan of the state is complete. */
   get isWhole(): boolean {
@@ -67,6 +77,11 @@ export class CheckedInstances implements InstanceReader {
     return this.#instances.get(key);
   }
 
+  /** The entry with this key, or the separate checks of the instance with it. */
+  under(key: string): readonly CheckedInstance[] {
+    return [key, ...(this.#checkKeys.get(key) ?? [])].flatMap((each) => this.#instances.get(each) ?? []);
+  }
+
   all(): Iterable<CheckedInstance> {
     return this.#instances.values();
   }
@@ -77,6 +92,8 @@ export class CheckedInstances implements InstanceReader {
 
   /** Runs for every registration, and most have no check. */
   put(name: InstanceName, view: Uint8Array, condition: StoredCondition | undefined, isNews: boolean): void {
+    const separate = this.#separate?.of(view);
+    if (separate !== undefined) return this.#putSeparate(name, view, separate, isNews);
     const check = checkOf(view);
     const recorded = condition?.failure ?? 0;
     if (check === undefined && recorded === 0) return this.gone(name);
@@ -87,8 +104,22 @@ export class CheckedInstances implements InstanceReader {
     const failure = recorded || (isAwaited ? awaitedPass : 0);
     const isOut = failure > 0 || status === statusStarting || status === statusDown;
     const removeAfterMs = isOut && meta.leaseId === 0 ? check?.removeAfterMs : undefined;
+    if (this.#checkKeys.has(key)) this.gone(name);
     const { incarnation } = meta;
-    const specRevision = specRevisionOf(meta);
+    this.#put({ name, key, incarnation, specRevision: specRevisionOf(meta), check, failure, removeAfterMs, isNews });
+  }
+
+  #putSeparate(name: InstanceName, view: Uint8Array, checks: readonly SeparateCheck[], isNews: boolean): void {
+    const meta = metaOf(view);
+    const common = { name, incarnation: meta.incarnation, specRevision: specRevisionOf(meta), isNews };
+    const byKey = new Map(checks.map((check) => [instanceKey(checkName(name, check.id)), check]));
+    for (const known of this.under(instanceKey(name))) if (!byKey.has(known.key)) this.#remove(known);
+    for (const [key, { id, ...state }] of byKey) this.#put({ ...common, ...state, key, checkId: id });
+    if (byKey.size > 0) this.#checkKeys.set(instanceKey(name), new Set(byKey.keys()));
+  }
+
+  #put(instance: Omit<CheckedInstance, 'hash'>): void {
+    const { check, failure, incarnation, key, removeAfterMs, specRevision } = instance;
     const known = this.#instances.get(key);
     if (known !== undefined && known.incarnation === incarnation && isDeepStrictEqual(known.check, check)) {
       known.reading = this.#reading;
@@ -100,18 +131,14 @@ export class CheckedInstances implements InstanceReader {
       return;
     }
     if (known !== undefined) this.#remove(known);
-    const hash = idHashOf(key);
-    const reading = this.#reading;
-    const of = { name, key, hash, incarnation, specRevision };
-    const added: Kept = { ...of, check, failure, removeAfterMs, isNews, reading };
+    const added: Kept = { ...instance, hash: idHashOf(instanceKey(instance.name)), reading: this.#reading };
     this.#instances.set(key, added);
     for (const listener of this.#listeners) listener.added?.(added);
   }
 
   gone(name: InstanceName): void {
     if (this.#instances.size === 0) return;
-    const known = this.#instances.get(instanceKey(name));
-    if (known !== undefined) this.#remove(known);
+    for (const known of this.under(instanceKey(name))) this.#remove(known);
   }
 
   rereads(): void {
@@ -126,6 +153,9 @@ export class CheckedInstances implements InstanceReader {
 
   #remove(instance: CheckedInstance): void {
     this.#instances.delete(instance.key);
+    const siblings = this.#checkKeys.get(instanceKey(instance.name));
+    siblings?.delete(instance.key);
+    if (siblings?.size === 0) this.#checkKeys.delete(instanceKey(instance.name));
     for (const listener of this.#listeners) listener.removed?.(instance);
   }
 }

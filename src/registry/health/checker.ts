@@ -7,7 +7,7 @@ import type { Probes } from './check.ts';
 import { type CheckedInstance, type CheckedInstances, instanceKey } from './checked-instances.ts';
 import { CheckAssignment } from './check-assignment.ts';
 import { type LocalStatus, nextLocalStatus } from './local-status.ts';
-import type { Probe, ProbeResult } from './probe.ts';
+import { isRemark, type Probe, type ProbeResult, remarks } from './probe.ts';
 import { hasHostResponded, probeAll, combineProbeResults } from './probe-all.ts';
 import type { CheckReport, ChecksReport } from './types.ts';
 
@@ -104,10 +104,13 @@ export class Checker implements ChecksReport {
   checksOf(namespace: string, service: string, ids: readonly string[]): readonly CheckReport[] {
     const nowMs = this.#options.clock.monotonicMs();
     return ids.flatMap((id) => {
-      const instance = this.#options.instances.get(instanceKey({ namespace, service, id }));
-      const checking = instance && this.#checkings.get(instance);
-      if (checking?.last === undefined || !this.#isOwn(checking)) return [];
-      const { atMs, failure, refused } = checking.last;
+      const results = this.#options.instances.under(instanceKey({ namespace, service, id })).flatMap((instance) => {
+        const checking = this.#checkings.get(instance);
+        return checking?.last !== undefined && this.#isOwn(checking) ? checking.last : [];
+      });
+      const worst = results.find(({ failure }) => failure > 0) ?? results[0];
+      if (worst === undefined) return [];
+      const { atMs, failure, refused } = worst;
       return [{ id, ageMs: Math.round(nowMs - atMs), failure, refused }];
     });
   }
@@ -215,10 +218,11 @@ export class Checker implements ChecksReport {
     const { confirmMs, newMs } = checkerLimits;
     // Keep the normal interval, so that an overloaded member does not check more often.
     if ('unknown' in probed) return this.#schedule(checking, this.#varied(intervalMs));
-    const { failure, refused } = 'refused' in probed ? { ...probed, failure: 0 } : { ...probed, refused: '' };
+    const unchecked = instance.checkId ? remarks.addressNotAllowed : 0;
+    const { failure, refused } = 'refused' in probed ? { ...probed, failure: unchecked } : { ...probed, refused: '' };
     const atMs = this.#options.clock.monotonicMs();
     const isFirst = checking.last === undefined;
-    checking.last = { atMs, failure, refused };
+    checking.last = { atMs, failure: isRemark(failure) ? 0 : failure, refused };
     const isNew = atMs - checking.addedMs <= newMs;
     const before = checking.opinion ?? (isNew ? undefined : { failure: instance.failure, against: 0 });
     checking.opinion = nextLocalStatus(before, failure, probes);

@@ -1,3 +1,5 @@
+import { isRemark } from './probe.ts';
+
 /** The leader's decision, based on the members' local statuses. */
 export interface Conclusion {
   /** To be written to the state: a failure, or 0 for a recovery. Undefined: nothing has changed. */
@@ -30,4 +32,14 @@ export function conclude(recorded: number, { first, members, second }: LocalStat
   if (firstFails && (secondFails || members === 1)) return { verdict: first ?? 0 };
   if (firstFails) return { asked: 'second' };
   return secondFails ? { asked: 'first' } : {};
+}
+
+/** Like `conclude`, for a separate check, which also records remarks and a changed reason for its failure. */
+export function concludeSeparate(recorded: number, statuses: LocalStatuses): Conclusion {
+  const { first = 0, members, second = 0 } = statuses;
+  const remark = [first, second].find(isRemark);
+  // Like a pass, a remark of one member ends a failure.
+  if (remark !== undefined && recorded > 0 && !isRemark(recorded)) return { verdict: remark };
+  if (first > 0 && (second > 0 || members === 1)) return { verdict: remark ?? first };
+  return conclude(recorded, statuses);
 }

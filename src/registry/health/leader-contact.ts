@@ -37,7 +37,7 @@ const newsEveryMs = 200;
 export class LeaderContact {
   readonly #options: LeaderContactOptions;
   readonly #opinions = new DeltaBuffer<ReportedStatus>(
-    (a, b) => a.failure > 0 === b.failure > 0 && a.incarnation === b.incarnation && a.specRevision === b.specRevision,
+    (a, b) => a.failure === b.failure && a.incarnation === b.incarnation && a.specRevision === b.specRevision,
   );
   #mark = 0;
   #timer: Timer | undefined;
@@ -60,8 +60,13 @@ export class LeaderContact {
   }
 
   /** @param failure The local status; undefined: this member does not check the instance. */
-  say({ failure: recorded, incarnation, key, specRevision }: CheckedInstance, failure: number | undefined): void {
-    const isKnown = failure === undefined || failure > 0 === recorded > 0;
+  say(
+    { checkId, failure: recorded, incarnation, key, specRevision }: CheckedInstance,
+    failure: number | undefined,
+  ): void {
+    // The reason for a failure is the output of a separate check, so it must stay current.
+    const isKnown =
+      failure === undefined || (checkId === undefined ? failure > 0 === recorded > 0 : failure === recorded);
     this.#opinions.say(key, isKnown ? undefined : { incarnation, specRevision, failure });
     if (this.#isSoon || this.#timer === undefined || !this.#opinions.hasMore) return;
     this.#timer.cancel();

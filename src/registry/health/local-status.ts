@@ -1,3 +1,5 @@
+import { isRemark } from './probe.ts';
+
 /** One member's local status of an instance, based on its recent checks. */
 export interface LocalStatus {
   /** A rollcall.v1.CheckFailure; 0: healthy. */
@@ -18,7 +20,11 @@ export function nextLocalStatus(
   failure: number,
   { rise, fall }: { readonly rise: number; readonly fall: number },
 ): LocalStatus {
-  if (before === undefined || failure > 0 === before.failure > 0) return { failure, against: 0 };
+  if (before === undefined || isFailing(failure) === isFailing(before.failure)) return { failure, against: 0 };
   const against = before.against + 1;
-  return against >= (failure > 0 ? fall : rise) ? { failure, against: 0 } : { failure: before.failure, against };
+  return against >= (isFailing(failure) ? fall : rise) ? { failure, against: 0 } : { failure: before.failure, against };
+}
+
+export function isFailing(failure: number): boolean {
+  return failure > 0 && !isRemark(failure);
 }

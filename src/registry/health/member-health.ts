@@ -4,6 +4,8 @@ import type { Random } from '../../base/random.ts';
 import type { LeaderTask, LeaderTaskContext } from '../../core/replica/leader-task.ts';
 import type { Replica } from '../../core/replica/types.ts';
 import { type ChecksResponse, checksResponse, checksRequest, type Listener } from './check-messages.ts';
+import { mayHaveCheck } from './check.ts';
+import type { SeparateChecks } from './separate-checks.ts';
 import { CheckedInstances } from './checked-instances.ts';
 import { Checker } from './checker.ts';
 import { DrainKeeper } from './drain-keeper.ts';
@@ -25,14 +27,17 @@ export interface MemberHealthOptions {
   readonly probe: Probe | undefined;
   /** Where this member listens. */
   readonly listeners: () => readonly Listener[];
+  readonly separate?: SeparateChecks;
   /** Further leader tasks that follow the instances with checks. */
   readonly tasks?: readonly (LeaderTask & InstanceReader)[];
+  /** Creates the leader task that ends sessions with their checks. */
+  readonly sessionTask?: (context: LeaderTaskContext) => LeaderTask;
 }
 
 /** Wires up a member's health checking: its own probes, and its tasks as the leader. */
 export class MemberHealth implements ChecksReport, HealthReports {
   readonly #options: MemberHealthOptions;
-  readonly #instances = new CheckedInstances();
+  readonly #instances: CheckedInstances;
   readonly #drained = new DrainedServices();
   readonly #checker: Checker;
   readonly #contact: LeaderContact;
@@ -41,7 +46,8 @@ export class MemberHealth implements ChecksReport, HealthReports {
 
   constructor(options: MemberHealthOptions) {
     this.#options = options;
-    const { clock, probe, random, replica } = options;
+    const { clock, probe, random, replica, separate } = options;
+    this.#instances = new CheckedInstances(separate);
     this.#checker = new Checker({
       clock,
       random,
@@ -59,7 +65,12 @@ export class MemberHealth implements ChecksReport, HealthReports {
       onAnswer: (answer) => this.#hear(answer),
     });
     this.#instances.listen({ added: () => this.#contact.start() });
-    new StateFollower({ replica, clock, readers: [this.#instances, this.#drained, ...(options.tasks ?? [])] });
+    new StateFollower({
+      replica,
+      clock,
+      readers: [this.#instances, this.#drained, ...(options.tasks ?? [])],
+      isOfInterest: (view) => mayHaveCheck(view) || separate?.mayHave(view) === true,
+    });
     replica.onQuestion('checks', async (from, question) =>
       checksResponse.encode(this.#leader().answer(from, checksRequest.decode(question))),
     );
@@ -70,14 +81,15 @@ export class MemberHealth implements ChecksReport, HealthReports {
 
   /** The leader tasks. */
   duties(parts: LeaderTaskContext): readonly LeaderTask[] {
-    const { random, replica } = this.#options;
+    const { random, replica, separate, sessionTask } = this.#options;
     const members = (): string[] => [replica.memberId, ...replica.status().peers.map(({ memberId }) => memberId)];
-    this.#verdicts = new StatusAggregator({ ...parts, random, instances: this.#instances, members });
+    this.#verdicts = new StatusAggregator({ ...parts, random, instances: this.#instances, members, separate });
     return [
       this.#verdicts,
       new Removals({ ...parts, instances: this.#instances }),
       new DrainKeeper({ ...parts, drained: this.#drained }),
       ...(this.#options.tasks ?? []),
+      ...(sessionTask === undefined ? [] : [sessionTask(parts)]),
     ];
   }
 

@@ -23,11 +23,27 @@ export interface ProbeTarget {
   readonly headers: readonly (readonly [name: string, value: string])[];
   /** Empty: none. */
   readonly body: string;
+  /** The exact Host header. Default: `host` and the port. */
+  readonly authority?: string | undefined;
+  /** Selects Consul's rules: only 2xx passes, and 429 warns. Without it, 3xx passes too. */
+  readonly redirects?: 'follow' | 'fail';
+}
+
+/** Results of a separate check that leave its instance callable. They are stored, and above every CheckFailure. */
+export const remarks = { tooManyRequests: 0x101, addressNotAllowed: 0x102, redirectNotFollowed: 0x103 } as const;
+
+export function isRemark(failure: number): boolean {
+  return failure >= remarks.tooManyRequests;
+}
+
+export interface Redirect {
+  readonly status: number;
+  readonly location: string;
 }
 
 export type ProbeResult =
-  /** A CheckFailure; 0: healthy. */
-  | { readonly failure: number }
+  /** A CheckFailure or one of `remarks`; 0: healthy. */
+  | { readonly failure: number; readonly redirect?: Redirect }
   /** No address of the target may be checked, so none was. */
   | { readonly refused: TargetProblem }
   /** Inconclusive, with the reason: the probe was aborted, DNS is down, or this machine is out of sockets. */

@@ -4,19 +4,18 @@ import type { Random } from '../../base/random.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import type { MemberId } from '../../core/raft/types.ts';
 import type { LeaderTask, LeaderTaskContext } from '../../core/replica/leader-task.ts';
-import type { InstanceCheckResult } from '../../core/state-machine/types.ts';
-import { awaitedPass, type CheckedInstance, type CheckedInstances, instanceKey } from './checked-instances.ts';
+import { awaitedPass, type CheckedInstance, instanceKey } from './checked-instances.ts';
 import { CheckingMembers } from './checking-members.ts';
 import type { ChecksResponse, ChecksRequest } from './check-messages.ts';
-import { conclude, type Conclusion } from './conclusion.ts';
+import { conclude, concludeSeparate, type Conclusion } from './conclusion.ts';
 import type { ReportResponse } from './report-messages.ts';
+import { type CheckResult, resultCommands, type ResultSources } from './result-commands.ts';
 import { awaitsTtlReport, reportedFailure, TtlReports } from './ttl-reports.ts';
 import type { HealthReport } from './types.ts';
 import { StatusWriter } from './status-writer.ts';
 
-export interface StatusAggregatorOptions extends LeaderTaskContext {
+export interface StatusAggregatorOptions extends LeaderTaskContext, ResultSources {
   readonly random: Random;
-  readonly instances: CheckedInstances;
   /** All members of the cluster, including this one. */
   readonly members: () => readonly MemberId[];
 }
@@ -76,6 +75,8 @@ export class StatusAggregator implements LeaderTask {
   lead(term: number): void {
     const open = new Set<string>();
     const { instances, propose, random, tickMs } = this.#options;
+    const commit = (results: readonly CheckResult[]): Promise<unknown> =>
+      Promise.all(resultCommands(this.#options, results, term).map((body) => propose(body, 'health checks')));
     const leadership = {
       sinceTick: this.#nowTick,
       members: new CheckingMembers({
@@ -83,7 +84,7 @@ export class StatusAggregator implements LeaderTask {
         silentTicksMax: Math.ceil(silentMsMax / tickMs),
         onOpinion: (key) => open.add(key),
       }),
-      writer: new StatusWriter({ propose, term, onLost: (key) => open.add(key) }),
+      writer: new StatusWriter({ commit, onLost: (key) => open.add(key) }),
       reports: new TtlReports(tickMs),
       open,
       starting: new Set<string>(),
@@ -132,8 +133,18 @@ export class StatusAggregator implements LeaderTask {
   }
 
   /** Resolves once the state reflects the report. Rejects with RollcallError if this member is not the leader. */
-  async report({ failing, incarnation, name }: HealthReport): Promise<ReportResponse> {
-    const key = instanceKey(name);
+  async report(report: HealthReport): Promise<ReportResponse> {
+    const key = instanceKey(report.name);
+    // A report that names an instance counts for all its TTL checks. The response has the shortest TTL.
+    const [shortest, ...others] = this.#options.instances
+      .under(key)
+      .filter(({ check }) => check?.silenceMs !== undefined)
+      .sort((a, b) => (a.check?.silenceMs ?? 0) - (b.check?.silenceMs ?? 0));
+    for (const other of others) await this.#report(other.key, report);
+    return this.#report(shortest?.key ?? key, report);
+  }
+
+  async #report(key: string, { failing, incarnation, name }: HealthReport): Promise<ReportResponse> {
     for (let attempt = 1; ; attempt++) {
       const leadership = this.#leading();
       const instance = this.#options.instances.get(key);
@@ -202,7 +213,8 @@ export class StatusAggregator implements LeaderTask {
     const instance = this.#options.instances.get(key);
     const [first, second] = instance === undefined ? [] : members.order.firstTwo(instance.hash);
     const { asked, verdict } = instance === undefined ? {} : this.#conclude(leadership, instance, first, second);
-    if (verdict === 0 && instance?.failure === awaitedPass) this.#start(leadership, instance);
+    if (verdict === 0 && instance?.failure === awaitedPass && instance.checkId === undefined)
+      this.#start(leadership, instance);
     else if (instance !== undefined && verdict !== undefined) this.#add(leadership, instance, verdict);
     members.setDoubted(key, asked === 'first' ? first : asked === 'second' ? second : undefined);
   }
@@ -213,7 +225,7 @@ export class StatusAggregator implements LeaderTask {
     first?: MemberId,
     second?: MemberId,
   ): Conclusion {
-    const { check, failure, incarnation, key, specRevision } = instance;
+    const { check, checkId, failure, incarnation, key, specRevision } = instance;
     // The check was removed, and nothing else would clear its failure.
     if (check === undefined) return { verdict: 0 };
     if (awaitsTtlReport(instance)) return {};
@@ -223,8 +235,8 @@ export class StatusAggregator implements LeaderTask {
       return isOfThis ? opinion.failure : undefined;
     };
     // Members report only while some instance has a check. That none has reported yet is not a pass.
-    if (failure === awaitedPass && first === undefined && !areChecksDisabled) return {};
-    return conclude(failure, {
+    if ((failure === awaitedPass || checkId !== undefined) && first === undefined && !areChecksDisabled) return {};
+    return (checkId === undefined ? conclude : concludeSeparate)(failure, {
       first: opinionOf(first),
       second: opinionOf(second),
       members: members.order.members.length,
@@ -251,8 +263,8 @@ export class StatusAggregator implements LeaderTask {
   }
 }
 
-function verdictOn({ incarnation, name, specRevision }: CheckedInstance, failure: number): InstanceCheckResult {
-  return { name, incarnation, specRevision, failure };
+function verdictOn(instance: CheckedInstance, failure: number): CheckResult {
+  return { instance, specRevision: instance.specRevision, failure };
 }
 
 function noLeader(): RollcallError {

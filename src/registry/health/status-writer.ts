@@ -1,16 +1,18 @@
 import type { RollcallError } from '../../base/errors.ts';
-import type { LeaderTaskContext } from '../../core/replica/leader-task.ts';
 import { commandLimits } from '../../core/state-machine/codecs/command-shapes.ts';
-import type { InstanceCheckResult } from '../../core/state-machine/types.ts';
+import type { CheckResult } from './result-commands.ts';
+
+/** Results of separate checks in one batch. Each rewrites a spec: about 15 ms in all. */
+const separateMax = 64;
 
 interface Waiting {
-  readonly verdict: InstanceCheckResult;
+  readonly verdict: CheckResult;
   readonly waiters: ((error: RollcallError | undefined) => void)[];
 }
 
 export interface StatusWriterOptions {
-  readonly propose: LeaderTaskContext['propose'];
-  readonly term: number;
+  /** Writes a batch to the log. Rejects with RollcallError. */
+  readonly commit: (results: readonly CheckResult[]) => Promise<unknown>;
   /** Called when a status is not known to have been applied. */
   readonly onLost: (key: string) => void;
 }
@@ -32,12 +34,12 @@ export class StatusWriter {
   }
 
   /** Queues a status, replacing any queued one, without waiting for the outcome. */
-  add(key: string, verdict: InstanceCheckResult): void {
+  add(key: string, verdict: CheckResult): void {
     this.#waiting.set(key, { verdict, waiters: this.#waiting.get(key)?.waiters ?? [] });
   }
 
   /** Like `add`, but resolves once it was applied. Rejects with RollcallError. */
-  write(key: string, verdict: InstanceCheckResult): Promise<void> {
+  write(key: string, verdict: CheckResult): Promise<void> {
     return new Promise((resolve, reject) => {
       this.add(key, verdict);
       this.#waiting.get(key)?.waiters.push((error) => (error === undefined ? resolve() : reject(error)));
@@ -48,14 +50,15 @@ export class StatusWriter {
   /** Proposes the queued statuses, unless a batch is in flight. Call it often. */
   flush(): void {
     if (this.#inFlight.size > 0 || this.#waiting.size === 0) return;
+    let separate = 0;
     for (const [key, waiting] of this.#waiting) {
-      if (this.#inFlight.size === commandLimits.itemsMax) break;
+      if (this.#inFlight.size === commandLimits.itemsMax || separate === separateMax) break;
+      if (waiting.verdict.instance.checkId !== undefined) separate += 1;
       this.#inFlight.set(key, waiting);
       this.#waiting.delete(key);
     }
-    const { propose, term } = this.#options;
     const verdicts = Array.from(this.#inFlight.values(), ({ verdict }) => verdict);
-    propose({ kind: 'judge-instances', term, verdicts }, 'health checks').then(
+    this.#options.commit(verdicts).then(
       () => {
         this.#end(this.#inFlight, undefined);
         this.flush();
@@ -72,8 +75,8 @@ export class StatusWriter {
   #end(verdicts: Map<string, Waiting>, error: RollcallError | undefined): void {
     const ended = [...verdicts];
     verdicts.clear();
-    for (const [key, { waiters }] of ended) {
-      if (error !== undefined) this.#options.onLost(key);
+    for (const [key, { verdict, waiters }] of ended) {
+      if (error !== undefined || verdict.instance.checkId !== undefined) this.#options.onLost(key);
       for (const done of waiters) done(error);
     }
   }

@@ -39,6 +39,8 @@ export class TtlReports {
   /** Instances that reported a failure or missed their deadline, but are not yet recorded as failing. */
   *failing(nowTick: number): Generator<readonly [instance: CheckedInstance, failure: number], void, undefined> {
     for (const [instance, { deadline, failing }] of this.#reports) {
+      // A new definition can clear the failure of a separate check, which then gets a full TTL.
+      if (instance.failure > 0 && instance.checkId !== undefined) this.hear(instance, false, nowTick);
       if (instance.failure > 0) continue;
       if (failing) yield [instance, reportedFailure];
       else if (deadline <= nowTick) yield [instance, silentFailure];

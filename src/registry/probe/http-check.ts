@@ -1,5 +1,5 @@
 import type { Duplex } from 'node:stream';
-import type { ProbeTarget } from '../health/probe.ts';
+import { type ProbeTarget, type Redirect, remarks } from '../health/probe.ts';
 import { authorityOf } from './authority-header.ts';
 import { failures } from './failures.ts';
 
@@ -11,7 +11,11 @@ const statusLineBytes = 13;
 const interimAnswers = /^(?:HTTP\/1\.\d 1(?!01)\d\d[ \r\n][^]*?\r\n\r\n)+/;
 
 /** Sends a check's request and reads only the response status. node:http would take nearly twice the CPU time. */
-export function checkHttp(connection: Duplex, target: ProbeTarget, end: (failure: number) => void): void {
+export function checkHttp(
+  connection: Duplex,
+  target: ProbeTarget,
+  end: (failure: number, redirect?: Redirect) => void,
+): void {
   let text = '';
   let bytes = 0;
   connection.on('data', (chunk: Buffer) => {
@@ -21,9 +25,20 @@ export function checkHttp(connection: Duplex, target: ProbeTarget, end: (failure
     const mayFollow = status === undefined ? mayBecomeStatus(text) : isInterim(status);
     if (mayFollow && bytes < bytesMax) return;
     if (mayFollow || status === undefined) end(failures.protocol);
-    else end(status >= '200' && status < '400' ? failures.none : failures.status);
+    else if (target.redirects !== 'follow' || !/^30[12378]$/.test(status)) end(resultOf(Number(status), target));
+    else {
+      const [head = '', body] = text.split(/(?<=\n)\r?\n/, 2);
+      const location = /\nlocation:([^\n]*)\n/i.exec(head)?.[1]?.trim();
+      if (location) end(failures.status, { status: Number(status), location });
+      else if (body !== undefined || bytes >= bytesMax) end(failures.status);
+    }
   });
   connection.write(requestFor(target));
+}
+
+function resultOf(status: number, { redirects }: ProbeTarget): number {
+  if (redirects !== undefined && status === 429) return remarks.tooManyRequests;
+  return status >= 200 && status < (redirects === undefined ? 400 : 300) ? failures.none : failures.status;
 }
 
 function requestFor(target: ProbeTarget): Buffer {

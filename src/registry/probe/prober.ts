@@ -2,6 +2,7 @@ import { connect, isIP } from 'node:net';
 import type { ProbeResult, ProbeTarget } from '../health/probe.ts';
 import { type Network, targetProblem, type TargetRules } from '../../daemon/net/targets.ts';
 import { type LookUp, SharedLookups } from '../../core/transport/shared-lookups.ts';
+import { followRedirects } from './redirects.ts';
 import { type Dial, ProbeRun } from './probe-run.ts';
 
 export interface ProberOptions {
@@ -34,6 +35,9 @@ export class Prober {
 
   /** See Probe. */
   readonly probe = (target: ProbeTarget, signal?: AbortSignal): Promise<ProbeResult> =>
+    target.redirects === 'follow' ? followRedirects(this.#probeOnce, target, signal) : this.#probeOnce(target, signal);
+
+  readonly #probeOnce = (target: ProbeTarget, signal?: AbortSignal): Promise<ProbeResult> =>
     new Promise((resolve) => {
       const run = new ProbeRun(target, this.#options.dial ?? dialTcp, signal, resolve);
       void this.#start(run, target);

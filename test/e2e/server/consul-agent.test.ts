@@ -154,7 +154,7 @@ describe('a service registered through the Consul API', () => {
     const check = { TCP: '127.0.0.1:0', Interval: '1s' };
     expect(await put('agent/service/register', { Name: 'job', Check: check })).toEqual({
       status: 400,
-      body: containing('service.check.port: is 0'),
+      body: containing('Invalid check: port: is 0'),
     });
   });
 
@@ -191,7 +191,7 @@ describe('a service registered through the Consul API', () => {
   it('shows that its script check is not run, until its owner reports', async () => {
     const script = { Args: ['true'], Interval: '10s' };
     expect(await put('agent/service/register', { Name: 'job', Port: 1, Check: script })).toEqual(done);
-    const check = { Type: 'script', Status: 'critical', Output: containing('runs no checks of the kind script') };
+    const check = { Type: 'script', Status: 'critical', Output: containing('Members run no script checks') };
     expect(await get('health/checks/job')).toMatchObject([check]);
     expect(await callable('job')).toEqual([]);
     expect(await put('agent/check/pass/service:job')).toEqual(done);
@@ -204,7 +204,7 @@ describe('a service registered through the Consul API', () => {
     await wrong('{', 'decode failed');
     await wrong([], 'must be an object');
     await wrong({}, 'service name');
-    await wrong({ Name: 'a b', Port: 1 }, 'service.service');
+    await wrong({ Name: 'a b', Port: 1 }, 'Invalid service Name');
     await wrong({ Name: 'a', Port: -1 }, 'Port must be');
     await wrong({ Name: 'a', Port: '80' }, 'Port must be a whole number');
     await wrong({ Name: 'a', Port: 1, Tags: [1] }, 'Tags must be');

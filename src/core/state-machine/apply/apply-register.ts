@@ -9,6 +9,7 @@ import type {
   Lifetime,
   CommandRejection,
 } from '../types.ts';
+import type { Health } from '../codecs/condition-codec.ts';
 import { type InstanceMeta, metaOf, specOf } from '../codecs/view-codec.ts';
 
 type Register = Extract<CommandBody, { kind: 'register' | 'register-chosen' }>;
@@ -77,9 +78,10 @@ export function startInstance(
   spec: Uint8Array,
   current: InstanceMeta | undefined,
   leaseId: number,
+  health?: Health,
 ): void {
   const { revision } = turn;
-  const arena = turn.putInstance(name, spec, {
+  const meta = {
     incarnation: revision,
     createRevision: current?.createRevision ?? revision,
     modifyRevision: revision,
@@ -87,7 +89,8 @@ export function startInstance(
     modifyTimeMs: turn.wallMs,
     leaseId,
     specRevision: 0,
-  });
+  };
+  const arena = turn.putInstance(name, spec, meta, health);
   const formerLeaseId = current?.leaseId ?? 0;
   if (formerLeaseId === leaseId) return;
   if (leaseId !== 0) turn.leases.attach(leaseId, arena, name.id);

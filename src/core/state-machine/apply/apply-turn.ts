@@ -185,10 +185,10 @@ export class ApplyTurn {
     return this.catalog.put(name, view, kept, this.revision);
   }
 
-  /** Replaces the spec at the open revision and keeps the incarnation. A failure remains until the next check. */
-  replaceSpec(name: InstanceName, spec: Uint8Array, view: Uint8Array): void {
+  /** Replaces the spec at the open revision and keeps the incarnation. By default, a failure remains. */
+  replaceSpec(name: InstanceName, spec: Uint8Array, view: Uint8Array, health?: Health): void {
     const meta = { ...metaOf(view), modifyRevision: this.revision, modifyTimeMs: this.wallMs, specRevision: 0 };
-    this.putInstance(name, spec, meta, storedConditionOf(view));
+    this.putInstance(name, spec, meta, health ?? storedConditionOf(view));
   }
 
   /** Removes an existing instance and detaches it from its lease. Returns true if that deletes the lease. */

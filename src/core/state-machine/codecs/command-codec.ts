@@ -23,7 +23,8 @@
  *   change-table = table command
  *   judge-instances = term count {namespace service id incarnation specRevision failure}
  *   mark-drained = namespace service afterId
- *   change-instances = count {0 expected spec | 1 expected | 2 expected}   (put, remove, verify)
+ *   change-instances = count {0 expected spec | 1 expected | 2 expected | 3 expected spec failure isStatusOnly term}
+ *                      (put, remove, verify, put-checked)
  *   expected = namespace service id ifRevision
  */
 import { assert } from '../../../base/assert.ts';

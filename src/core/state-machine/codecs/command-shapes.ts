@@ -88,6 +88,7 @@ const instanceChange = variant<InstanceChange>('change of an instance', {
   put: fields({ ...expected, spec }),
   remove: fields(expected),
   verify: fields(expected),
+  'put-checked': fields({ ...expected, spec, failure, isStatusOnly: flag, term: varint }),
 });
 
 /** The fields of a registration that the member chose. */

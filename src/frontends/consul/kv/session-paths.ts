@@ -17,9 +17,16 @@ import { LazyJson } from '../responses/lazy-json.ts';
 import type { Members } from '../members.ts';
 import { BadRequest, durationMs } from '../parameters.ts';
 import type { RegistrationWriter } from '../registrations/registration-writer.ts';
+import type { Access } from '../../../registry/auth/access.ts';
+import { serfHealth } from '../registrations/check-state.ts';
+import { mayChange } from '../registrations/registration-draft.ts';
+import { type BoundCheck, healthyCheckIds } from './session-checks.ts';
 import type { BlockingQueries } from '../blocking-queries.ts';
 
 export interface SessionsOptions {
+  readonly access: Access;
+  /** The caller's node. Default: this member. */
+  readonly nodeOf?: (request: ConsulRequest) => string;
   readonly keys: KeysApi;
   readonly changes: KeyChanges;
   readonly members: Pick<Members, 'withId'>;
@@ -31,6 +38,7 @@ const bounds = {
   bodyBytesMax: 64 * 1024,
   /** The JSON of `About`. */
   aboutLengthMax: 8 * 1024,
+  checksMax: 128,
   ttlMsMin: 10_000,
   ttlMsMax: 86_400_000,
   lockDelayMsMax: 60_000,
@@ -109,7 +117,8 @@ export class SessionPaths implements PathHandler {
     }
   }
 
-  async #open({ caller, namespace, request, signal }: ConsulRequest): Promise<string> {
+  async #open(asked: ConsulRequest): Promise<string> {
+    const { caller, namespace, request } = asked;
     const { replica } = this.#options;
     await needFeature(replica, 'session', 'key-sessions');
     const body = await bodyOf(request, bounds.bodyBytesMax);
@@ -118,42 +127,66 @@ export class SessionPaths implements PathHandler {
     if (!['', 'release', 'delete'].includes(behavior)) {
       throw new BadRequest(`Invalid Behavior "${behavior}": choose release or delete`);
     }
-    const checks = ['NodeChecks', 'Checks'].find((name) => fields.isGiven(name));
+    const checks = ['NodeChecks', 'Checks'].filter((name) => fields.isGiven(name));
     const about: About = {
       name: fields.text('Name'),
-      node: fields.text('Node') || replica.memberId,
+      node: fields.text('Node') || this.#nodeOf(asked),
       ttl: fields.text('TTL'),
-      nodeChecks: checks === undefined ? ['serfHealth'] : fields.texts(checks),
+      nodeChecks: checks.length === 0 ? [serfHealth.id] : [...new Set(checks.flatMap((name) => fields.texts(name)))],
       serviceChecks: fields.parts('ServiceChecks').map((each) => ({ ID: each.text('ID'), Namespace: '' })),
     };
-    await this.#checkThere(about, namespace, signal);
-    const text = JSON.stringify(about);
-    if (text.length > bounds.aboutLengthMax) {
+    if (JSON.stringify(about).length > bounds.aboutLengthMax) {
       throw new BadRequest(`Name, Node and checks are longer than ${bounds.aboutLengthMax} characters; shorten them`);
     }
+    const bound = await this.#boundChecks(about, asked);
     const session: Omit<KeySession, 'leaseId'> = {
       namespace,
       ttlMs: ttlMsOf(about.ttl),
       lockDelayMs: lockDelayMsOf(fields),
       deletesKeys: behavior === 'delete',
-      about: text,
+      about: JSON.stringify(bound.length === 0 ? about : { ...about, bound }),
     };
     return sessionIdOf(await this.#options.keys.openSession(session, caller));
   }
 
-  /** Rejects a session whose node or checks do not exist. */
-  async #checkThere({ node, nodeChecks, serviceChecks }: About, namespace: string, signal: AbortSignal): Promise<void> {
-    const { members, writer } = this.#options;
-    const { registered } = writer;
-    const isMember = members.withId(node) !== undefined;
-    const named = [...nodeChecks.filter((id) => id !== 'serfHealth'), ...serviceChecks.map(({ ID }) => ID)];
-    if (isMember && named.length === 0) return;
-    await writer.caughtUp(signal);
-    if (!isMember && registered.onNode(namespace, node).length === 0) {
-      throw new ServerError(`Missing node ${JSON.stringify(node)}: register it first`);
+  #nodeOf(asked: ConsulRequest): string {
+    return this.#options.nodeOf?.(asked) ?? this.#options.replica.memberId;
+  }
+
+  /** Rejects a session whose node or checks do not exist, or whose checks are critical. */
+  async #boundChecks({ node, nodeChecks, serviceChecks }: About, asked: ConsulRequest): Promise<readonly BoundCheck[]> {
+    const { members, replica, writer } = this.#options;
+    const ids = new Set([...nodeChecks, ...serviceChecks.map(({ ID }) => ID)]);
+    if (ids.size > bounds.checksMax) throw new BadRequest(`A session can name at most ${bounds.checksMax} checks`);
+    await writer.caughtUp(asked.signal);
+    const isImplicit = node === this.#nodeOf(asked) || members.withId(node) !== undefined;
+    if (!isImplicit && writer.registered.onNode(asked.namespace, node).length === 0) {
+      throw new ServerError(`Missing node registration for ${JSON.stringify(node)}: register it first`);
     }
-    const missing = named.find((id) => registered.withCheck(namespace, id).length === 0);
-    if (missing !== undefined) throw new ServerError(`Missing check ${JSON.stringify(missing)}: register it first`);
+    const record = writer.registered.recordEntry(asked.namespace, node);
+    const bound = [...ids].flatMap((id) => {
+      if (id !== serfHealth.id) return this.#checkWithId(id, node, asked);
+      // Without an agent, nothing proves that a node is dead.
+      return record?.checkIds.includes(id) ? { name: record.name, id } : [];
+    });
+    const critical = bound.find(({ id, name }) => !healthyCheckIds(replica.state, name).has(id));
+    if (critical !== undefined) throw new ServerError(`Check '${critical.id}' is in critical state`);
+    return record === undefined || isImplicit ? bound : [...bound, { name: record.name, id: '' }];
+  }
+
+  /** Without an agent, a program may not know its node's name, so the caller's node or the only match serves too. */
+  #checkWithId(id: string, node: string, asked: ConsulRequest): BoundCheck {
+    const { access, writer } = this.#options;
+    const all = writer.registered.withCheck(asked.namespace, id);
+    const hasAgent = writer.registered.recordEntry(asked.namespace, node)?.recordFields?.owner !== undefined;
+    const on = (name: string): typeof all => all.filter((each) => each.node === name);
+    const choices = hasAgent ? [on(node)] : [on(node), on(this.#nodeOf(asked)), all.length === 1 ? all : []];
+    const matches = choices.find(({ length }) => length > 0) ?? [];
+    // Another team may use the same id on this node.
+    const found = matches.find(({ name }) => mayChange(access, asked.caller, name)) ?? matches[0];
+    if (found === undefined)
+      throw new ServerError(`Missing check '${id}' registration on node ${JSON.stringify(node)}`);
+    return { name: found.name, id };
   }
 
   #shown({ about, createRevision, deletesKeys, leaseId, lockDelayMs }: OpenedKeySession): ShownSession {

@@ -3,7 +3,7 @@ import type { Access } from '../../../registry/auth/access.ts';
 import { levelAllows } from '../../../base/feature-levels.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import type { DefinedCheck } from './check-definition.ts';
-import type { RegistrationDraft } from './registration-draft.ts';
+import type { Edit, RegistrationDraft } from './registration-draft.ts';
 import { entryOf, worstOf } from '../shapes.ts';
 import type { Status, StoredCheck } from './consul-fields.ts';
 
@@ -24,7 +24,7 @@ export function authorizedCheck(draft: RegistrationDraft, node: string, check: D
   return isRecorded ? { ...check, written: { ...check.written, aliasOwner: caller.actor } } : check;
 }
 
-/** Updates the alias checks that the draft affects, as far as the caller may. `AliasUpdater` does the rest. */
+/** Updates the alias checks that the draft affects, as far as the caller may. `StatusUpdater` does the rest. */
 export function updateAffectedAliases(draft: RegistrationDraft): void {
   const { namespace, registered } = draft.options;
   for (const changed of draft.changed()) {
@@ -42,15 +42,17 @@ export function updateAliases(draft: RegistrationDraft, name: InstanceName): voi
   const statuses = current.checks.map((check) =>
     check.alias === undefined ? undefined : targetStatus(draft, current.node.name, check),
   );
-  // An edit also recomputes the status of the instance, which an operator may have set.
   if (current.checks.every(({ status }, i) => status === (statuses[i] ?? status))) return;
-  draft.edit(name, ({ checks, written }) => ({
+  const edit: Edit = ({ checks, written }) => ({
     written,
     checks: checks.map((check, i) => {
       const status = statuses[i];
-      return status === undefined ? check : { native: undefined, written: { ...check.written, status } };
+      return status === undefined
+        ? check
+        : { native: undefined, written: { ...check.written, status, failure: undefined, pending: undefined } };
     }),
-  }));
+  });
+  draft.edit(name, edit, 'derived');
 }
 
 function targetStatus(draft: RegistrationDraft, node: string, { alias = '', aliasOwner }: StoredCheck): Status {

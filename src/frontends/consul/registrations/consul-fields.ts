@@ -20,9 +20,29 @@ export interface StoredCheck {
   readonly aliasOwner?: string;
   /** The status that the owner reports. Undefined if the members run the check. */
   readonly status?: Status;
-  readonly output?: string;
+  readonly output?: string | undefined;
   readonly interval?: string;
   readonly timeout?: string;
+
+  // The other fields need feature level 9.
+
+  /** The node's agent runs the check, and reports its status. */
+  readonly byAgent?: true | undefined;
+  /** The members' result, which overrides `status`: a rollcall.v1.CheckFailure, or one of `remarks`. */
+  readonly failure?: number | undefined;
+  /** The probe has never passed. */
+  readonly pending?: true | undefined;
+  /** What the definition asks for, but members do not do. Shown in the output. */
+  readonly limitation?: string | undefined;
+  /** This field and the next four are set if the native check cannot express them. Also the TTL. */
+  readonly intervalMs?: number | undefined;
+  readonly timeoutMs?: number | undefined;
+  readonly removeAfterMs?: number | undefined;
+  /** The Host header. */
+  readonly authority?: string | undefined;
+  readonly noRedirects?: true | undefined;
+  /** The `Definition` of a catalog check, for external monitors. */
+  readonly definition?: Readonly<Record<string, string | true>> | undefined;
 }
 
 /** Where an instance runs, as Consul's clients see it: a machine with an agent, or one that the catalog names. */
@@ -63,6 +83,29 @@ export interface ConsulFields {
   /** The reason, while its node is in maintenance. */
   readonly nodeMaintenance?: string | undefined;
   readonly checks: readonly StoredCheck[];
+
+  // The other fields need feature level 9.
+
+  /** Each check has its own state. Without this, the members' checks share the instance's condition. */
+  readonly separate?: true | undefined;
+  /** Registered through `rollcall agent`. */
+  readonly agentRuns?: true | undefined;
+  /** An agent or a trusted proxy has named the node. */
+  readonly isDirect?: true | undefined;
+  /** In the record of a node: the identity of its agent. */
+  readonly owner?: string | undefined;
+  /** The result of the host check that replaces `serfHealth` without an agent. */
+  readonly hostFailure?: number | undefined;
+  /** The worst check of its node, unless that passes; `lost` if the node's agent is gone. */
+  readonly nodeStatus?: 'warning' | 'critical' | 'lost' | undefined;
+  /** Changes with the node's record, so that blocking queries of the service return. */
+  readonly nodeDigest?: string | undefined;
+  /** One of its checks, or of its node's, warns. */
+  readonly warning?: true | undefined;
+  /** The original address, if it has a scheme or port. */
+  readonly address?: string | undefined;
+  /** The metadata that exceeds the native limit. */
+  readonly meta?: Readonly<Record<string, string>> | undefined;
 }
 
 const specField = 1;
@@ -116,6 +159,7 @@ export function isShallow(value: unknown, levels: number = nestingMax): boolean 
 type Test = (value: unknown) => boolean;
 const isText: Test = (value) => typeof value === 'string';
 const isNumber: Test = (value) => typeof value === 'number';
+const isPositive: Test = (value) => Number.isSafeInteger(value) && Number(value) > 0;
 const isTrue: Test = (value) => value === true;
 const listOf =
   (test: Test): Test =>
@@ -150,6 +194,16 @@ const isCheck = fields(
     output: isText,
     interval: isText,
     timeout: isText,
+    byAgent: isTrue,
+    failure: isPositive,
+    pending: isTrue,
+    limitation: isText,
+    intervalMs: isPositive,
+    timeoutMs: isPositive,
+    removeAfterMs: isPositive,
+    authority: isText,
+    noRedirects: isTrue,
+    definition: mapOf((value) => isText(value) || isTrue(value)),
   },
 );
 const isNode = fields({ name: isText, address: isText }, { id: isText, meta: mapOf(isText), tagged: mapOf(isText) });
@@ -169,6 +223,16 @@ const hasShape = fields(
     others: fields({}, { Proxy: isShallow, Connect: isShallow, Locality: isShallow, Ports: isShallow }),
     maintenance: isText,
     nodeMaintenance: isText,
+    separate: isTrue,
+    agentRuns: isTrue,
+    isDirect: isTrue,
+    owner: isText,
+    hostFailure: isPositive,
+    nodeStatus: (value) => value === 'warning' || value === 'critical' || value === 'lost',
+    nodeDigest: isText,
+    warning: isTrue,
+    address: isText,
+    meta: mapOf(isText),
   },
 );
 

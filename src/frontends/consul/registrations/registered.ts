@@ -5,9 +5,9 @@ import { rollcall } from '../../../gen/rollcall.js';
 import { type InstanceReader, StateFollower } from '../../../registry/health/state-follower.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
-import { specOf } from '../../../core/state-machine/codecs/view-codec.ts';
-import type { FormerRegistration } from './registration.ts';
-import { hasConsulFields, type StoredNode, consulFieldsOf } from './consul-fields.ts';
+import { instanceFailure, nodeStateOf, withCheckStates } from './check-state.ts';
+import type { Registration } from './stored-checks.ts';
+import { type ConsulFields, hasConsulFields, type Instance, type StoredNode, consulFieldsOf } from './consul-fields.ts';
 
 /** The index entry of a registration. */
 export interface Registered {
@@ -22,11 +22,24 @@ export interface Registered {
   /** The service ids that its alias checks follow. */
   readonly aliases: readonly string[];
   readonly nodeMaintenance: string | undefined;
+  /** An agent or a trusted proxy has named the node. */
+  readonly isDirect: boolean;
+  /** The digest of the node's record that a service has copied. For the record, its current digest. */
+  readonly nodeDigest: string | undefined;
+  /** Its condition differs from the state of its checks. */
+  readonly hasStaleCondition: boolean;
+  /** Members do not honour a part of one of its checks. */
+  readonly hasLimitation: boolean;
   /** Set if this registration is the record of its node. */
   readonly record?: StoredNode;
+  /** All fields of that record. */
+  readonly recordFields?: ConsulFields;
 }
 
-export function registeredOf(name: InstanceName, { spec, written }: FormerRegistration): Registered {
+export function registeredOf(name: InstanceName, instance: Registration & Instance): Registered {
+  const { spec } = instance;
+  const written = withCheckStates(instance, instance.written);
+  const failure: number = instance.condition?.failure ?? 0;
   return {
     name,
     id: written.id,
@@ -36,8 +49,12 @@ export function registeredOf(name: InstanceName, { spec, written }: FormerRegist
     checkIds: written.checks.map(({ id }) => id),
     aliases: written.checks.flatMap(({ alias }) => alias ?? []),
     nodeMaintenance: written.nodeMaintenance,
+    isDirect: written.isDirect === true,
+    nodeDigest: (name.service === nodeService ? nodeStateOf(written) : written).nodeDigest,
+    hasStaleCondition: failure !== instanceFailure(written),
+    hasLimitation: written.checks.some(({ limitation }) => limitation !== undefined),
     // Permissions for this service are permissions for nodes.
-    ...(name.service === nodeService ? { record: written.node } : {}),
+    ...(name.service === nodeService ? { record: written.node, recordFields: written } : {}),
   };
 }
 
@@ -100,8 +117,8 @@ export class RegisteredInstances implements InstanceReader {
     return [...(this.#byAlias.get(JSON.stringify([namespace, node, id])) ?? [])];
   }
 
-  withAliases(): readonly Registered[] {
-    return [...this.#byAlias.values()].flatMap((set) => [...set]);
+  all(): Iterable<Registered> {
+    return this.#all.values();
   }
 
   /** Calls the listener for each registration that is added, changed or removed. */
@@ -118,7 +135,11 @@ export class RegisteredInstances implements InstanceReader {
   }
 
   recordOf(namespace: string, node: string): StoredNode | undefined {
-    return this.#records.get(keyOf(namespace, node))?.record;
+    return this.recordEntry(namespace, node)?.record;
+  }
+
+  recordEntry(namespace: string, node: string): Registered | undefined {
+    return this.#records.get(keyOf(namespace, node));
   }
 
   /** Ignores case, as DNS does. */
@@ -141,12 +162,12 @@ export class RegisteredInstances implements InstanceReader {
   }
 
   put(name: InstanceName, view: Uint8Array): void {
-    const spec = rollcall.v1.InstanceSpec.decode(specOf(view));
+    const { condition = null, meta = null, spec = null } = rollcall.v1.InstanceView.decode(view);
     const written = consulFieldsOf({ spec });
     this.gone(name);
     if (written === undefined) return;
     const key = keyOf(name.namespace, `${name.service}/${name.id}`);
-    const registered = registeredOf(name, { spec, written });
+    const registered = registeredOf(name, { spec: spec ?? {}, condition, meta, written });
     this.#all.set(key, registered);
     if (registered.record !== undefined) this.#records.set(keyOf(name.namespace, registered.node), registered);
     if (!this.#isWhole) this.#found.add(key);

@@ -1,5 +1,6 @@
 import { serviceTarget } from '../../../registry/api/allowed-commands.ts';
-import { checkSpec } from '../../../registry/api/registry/parse-spec.ts';
+import { levelAllows } from '../../../base/feature-levels.ts';
+import { checkLimits } from '../../../base/limits/check-limits.ts';
 import { printedName } from '../../../registry/api/rejection.ts';
 import type { Caller } from '../../../registry/api/types.ts';
 import type { Access } from '../../../registry/auth/access.ts';
@@ -9,10 +10,22 @@ import type { Registry } from '../../../core/state-machine/interfaces.ts';
 import type { InstanceChange, InstanceName } from '../../../core/state-machine/types.ts';
 import { specOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import { TooLarge } from '../body.ts';
-import type { DefinedCheck } from './check-definition.ts';
+import { BadRequest } from '../parameters.ts';
+import { instanceFailure, withCheckStates } from './check-state.ts';
 import { type Registered, type RegisteredInstances, registeredOf } from './registered.ts';
-import { checksIn, type FormerRegistration, type Registration, type Spec, withChecks } from './registration.ts';
-import { type Instance, consulFieldsOf } from './consul-fields.ts';
+import { nodeRecordName } from './registration.ts';
+import { validatedSpec } from './service-fields.ts';
+import {
+  checksIn,
+  type Editable,
+  encodedSpec,
+  mayAwaitPass,
+  type Registration,
+  type Spec,
+  withChecks,
+  withResults,
+} from './stored-checks.ts';
+import { type ConsulFields, type Instance, consulFieldsOf } from './consul-fields.ts';
 
 export interface DraftOptions {
   readonly access: Access;
@@ -22,12 +35,12 @@ export interface DraftOptions {
   readonly state: Registry;
 }
 
-export type DraftInstance = FormerRegistration & Pick<Instance, 'condition' | 'meta'>;
+export type DraftInstance = Registration & Pick<Instance, 'condition' | 'meta'>;
 
-/** The editable parts of a registration. */
-export interface Editable extends Pick<Registration, 'written'> {
-  readonly checks: readonly DefinedCheck[];
-}
+export type Edit = (current: Editable) => Editable;
+
+/** A `report` of the owner, and a status that is `derived` from another instance, change only the state of checks. */
+export type EditKind = 'definition' | 'report' | 'derived';
 
 interface Entry {
   readonly name: InstanceName;
@@ -36,6 +49,7 @@ interface Entry {
   /** Undefined if the instance does not exist after the edits. */
   current: DraftInstance | undefined;
   currentSpec: Uint8Array | undefined;
+  isStatusOnly: boolean;
 }
 
 /** Edits of registrations, on top of the applied state. Create, edit and read it within one turn of the event loop. */
@@ -52,6 +66,16 @@ export class RegistrationDraft {
   /** Work on a whole node continues in another command once this is true. */
   get isFull(): boolean {
     return this.#entries.size >= commandLimits.itemsMax / 4 || this.#bytes >= commandLimits.specBytesMax / 2;
+  }
+
+  /** Whether each check gets its own state. An edit converts a registration from below that feature level. */
+  get isSeparate(): boolean {
+    return levelAllows(this.options.state.featureLevel, 'separate-checks');
+  }
+
+  recordOf(node: string): ConsulFields | undefined {
+    const name = nodeRecordName(this.options.namespace, node);
+    return name && this.get(name)?.written;
   }
 
   get(name: InstanceName): DraftInstance | undefined {
@@ -78,20 +102,26 @@ export class RegistrationDraft {
     return changeable.length > 0 ? changeable : found;
   }
 
-  put(name: InstanceName, spec: Spec): void {
-    const { bytes } = checkSpec(rollcall.v1.InstanceSpec.encode(spec).finish(), 'service', { isPortless: true });
+  put(name: InstanceName, spec: Spec, kind: EditKind = 'definition'): void {
+    const moreMax = this.isSeparate ? checkLimits.moreMax : checkLimits.moreMaxBelowLevel9;
+    if (kind === 'definition' && (spec.moreChecks?.length ?? 0) > moreMax) {
+      throw new BadRequest(`Invalid check: members run at most ${moreMax + 1} checks of one service or node`);
+    }
+    const bytes = kind === 'definition' ? validatedSpec(spec) : encodedSpec(spec);
     const entry = this.#changeable(name);
-    entry.current = instanceOf(name, { ...entry.stored, spec });
-    entry.currentSpec = bytes;
     this.#bytes += bytes.length;
+    // The instance becomes persistent.
+    entry.current = instanceOf(name, { ...entry.stored, meta: { ...entry.stored?.meta, leaseId: 0 }, spec }, false);
+    entry.currentSpec = bytes;
+    entry.isStatusOnly &&= kind !== 'definition';
   }
 
   /** Does nothing if the instance does not exist. */
-  edit(name: InstanceName, edit: (current: Editable) => Editable): void {
+  edit(name: InstanceName, edit: Edit, kind: EditKind = 'definition'): void {
     const { current } = this.#changeable(name);
     if (current === undefined) return;
-    const { checks, written } = edit({ written: current.written, checks: checksIn(current.spec, current.written) });
-    this.put(name, withChecks({ spec: current.spec, written }, checks));
+    const edited = edit({ written: current.written, checks: checksIn(current) });
+    this.put(name, kind === 'derived' ? withResults(current, edited) : withChecks(current.spec, edited), kind);
   }
 
   remove(name: InstanceName): void {
@@ -105,14 +135,16 @@ export class RegistrationDraft {
   changed(): readonly Registered[] {
     return [...this.#entries.values()].flatMap((entry) => {
       const instance = entry.current ?? entry.stored;
-      return instance === undefined || changeOf(entry).kind === 'verify' ? [] : registeredOf(entry.name, instance);
+      return instance === undefined || changeOf(entry, this.isSeparate).kind === 'verify'
+        ? []
+        : registeredOf(entry.name, instance);
     });
   }
 
   /** The items of the command. */
   items(): readonly InstanceChange[] {
-    const items = [...this.#entries.values()].map(changeOf);
-    const bytes = items.reduce((sum, item) => sum + (item.kind === 'put' ? item.spec.length : 0), 0);
+    const items = [...this.#entries.values()].map((entry) => changeOf(entry, this.isSeparate));
+    const bytes = items.reduce((sum, item) => sum + ('spec' in item ? item.spec.length : 0), 0);
     if (bytes > commandLimits.specBytesMax) throw tooLarge();
     return items;
   }
@@ -133,9 +165,9 @@ export class RegistrationDraft {
     if (known !== undefined) return known;
     if (this.#entries.size === commandLimits.itemsMax) throw tooLarge();
     const view = this.options.state.view(name.namespace, name.service, name.id);
-    const stored = view && instanceOf(name, rollcall.v1.InstanceView.decode(view));
+    const stored = view && instanceOf(name, rollcall.v1.InstanceView.decode(view), this.isSeparate);
     const storedSpec = view && specOf(view);
-    const entry = { name, stored, storedSpec, current: stored, currentSpec: storedSpec };
+    const entry = { name, stored, storedSpec, current: stored, currentSpec: storedSpec, isStatusOnly: true };
     this.#entries.set(printedName(name), entry);
     return entry;
   }
@@ -145,24 +177,29 @@ export function mayChange(access: Access, { actor }: Caller, name: InstanceName)
   return access.enforcement !== 'on' || access.may(actor, 'register', serviceTarget(name));
 }
 
-function instanceOf({ id }: InstanceName, instance: Instance): DraftInstance {
+function instanceOf({ id }: InstanceName, instance: Instance, converts: boolean): DraftInstance {
   const { condition = null, meta = null, spec } = instance;
   const written = consulFieldsOf(instance) ?? { id, node: { name: '', address: '' }, checks: [] };
-  return { spec: spec ?? {}, written, condition, meta };
+  const stored = { spec: spec ?? {}, written, condition, meta };
+  if (!converts) return stored;
+  return { ...stored, written: withCheckStates(instance, written, mayAwaitPass(stored.spec, checksIn(stored))) };
 }
 
-function changeOf({ currentSpec, name, stored, storedSpec }: Entry): InstanceChange {
+function changeOf(
+  { current, currentSpec, isStatusOnly, name, stored, storedSpec }: Entry,
+  isSeparate: boolean,
+): InstanceChange {
   const ifRevision = Number(stored?.meta?.modifyRevision ?? 0);
   if (currentSpec === storedSpec) return { kind: 'verify', name, ifRevision };
-  if (currentSpec === undefined) return { kind: 'remove', name, ifRevision };
-  const isUnchanged = stored !== undefined && Number(stored.meta?.leaseId ?? 0) === 0 && isSame(stored, currentSpec);
-  return isUnchanged ? { kind: 'verify', name, ifRevision } : { kind: 'put', name, ifRevision, spec: currentSpec };
-}
-
-/** Encodes the stored spec again, since a change of its status may have reordered its fields. */
-function isSame({ spec }: DraftInstance, bytes: Uint8Array): boolean {
-  const stored = checkSpec(rollcall.v1.InstanceSpec.encode(spec).finish(), 'service', { isPortless: true });
-  return Buffer.compare(stored.bytes, bytes) === 0;
+  if (current === undefined || currentSpec === undefined) return { kind: 'remove', name, ifRevision };
+  const storedFailure: number = stored?.condition?.failure ?? 0;
+  const failure = isSeparate ? instanceFailure(current.written) : storedFailure;
+  const isPersistent = stored !== undefined && Number(stored.meta?.leaseId ?? 0) === 0;
+  // A change of the status may have reordered the fields of the stored spec.
+  const isSame = isPersistent && Buffer.compare(encodedSpec(stored.spec), currentSpec) === 0;
+  if (isSame && failure === storedFailure) return { kind: 'verify', name, ifRevision };
+  const put = { name, ifRevision, spec: currentSpec };
+  return isSeparate ? { kind: 'put-checked', ...put, failure, isStatusOnly, term: 0 } : { kind: 'put', ...put };
 }
 
 function tooLarge(): TooLarge {

@@ -14,6 +14,7 @@ import type { Registry } from '../../../core/state-machine/interfaces.ts';
 import type { CommandBody, InstanceChange } from '../../../core/state-machine/types.ts';
 import { metaOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import { updateAffectedAliases } from './aliases.ts';
+import { updateAffectedServices } from './node-status.ts';
 import { NotFound } from '../request.ts';
 import { type RegisteredInstances, registeredIn } from './registered.ts';
 import { RegistrationDraft } from './registration-draft.ts';
@@ -62,6 +63,7 @@ export class RegistrationWriter {
       const { state } = replica;
       const draft = new RegistrationDraft({ access, caller, namespace, registered: this.registered, state });
       edit(draft);
+      updateAffectedServices(draft);
       updateAffectedAliases(draft);
       const items = draft.items().filter(({ name }) => !committed.has(printedName(name)));
       for (const [body, changes] of commandsFor(items, state)) {

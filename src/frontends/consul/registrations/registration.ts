@@ -1,16 +1,15 @@
 import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { placedId, nodeService } from '../../../base/instances/placed-id.ts';
-import { rollcall } from '../../../gen/rollcall.js';
 import { isInstanceName } from '../../../core/state-machine/names.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import { Fields } from '../body.ts';
-import { type CheckedService, type DefinedCheck, definedCheck, removeAfterMsDefault } from './check-definition.ts';
+import { type CheckedService, type DefinedCheck, definedCheck } from './check-definition.ts';
 import { BadRequest } from '../parameters.ts';
-import { isShallow, nestingMax, type ConsulFields, type StoredCheck, type StoredNode } from './consul-fields.ts';
+import { isShallow, nestingMax, type ConsulFields, type StoredNode } from './consul-fields.ts';
+import { translatedCheck } from './native-check.ts';
+import { hostIn, splitMeta, versionAndLocality } from './service-fields.ts';
+import { checksIn, continuedCheck, type Registration, type Spec, withChecks } from './stored-checks.ts';
 
-export type Spec = rollcall.v1.InstanceSpec.$Properties;
-
-const { CheckKind, InstanceStatus } = rollcall.v1;
 /** The native weight that corresponds to Consul's weight 1. */
 const weightOfOne = 100;
 
@@ -22,39 +21,63 @@ export interface Definition {
   readonly isOfAgent: boolean;
   /** Remove existing checks that the definition does not name. */
   readonly replacesChecks: boolean;
-  /** Why the node is in maintenance. Undefined: it is not. */
-  readonly nodeMaintenance?: string | undefined;
+  /** The caller is `rollcall agent`, which runs the checks. Needs feature level 9. */
+  readonly agentRuns?: boolean | undefined;
+  /** An agent or a trusted proxy has named the node. */
+  readonly isDirect?: boolean | undefined;
 }
 
-export interface FormerRegistration {
-  readonly spec: Spec;
-  readonly written: ConsulFields;
+/** The state into which a definition is registered. */
+export interface DefinitionContext {
+  readonly name: InstanceName;
+  /** Undefined for a new instance. */
+  readonly former: Registration | undefined;
+  /** The cluster's feature level allows a state for each check. */
+  readonly isSeparate: boolean;
+  /** Why the node is in maintenance. Undefined: it is not. */
+  readonly nodeMaintenance: string | undefined;
+  /** Applied to each check of the definition. */
+  readonly authorize: (check: DefinedCheck) => DefinedCheck;
+}
+
+/** @throws BadRequest */
+export function serviceIn({ agentRuns = false, fields, node }: Definition, isSeparate: boolean): CheckedService {
+  const name = fields.text('Name') || fields.text('Service');
+  if (name === '') throw new BadRequest('Missing service name');
+  const given = fields.text('Address') || node.address;
+  const port = fields.whole('Port') || (portsIn(fields)[0]?.port ?? 0);
+  const address = isSeparate ? hostIn(given) : given;
+  return {
+    id: fields.text('ID') || name,
+    name,
+    address,
+    port,
+    node: node.name,
+    isSeparate,
+    agentRuns: agentRuns && isSeparate,
+  };
 }
 
 /**
- * Converts a service definition to an instance. Existing checks keep their reported status, since programs register
- * again while they run.
+ * Converts a service definition to an instance.
  *
- * @param former Undefined for a new instance.
- * @param authorize Applied to each check of the definition.
  * @throws BadRequest
  */
-export function specOf(
-  { fields, isOfAgent, namespace, node, nodeMaintenance, replacesChecks }: Definition,
-  former: FormerRegistration | undefined,
-  authorize: (check: DefinedCheck) => DefinedCheck = (check) => check,
-): Spec {
-  const name = fields.text('Name') || fields.text('Service');
-  if (name === '') throw new BadRequest('Missing service name');
-  const id = fields.text('ID') || name;
+export function specOf(definition: Definition, context: DefinitionContext): Spec {
+  const { fields, isOfAgent, node, replacesChecks } = definition;
+  const { former, isSeparate } = context;
+  const service = serviceIn(definition, isSeparate);
+  const { address, id, name, port } = service;
   const isNode = name === nodeService;
   const given = fields.text('Address');
   const ports = portsIn(fields);
-  const port = fields.whole('Port') || (ports[0]?.port ?? 0);
-  const service: CheckedService = { id, name, address: given || node.address, port };
-  const checks = isOfAgent ? checksOf(fields, service).map(authorize) : [];
+  const definitions = isOfAgent ? checkDefinitionsIn(fields, service) : [];
+  const checks = checksOf(definitions, service).map(context.authorize);
   const tags = fields.texts('Tags');
-  const ownTags = [...new Set(tags)].filter((tag) => tag !== '' && Buffer.byteLength(tag) <= apiLimits.tagBytesMax);
+  const ownTags = [...new Set(tags)]
+    .filter((tag) => tag !== '' && Buffer.byteLength(tag) <= apiLimits.tagBytesMax)
+    .slice(0, apiLimits.tagsMax);
+  const [metadata, meta] = isSeparate ? splitMeta(fields.pairs('Meta')) : [fields.pairs('Meta')];
   const weights = fields.part('Weights');
   const warningWeight = weights?.whole('Warning') ?? 1;
   const tagged = taggedOf(fields);
@@ -62,10 +85,10 @@ export function specOf(
     id,
     node,
     ...(isNode ? { isNode: true as const } : {}),
-    ...(isOfAgent ? { agent: true as const } : {}),
+    ...(isOfAgent || former?.written.agent ? { agent: true as const } : {}),
     ...(name === name.toLowerCase() ? {} : { name }),
     ...(ownTags.length === tags.length ? {} : { tags }),
-    ...(given === '' ? { isAtNode: true as const } : {}),
+    ...(given === '' ? { isAtNode: true as const } : given === address ? {} : { address: given }),
     ...(tagged === undefined ? {} : { tagged }),
     ...(warningWeight === 1 ? {} : { warningWeight }),
     ...(fields.flag('EnableTagOverride') ? { override: true as const } : {}),
@@ -73,23 +96,32 @@ export function specOf(
     ...(fields.has('SocketPath') ? { socketPath: fields.text('SocketPath') } : {}),
     ...othersIn(fields),
     maintenance: former?.written.maintenance,
-    nodeMaintenance: isNode ? former?.written.nodeMaintenance : nodeMaintenance,
+    nodeMaintenance: isNode ? former?.written.nodeMaintenance : context.nodeMaintenance,
+    ...(isSeparate && { meta, ...separateFields(definition, former?.written) }),
   };
+  // A change through the catalog lacks the checks from which the protocol was inferred.
+  const knownProtocol = !isOfAgent && former?.written.agent ? former.spec.endpoints?.[0]?.protocol : undefined;
+  const protocol = knownProtocol ?? protocolOf(fields, definitions);
   const spec = {
-    namespace,
-    service: name.toLowerCase(),
-    // A Consul id is unique only on its node.
-    id: placedId(id, isOfAgent ? service.address : node.name),
+    ...context.name,
     endpoints: [
-      { name: ports[0]?.name ?? 'main', protocol: protocolOf(fields, checks), address: service.address, port },
-      ...ports.slice(1).map((each) => ({ ...each, protocol: 'tcp', address: service.address })),
+      { name: ports[0]?.name ?? 'main', protocol, address, port },
+      ...ports.slice(1).map((each) => ({ ...each, protocol: 'tcp', address })),
     ],
     tags: ownTags,
-    metadata: { ...fields.pairs('Meta') },
-    ...(former?.spec.status === undefined ? {} : { status: former.spec.status }),
+    metadata: { ...metadata },
+    ...versionAndLocality(metadata),
+    ...(former && { status: former.spec.status ?? null, consul: former.spec.consul ?? null }),
     ...(weights === undefined ? {} : { weight: Math.min(weights.whole('Passing') * weightOfOne, apiLimits.weightMax) }),
   };
-  return withChecks({ spec, written }, continued(checks, former, replacesChecks));
+  return withChecks(spec, { written, checks: continued(checks, former, replacesChecks) });
+}
+
+function separateFields(definition: Definition, former: Partial<ConsulFields> = {}): Partial<ConsulFields> {
+  const { hostFailure, nodeDigest, nodeStatus, owner } = former;
+  const { agentRuns, isDirect } = definition.isOfAgent ? definition : former;
+  const origin = { agentRuns: agentRuns || undefined, isDirect: isDirect || undefined };
+  return { separate: true, ...origin, hostFailure, nodeDigest, nodeStatus, owner };
 }
 
 /** Undefined if no instance can have such a name. */
@@ -98,48 +130,16 @@ export function nodeRecordName(namespace: string, node: string): InstanceName | 
   return isInstanceName(name) ? name : undefined;
 }
 
-/** An instance that a client of Consul has registered. */
-export interface Registration {
-  readonly spec: Spec;
-  readonly written: Omit<ConsulFields, 'checks'>;
+/** Skips an empty `Check`, which is how Go encodes a missing one. */
+function checkDefinitionsIn(fields: Fields, service: CheckedService): readonly Fields[] {
+  const isDefined = (check: Fields): boolean =>
+    translatedCheck(check, service).type !== '' ||
+    ['CheckID', 'Name', 'Status', 'Notes'].some((name) => check.has(name)) ||
+    ['Interval', 'Timeout', 'DeregisterCriticalServiceAfter'].some((name) => check.durationMs(name));
+  return [...[fields.part('Check') ?? []].flat().filter(isDefined), ...fields.parts('Checks')];
 }
 
-/** Returns the spec with these checks, and with the status that follows from them. */
-export function withChecks({ spec, written }: Registration, checks: readonly DefinedCheck[]): Spec {
-  // A host check replaces Consul's `serfHealth`, which detects a dead machine.
-  const fallback =
-    written.agent === true ? { kind: CheckKind.CHECK_KIND_HOST, removeAfterMs: removeAfterMsDefault } : undefined;
-  const [check = fallback, ...moreChecks] = checks.flatMap(({ native }) => native ?? []);
-  const { check: _, moreChecks: __, ...others } = spec;
-  const isCritical = checks.some((each) => each.written.status === 'critical');
-  const isOut = spec.status !== InstanceStatus.INSTANCE_STATUS_UP;
-  const isAwaited = isOut && checks.some(({ native }) => native?.awaitsPass === true);
-  const status =
-    (written.maintenance ?? written.nodeMaintenance) !== undefined
-      ? InstanceStatus.INSTANCE_STATUS_DRAINING
-      : isCritical
-        ? InstanceStatus.INSTANCE_STATUS_DOWN
-        : isAwaited
-          ? InstanceStatus.INSTANCE_STATUS_STARTING
-          : InstanceStatus.INSTANCE_STATUS_UP;
-  const whole: ConsulFields = { ...written, checks: checks.map((each) => each.written) };
-  return {
-    ...others,
-    status,
-    ...(check === undefined ? {} : { check, moreChecks }),
-    consul: JSON.stringify(whole),
-  };
-}
-
-/** Pairs each stored check with its native check. */
-export function checksIn(spec: Spec, { checks }: ConsulFields): readonly DefinedCheck[] {
-  const natives = [spec.check ?? [], spec.moreChecks ?? []].flat();
-  return checks.map((written) => ({ written, native: isRun(written) ? natives.shift() : undefined }));
-}
-
-function checksOf(fields: Fields, service: CheckedService): readonly DefinedCheck[] {
-  const single = fields.part('Check');
-  const all = [...(single === undefined ? [] : [single]), ...fields.parts('Checks')];
+function checksOf(all: readonly Fields[], service: CheckedService): readonly DefinedCheck[] {
   const base = `service:${service.id}`;
   const checks = all.map((each, i) => definedCheck(each, service, all.length === 1 ? base : `${base}:${i + 1}`));
   const untyped = checks.find(({ written }) => written.type === '');
@@ -149,27 +149,22 @@ function checksOf(fields: Fields, service: CheckedService): readonly DefinedChec
   return checks;
 }
 
-/** Whether the check has a native check. */
-function isRun({ status, type }: StoredCheck): boolean {
-  return status === undefined || type === 'ttl';
-}
-
 /** Carries over the status and output of existing checks. */
 function continued(
   checks: readonly DefinedCheck[],
-  former: FormerRegistration | undefined,
+  former: Registration | undefined,
   replacesChecks: boolean,
 ): readonly DefinedCheck[] {
   if (former === undefined) return checks;
-  const known = checksIn(former.spec, former.written);
+  const known = checksIn(former);
   const others = known.filter(({ written: { id } }) => !checks.some(({ written }) => written.id === id));
   return [
-    ...checks.map(({ native, written }) => {
-      const before = known.find((each) => each.written.id === written.id);
-      const { output, status } = before?.written ?? {};
-      if (written.status === undefined || status === undefined) return { native, written };
-      return { native, written: { ...written, status, ...(output === undefined ? {} : { output }) } };
-    }),
+    ...checks.map((check) =>
+      continuedCheck(
+        check,
+        former.written.checks.find(({ id }) => id === check.written.id),
+      ),
+    ),
     ...(replacesChecks ? [] : others),
   ];
 }
@@ -198,12 +193,12 @@ function othersIn(fields: Fields): Pick<ConsulFields, 'others'> {
 }
 
 /** Infers the protocol, which native clients need. */
-function protocolOf(fields: Fields, checks: readonly DefinedCheck[]): string {
+function protocolOf(fields: Fields, checks: readonly Fields[]): string {
   const secure = fields.pairs('Meta')['secure'];
-  const http = checks.find(({ written }) => written.type === 'http')?.native;
-  if (secure === 'true' || http?.tls === true) return 'https';
+  const http = checks.find((check) => check.has('HTTP'))?.text('HTTP');
+  if (secure === 'true' || /^https:/i.test(http ?? '')) return 'https';
   if (secure === 'false' || http !== undefined) return 'http';
-  return checks.some(({ written }) => written.type === 'grpc') ? 'grpc' : 'tcp';
+  return checks.some((check) => check.has('GRPC')) ? 'grpc' : 'tcp';
 }
 
 function taggedOf(service: Fields): ConsulFields['tagged'] {

@@ -3,12 +3,13 @@ import { retried } from '../../../registry/api/retried-writes.ts';
 import type { TrafficApi } from '../../../registry/api/traffic/traffic-types.ts';
 import { RollcallError } from '../../../base/errors.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
+import type { HealthReport } from '../../../registry/health/types.ts';
 import { NotFound } from '../request.ts';
 import type { Fields } from '../body.ts';
 import { BadRequest } from '../parameters.ts';
 import type { Registered, RegisteredInstances } from './registered.ts';
 import { mayChange, type RegistrationDraft } from './registration-draft.ts';
-import { maintenanceOfNode, putChecks, putNode, putService, removeCheck } from './registration-edits.ts';
+import { maintenanceOfNode, putChecks, putNode, putService, removeCheck, reportStatus } from './registration-edits.ts';
 import type { RegistrationWriter, RegistrationWriterOptions, WriteContext } from './registration-writer.ts';
 import type { Status, StoredNode } from './consul-fields.ts';
 
@@ -22,9 +23,6 @@ export interface AgentCaller extends WriteContext {
   /** The address that it calls from. */
   readonly address: string;
 }
-
-/** An output that changes with every heartbeat is written only this often. */
-const outputEveryMs = 60_000;
 
 /**
  * The registrations that programs make through `agent/`. Each is a persistent instance: these programs trust that a
@@ -67,21 +65,11 @@ export class Registrations {
   /** Records the status that the owner reports for a check, and restarts its TTL. */
   async setStatus(checkId: string, status: Status, output: string, by: AgentCaller): Promise<void> {
     const { clock } = this.#options;
-    let withTtl: InstanceName | undefined;
+    let report: HealthReport | undefined;
     await this.#writer.write(by, (draft) => {
-      const name = this.#withCheck(draft, checkId, by);
-      const ageMs = clock.wallMs() - Number(draft.get(name)?.meta?.modifyTimeMs ?? 0);
-      draft.edit(name, ({ checks, written: all }) => {
-        const check = checks.find(({ written }) => written.id === checkId)?.written;
-        if (check?.status === undefined) throw new BadRequest(`The members run the check ${JSON.stringify(checkId)}`);
-        withTtl = check.type === 'ttl' ? name : undefined;
-        const { output: former = '' } = check;
-        const keepsOutput = former === output || (former !== '' && ageMs < outputEveryMs);
-        const written = check.status === status && keepsOutput ? check : { ...check, status, output };
-        return { written: all, checks: checks.map((each) => (each.written === check ? { ...each, written } : each)) };
-      });
+      report = reportStatus(draft, this.#withCheck(draft, checkId, by), checkId, status, output, clock.wallMs());
     });
-    if (withTtl !== undefined) await this.#restartTtl(withTtl, by);
+    if (report !== undefined) await this.#restartTtl(report, by);
   }
 
   /** @param reason Undefined ends the maintenance. */
@@ -131,10 +119,10 @@ export class Registrations {
     return meant(own.length > 0 ? own : all, 'service', id, by);
   }
 
-  async #restartTtl(name: InstanceName, { caller }: AgentCaller): Promise<void> {
+  async #restartTtl(report: HealthReport, { caller }: AgentCaller): Promise<void> {
     const { clock, traffic } = this.#options;
     try {
-      await retried(() => traffic.reportHealth({ name, failing: false, incarnation: 0 }, caller), clock);
+      await retried(() => traffic.reportHealth(report, caller), clock);
     } catch (error) {
       // A later request has removed the instance or its check.
       const isGone = error instanceof RollcallError && ['UNKNOWN_INSTANCE', 'INVALID_FIELD'].includes(error.reason);

@@ -1,4 +1,3 @@
-import { mayHaveAlias } from '../../../registry/api/alias-marker.ts';
 import { printedName } from '../../../registry/api/rejection.ts';
 import { RollcallError } from '../../../base/errors.ts';
 import { levelAllows } from '../../../base/feature-levels.ts';
@@ -7,7 +6,9 @@ import type { LeaderTask } from '../../../core/replica/leader-task.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import { updateAliases } from './aliases.ts';
 import { TooLarge } from '../body.ts';
-import type { Registered } from './registered.ts';
+import { hasConsulFields } from './consul-fields.ts';
+import { updateNodeStatus } from './node-status.ts';
+import type { Registered, RegisteredInstances } from './registered.ts';
 import { RegistrationWriter, type RegistrationWriterOptions } from './registration-writer.ts';
 
 /** Instances that are updated at the same time. */
@@ -15,18 +16,20 @@ const inFlightMax = 64;
 const { signal } = new AbortController();
 
 /**
- * Updates alias checks when their target changes without a request of their owner, such as by a failed probe. It
- * indexes nothing until the state contains an alias check.
+ * Updates alias checks and the services of a node when their source changes without a request of their owner, such as
+ * by a failed probe. It indexes nothing until the state contains a Consul registration.
  */
-export class AliasUpdater implements LeaderTask, InstanceReader {
+export class StatusUpdater implements LeaderTask, InstanceReader {
   readonly #options: RegistrationWriterOptions;
-  /** Instances whose alias checks may be out of date. */
+  /** Instances whose derived statuses may be out of date. */
   readonly #pending = new Map<string, InstanceName>();
+  /** Changes since the last tick. */
+  readonly #changed = new Map<string, Registered>();
   #writer: RegistrationWriter | undefined;
   #isNeeded = false;
   #isLeader = false;
   #inFlight = 0;
-  /** The revision of the permissions and the feature level when all alias checks were last queued. */
+  /** The revision of the permissions and the feature level when all instances were last examined. */
   #queuedAt = '';
 
   constructor(options: RegistrationWriterOptions) {
@@ -34,7 +37,7 @@ export class AliasUpdater implements LeaderTask, InstanceReader {
   }
 
   put(_name: InstanceName, view: Uint8Array): void {
-    this.#isNeeded ||= mayHaveAlias(view);
+    this.#isNeeded ||= hasConsulFields(view);
   }
 
   lead(): void {
@@ -56,12 +59,24 @@ export class AliasUpdater implements LeaderTask, InstanceReader {
     // Below feature level 9, the leader may run a version without this task.
     if (!this.#isLeader && this.#isUpgraded) {
       this.#pending.clear();
+      this.#changed.clear();
       return;
     }
     this.#writer ??= this.#start();
     const now = `${access.revision} ${replica.state.featureLevel}`;
-    if (this.#queuedAt !== now) this.#queue(this.#writer.registered.withAliases());
+    const { registered } = this.#writer;
+    if (!registered.isWhole) {
+      this.#queuedAt = '';
+      return;
+    }
+    if (this.#queuedAt !== now) for (const each of registered.all()) this.#examine(registered, each);
     this.#queuedAt = now;
+    for (const changed of this.#changed.values()) {
+      const affected =
+        changed.record === undefined ? [changed] : registered.onNode(changed.name.namespace, changed.node);
+      for (const each of affected) this.#examine(registered, each);
+    }
+    this.#changed.clear();
     for (const [key, name] of this.#pending) {
       if (this.#inFlight === inFlightMax) return;
       this.#pending.delete(key);
@@ -75,11 +90,21 @@ export class AliasUpdater implements LeaderTask, InstanceReader {
 
   #start(): RegistrationWriter {
     const writer = new RegistrationWriter(this.#options);
-    writer.registered.onChange((changed) => {
-      if (changed.aliases.length > 0) this.#queue([changed]);
-      this.#queue(writer.registered.withAliasOf(changed.name.namespace, changed.node, changed.id));
+    const { registered } = writer;
+    registered.onChange((changed) => {
+      if (!registered.isWhole) this.#queuedAt = '';
+      else {
+        this.#changed.set(printedName(changed.name), changed);
+        this.#queue(registered.withAliasOf(changed.name.namespace, changed.node, changed.id));
+      }
     });
     return writer;
+  }
+
+  #examine(registered: RegisteredInstances, instance: Registered): void {
+    const { aliases, hasStaleCondition, name, node, nodeDigest } = instance;
+    const isStale = hasStaleCondition || nodeDigest !== registered.recordEntry(name.namespace, node)?.nodeDigest;
+    if (aliases.length > 0 || (isStale && this.#isUpgraded)) this.#queue([instance]);
   }
 
   #queue(instances: readonly Pick<Registered, 'name'>[]): void {
@@ -92,6 +117,7 @@ export class AliasUpdater implements LeaderTask, InstanceReader {
     this.#inFlight += 1;
     try {
       await writer.write({ caller, namespace: name.namespace, signal }, (draft) => {
+        if (draft.isSeparate) updateNodeStatus(draft, name);
         const instance = draft.get(name);
         const aliases = instance?.written.checks.filter(({ alias }) => alias !== undefined) ?? [];
         // A write would take a leased instance from its owner.

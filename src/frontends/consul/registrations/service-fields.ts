@@ -1,0 +1,67 @@
+import { isIP } from 'node:net';
+import { RollcallError } from '../../../base/errors.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { rollcall } from '../../../gen/rollcall.js';
+import { checkSpec } from '../../../registry/api/registry/parse-spec.ts';
+import { BadRequest } from '../parameters.ts';
+import type { Spec } from './stored-checks.ts';
+
+// Maps the fields of a Consul service to native fields, whose limits differ.
+
+type Meta = Readonly<Record<string, string>>;
+
+/** Consul's name for each native field path. */
+const fieldNames: readonly (readonly [native: RegExp, name: string])[] = [
+  [/^service\.service/, 'service Name'],
+  [/^service\.id/, 'service ID'],
+  [/^service\.endpoints\[\d+\]\.address/, 'service address'],
+  [/^service\.endpoints\[0\]\.port/, 'service Port'],
+  [/^service\.endpoints/, 'service Ports'],
+  [/^service\.metadata/, 'Service Meta'],
+  [/^service\.(?:check|more_checks\[\d+\])\./, 'check: '],
+  [/^service\.consul/, 'service: the sum of Tags, Meta and Checks'],
+];
+
+/** Validates and encodes a spec. Errors name Consul's fields. */
+export function validatedSpec(spec: Spec): Uint8Array {
+  try {
+    return checkSpec(rollcall.v1.InstanceSpec.encode(spec).finish(), 'service', { isPortless: true }).bytes;
+  } catch (error) {
+    if (!(error instanceof RollcallError)) throw error;
+    const [native, name = ''] = fieldNames.find(([path]) => path.test(error.message)) ?? [];
+    if (native === undefined) throw error;
+    throw new RollcallError(error.reason, `Invalid ${error.message.replace(native, name)}`);
+  }
+}
+
+/** The host in an address, to which some programs add a scheme or port. */
+export function hostIn(address: string): string {
+  if (isIP(address) !== 0 || !/[:/]/.test(address)) return address;
+  const url = URL.parse(address.includes('://') ? address : `tcp://${address}`);
+  return url?.hostname.replace(/^\[(.*)\]$/, '$1') || address;
+}
+
+/** Splits off the longest values until the rest fits the native limit. */
+export function splitMeta(meta: Meta): readonly [native: Meta, excess: Meta | undefined] {
+  const { metadataBytesMax, metadataPairsMax } = apiLimits;
+  const bytesOf = (pair: readonly string[]): number => Buffer.byteLength(pair.join(''));
+  const pairs = Object.entries(meta);
+  if (pairs.length > metadataPairsMax) {
+    throw new BadRequest(`Invalid Service Meta: metadata cannot contain more than ${metadataPairsMax} key/value pairs`);
+  }
+  pairs.sort((a, b) => bytesOf(a) - bytesOf(b) || (a[0] < b[0] ? -1 : 1));
+  let bytes = 0;
+  const count = pairs.findIndex((pair) => (bytes += bytesOf(pair)) > metadataBytesMax);
+  if (count < 0) return [meta, undefined];
+  return [Object.fromEntries(pairs.slice(0, count)), Object.fromEntries(pairs.slice(count))];
+}
+
+/** Routes, drains and balancing use these keys of `Meta`. A value that is too long stays plain metadata. */
+export function versionAndLocality(meta: Meta): Pick<Spec, 'version' | 'locality'> {
+  const fitting = (key: string, bytesMax: number): Meta => {
+    const value = meta[key] ?? '';
+    return value !== '' && Buffer.byteLength(value) <= bytesMax ? { [key]: value } : {};
+  };
+  const locality = { ...fitting('region', apiLimits.localityBytesMax), ...fitting('zone', apiLimits.localityBytesMax) };
+  return { ...fitting('version', apiLimits.versionBytesMax), ...(Object.keys(locality).length > 0 && { locality }) };
+}
