@@ -1,4 +1,6 @@
 import { type Feature, levelAllows } from '../../base/feature-levels.ts';
+import { checkLimits } from '../../base/limits/check-limits.ts';
+import { mayHaveCheck } from '../health/check.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import type { CommandBody, InstanceName, SessionOperation } from '../../core/state-machine/types.ts';
 
@@ -16,8 +18,14 @@ export interface NeededFeature {
  * @param level The cluster's feature level.
  */
 export function neededFeature(body: CommandBody, level: number): NeededFeature | undefined {
-  if (levelAllows(level, 'service-underscore')) return undefined;
+  if (levelAllows(level, 'separate-checks')) return undefined;
   const instances = instancesIn(body);
+  const large = instances.find(({ spec }) => spec !== undefined && hasManyChecks(spec));
+  if (large !== undefined) {
+    const value = `has more than ${checkLimits.moreMaxBelowLevel9} items`;
+    return { feature: 'separate-checks', field: `${large.path}.more_checks`, value };
+  }
+  if (levelAllows(level, 'service-underscore')) return undefined;
   const named = instances.find(({ name }) => hasNewName(name));
   if (named !== undefined) return { feature: 'service-underscore', field: `${named.path}.service`, value: underscore };
   const portless = instances.find(({ spec }) => spec !== undefined && isPortless(spec));
@@ -30,6 +38,10 @@ export const underscore = 'has "_"';
 /** Whether the service name is invalid in early versions. */
 export function hasNewName({ service }: Pick<InstanceName, 'service'>): boolean {
   return service.includes('_');
+}
+
+function hasManyChecks(spec: Uint8Array): boolean {
+  return mayHaveCheck(spec) && rollcall.v1.InstanceSpec.decode(spec).moreChecks.length > checkLimits.moreMaxBelowLevel9;
 }
 
 function isPortless(spec: Uint8Array): boolean {

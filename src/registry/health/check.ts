@@ -29,6 +29,8 @@ export interface Probes {
   readonly fall: number;
   /** A starting instance becomes callable once the probes pass. */
   readonly isAwaited: boolean;
+  /** `rise` and `fall` count whole intervals, as in Consul. By default, a changed result is rechecked sooner. */
+  readonly keepsInterval?: boolean;
 }
 
 const { CheckKind } = rollcall.v1;

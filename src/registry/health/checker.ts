@@ -174,7 +174,10 @@ export class Checker implements ChecksReport {
       checking.opinion = checking.last = undefined;
       this.#notify(checking.instance);
     }
-    checking.dueMs = this.#options.clock.monotonicMs() + this.#varied(checking.probes.intervalMs);
+    const nowMs = this.#options.clock.monotonicMs();
+    // The first check of a cluster is due before the leader has assigned it.
+    const isUnassigned = this.#order.members.length === 0 && nowMs - checking.addedMs <= checkerLimits.newMs;
+    checking.dueMs = nowMs + this.#varied(isUnassigned ? checkerLimits.confirmMs : checking.probes.intervalMs);
     return true;
   }
 
@@ -227,7 +230,9 @@ export class Checker implements ChecksReport {
     const before = checking.opinion ?? (isNew ? undefined : { failure: instance.failure, against: 0 });
     checking.opinion = nextLocalStatus(before, failure, probes);
     this.#notify(instance);
-    if (checking.opinion.against > 0) this.#schedule(checking, this.#varied(Math.min(intervalMs, confirmMs) * 0.9));
+    const mayHurry = !probes.keepsInterval || this.#doubted.has(instance.key);
+    if (checking.opinion.against > 0 && mayHurry)
+      this.#schedule(checking, this.#varied(Math.min(intervalMs, confirmMs) * 0.9));
     // Spread out first checks, which come in bursts after a start or a bulk registration.
     else this.#schedule(checking, isFirst ? this.#drawn(intervalMs) : this.#varied(intervalMs));
   }

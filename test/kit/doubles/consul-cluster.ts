@@ -51,6 +51,8 @@ export class ConsulCluster extends MemoryCluster {
   readonly services = new Map<string, MemberServices>();
   readonly probes: ProbeTarget[] = [];
   readonly closedPorts = new Set<number>();
+  /** The result of probes, by port. */
+  readonly results = new Map<number, number>();
   firstLeader = '';
   follower = '';
   readonly #fronts = new Map<string, ConsulFrontEnd>();
@@ -134,7 +136,7 @@ export class ConsulCluster extends MemoryCluster {
     const clock = must(this.member(id).clock, 'a clock');
     const probe = (target: ProbeTarget): Promise<{ failure: number }> => {
       this.probes.push(target);
-      return Promise.resolve({ failure: Number(this.closedPorts.has(target.port)) });
+      return Promise.resolve({ failure: this.results.get(target.port) ?? Number(this.closedPorts.has(target.port)) });
     };
     const services = composeServices({
       version: 'test',

@@ -106,7 +106,12 @@ function scheduled({ native, written }: DefinedCheck, { endpoints }: Spec): Chec
   }));
   return {
     ...notRun,
-    probes: { ...probes, targets, intervalMs: within(probes.intervalMs, intervalMs, probeIntervalMsMax) },
+    probes: {
+      ...probes,
+      targets,
+      keepsInterval: (native?.rise ?? 0) > 1 || (native?.fall ?? 0) > 1,
+      intervalMs: within(probes.intervalMs, intervalMs, probeIntervalMsMax),
+    },
   };
 }
 
