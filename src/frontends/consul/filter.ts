@@ -145,7 +145,8 @@ class Parser {
       throw new InvalidFilter(`Invalid match operator "Matches" for selector ${JSON.stringify(name)}: it is no string`);
     }
     const matches = this.#patterns.compile(this.#next('a pattern').text);
-    return this.#any(name, (each) => typeof each === 'string' && matches(each), isNegated);
+    // In Consul, a key that a map lacks satisfies both forms.
+    return this.#any(name, (each) => typeof each !== 'string' || matches(each) !== isNegated, false);
   }
 
   /** A negated operator applies to each element: `Checks.Status != passing` needs only one such check. */

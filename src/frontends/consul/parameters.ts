@@ -14,7 +14,7 @@ const units: Readonly<Record<string, number>> = {
   m: 60_000,
   h: 3_600_000,
 };
-const duration = /^(?:\d+(?:\.\d+)?(?:ns|us|µs|ms|s|m|h))+$/;
+const duration = /^(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|ms|s|m|h))+$/;
 
 /** Milliseconds of a duration as Go writes it, such as `1m30s` or `1.5s`; undefined for anything else. */
 export function durationMs(text: string): number | undefined {
@@ -80,8 +80,8 @@ export class Parameters {
   /** 0 if the caller has no previous response. */
   get index(): number {
     const text = this.text('index');
-    if (!/^\d{0,16}$/.test(text)) throw new BadRequest('Invalid index');
-    return Number(text);
+    if (!/^\d{0,20}$/.test(text)) throw new BadRequest('Invalid index');
+    return Math.min(Number(text), Number.MAX_SAFE_INTEGER);
   }
 
   /** How long to wait for a change, at most `msMax`. */

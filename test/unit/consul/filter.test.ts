@@ -25,6 +25,7 @@ describe('?filter', () => {
     'Service.Meta.missing != undefined and Service.Meta.missing is empty',
     'Service.Kind == "" and Service.Connect.Native == false and Service.Proxy.Upstreams is empty',
     'Service.ID matches `^web-\\d{1,3}$` and Service.ID matches "(?i)WEB-\\\\d"',
+    'Service.Meta.missing matches x and Service.Meta.missing not matches x',
     'Service.ID not matches "^eb"',
     'Service.ID == nothing or Service.Service == web and Node.Address == 10.0.0.1',
   ])('matches an instance by %s', (text) => {

@@ -12,7 +12,9 @@ describe("parameters of Consul's interface", () => {
     ['10', undefined],
     ['-1s', undefined],
     ['1s ', undefined],
-    ['1.s', undefined],
+    ['1.s', 1_000],
+    ['.5s', 500],
+    ['.s', undefined],
   ])('the duration %s has %s ms', (text, ms) => {
     if (ms === undefined) expect(durationMs(text)).toBeUndefined();
     else expect(durationMs(text)).toBeCloseTo(ms);
