@@ -96,7 +96,7 @@ groups:
         expr: quantile by (job, namespace, service) (0.5, rollcall_service_degraded) == 1
         for: 1m
         labels: { severity: critical }
-        annotations: { summary: "No instance of {{ $labels.namespace }}/{{ $labels.service }} passes its health check. Clients get failing ones." }
+        annotations: { summary: "No instance of {{ $labels.namespace }}/{{ $labels.service }} passes its health check." }
       - alert: RollcallServiceHalfCallable
         expr: |
           0 < quantile by (job, namespace, service) (

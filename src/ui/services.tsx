@@ -53,7 +53,7 @@ function ServiceRow({ count }: { readonly count: ServiceCount }) {
       <span class="name">{nameOf(count)}</span>
       <span class="why">
         {countText(count)}
-        {degraded && '; callers get instances with failing checks'}
+        {degraded && '; all checks fail'}
       </span>
     </a>
   );

@@ -128,7 +128,7 @@ export function whyText({ checks, instance }: InstanceReport, nowMs: number): st
     }),
   ];
   if (reasons.length > Number(route !== undefined) || callable) return reasons.join('; ');
-  if (isCopy || instance.consul !== undefined) return 'another instance was registered at its address and port';
+  if (condition === undefined) return 'another instance was registered at its address and port';
   return `for a reason that this version does not know (${stateText(instance)})`;
 }
 

@@ -33,7 +33,7 @@ const metrics: readonly Metric<ServiceCount>[] = [
   },
   {
     name: 'rollcall_service_degraded',
-    help: '1 while no instance is callable, so clients get those that only fail a check.',
+    help: '1 while no instance is callable, and some only fail a check.',
     valueOf: ({ degraded }) => (degraded ? 1 : 0),
   },
 ];

@@ -13,6 +13,7 @@ const pages = [
   'docs/gateway.md',
   'docs/settings.md',
   'docs/routes.md',
+  'docs/fail-open.md',
   'docs/health-checks.md',
   'docs/why-did-my-call-fail.md',
   'docs/locks.md',
