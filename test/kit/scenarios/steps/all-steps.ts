@@ -1,0 +1,17 @@
+import { z } from 'zod';
+import { sleep } from '../../processes/process-cluster.ts';
+import { backendSteps } from './backend-steps.ts';
+import { callSteps } from './call-steps.ts';
+import { commandStep } from './command-step.ts';
+import { driverSteps } from './driver-steps.ts';
+import { faultSteps } from './fault-steps.ts';
+import { type Action, step } from './step.ts';
+
+export const allSteps: Readonly<Record<string, z.ZodType<Action>>> = {
+  ...backendSteps,
+  ...callSteps,
+  ...driverSteps,
+  ...faultSteps,
+  rollcall: commandStep,
+  holdMs: step(z.int().positive(), (_, ms) => sleep(ms)),
+};

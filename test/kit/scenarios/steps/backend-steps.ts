@@ -1,0 +1,31 @@
+import { z } from 'zod';
+import { type Provider, type Providers, providerSchema } from '../rig/providers.ts';
+import { type Action, backendNames, expandNames, step } from './step.ts';
+
+const behavior = z.literal([200, 500, 503, 'hang', 'reset']).optional();
+
+function forEach(act: (provider: Provider, providers: Providers) => Promise<void> | void): z.ZodType<Action> {
+  return step(backendNames, ({ providers }, names) =>
+    Promise.all(names.map(async (name) => act(providers.get(name), providers))),
+  );
+}
+
+export const backendSteps = {
+  backends: step(z.record(z.string(), providerSchema), async ({ providers }, specs) => {
+    for (const [names, spec] of Object.entries(specs)) {
+      for (const name of expandNames(names)) await providers.add(name, spec);
+    }
+  }),
+
+  respond: step(z.strictObject({ backends: backendNames, calls: behavior, checks: behavior }), (world, args) => {
+    for (const name of args.backends) {
+      const { backend } = world.providers.get(name);
+      backend.calls = args.calls ?? backend.calls;
+      backend.checks = args.checks ?? backend.checks;
+    }
+  }),
+
+  crash: forEach((provider, providers) => providers.crash(provider)),
+  revive: forEach((provider, providers) => providers.start(provider)),
+  deregister: forEach((provider, providers) => providers.deregister(provider)),
+};
