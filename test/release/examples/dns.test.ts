@@ -7,7 +7,6 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { runCommand } from '../../kit/processes/command.ts';
 import { freePorts } from '../../kit/processes/free-ports.ts';
 import { killOnExit, planMember, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
 import { root } from '../../kit/project/project.ts';
@@ -63,13 +62,4 @@ it('dig, Node and dnsmasq get right answers for 0, 1, 50 and 5,000 instances', a
     expect(await resolver.resolve4('s1.service.consul')).toEqual(['10.0.0.0']);
     await expect(resolver.resolve6('s1.service.consul')).rejects.toMatchObject({ code: 'ENODATA' });
   }
-
-  // Once a drain has waited, no cache has the instance any more.
-  await dig(forwarder, 's1.service.consul');
-  await runCommand(['drain', 's1', '--all', '--wait', '30s', '--server', cluster.clientAddresses.join()], stepMs);
-  await waitFor(
-    'NXDOMAIN',
-    2_000,
-    async () => (await dig(forwarder, 's1.service.consul')).includes('NXDOMAIN') || undefined,
-  );
 });

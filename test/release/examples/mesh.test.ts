@@ -1,4 +1,4 @@
-// The examples of examples/mesh with real members: Envoy, and the gRPC libraries by xds:///.
+// TLS and the kinds of discovery, with the files of examples/mesh. test/scenarios covers routing and failures.
 import { once } from 'node:events';
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { createServer, get } from 'node:http';
@@ -8,88 +8,15 @@ import { join } from 'node:path';
 import { ServerCredentials } from '@grpc/grpc-js';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { issue, createCa } from '../../../src/cli/serve/certificate-authority.ts';
-import { planMembers, sleep } from '../../kit/processes/process-cluster.ts';
+import { planMembers } from '../../kit/processes/process-cluster.ts';
 import { makeTls } from '../../kit/processes/tls-cluster.ts';
-import { stepMs } from './example-cluster.ts';
-import { callerNames, isWhole, missingTool } from './mesh/callers.ts';
+import { callerNames, missingTool } from './mesh/callers.ts';
 import { Mesh } from './mesh/mesh.ts';
 
 beforeEach((context) => {
   const missing = missingTool();
   if (missing !== undefined) context.skip(missing);
 });
-
-it('callers follow drains and routes, and tolerate a killed member and a stale one', async () => {
-  const mesh = new Mesh();
-  await mesh.start({ members: await planMembers(3) });
-  const { backends, callers, client, cluster } = mesh;
-  for (const id of ['a', 'b']) await mesh.register(id, await backends.start(id));
-  // A client would reject all endpoints because of this one.
-  await mesh.register('named', 1, { address: 'web.example.com' });
-  await callers.startAll('');
-  await mesh.calledOnly('a', 'b');
-
-  await mesh.known((await client.drain('web', { selector: { id: 'b' } })).header.revision);
-  await mesh.calledOnly('a');
-  await client.undrain('web', { selector: { id: 'b' } });
-  await expectCanary(mesh);
-  expect(mesh.flaws()).toEqual([]);
-
-  await client.drain('web', { selector: { all: true } });
-  await mesh.allFail();
-  await client.undrain('web', { selector: { all: true } });
-  await mesh.calledOnly('a', 'b', 'c');
-  callers.failures.clear();
-
-  await cluster.kill('a', 'SIGKILL');
-  mesh.leadTo('b');
-  for (const id of ['a', 'b']) await client.deregister({ service: 'web', id });
-  await mesh.calledOnly('c');
-  await expectOldStateKept(mesh);
-  expect(mesh.flaws()).toEqual([]);
-}, 600_000);
-
-/** A tenth of the calls for a new version, then none, then all, and then no route. */
-async function expectCanary(mesh: Mesh): Promise<void> {
-  const { backends, client } = mesh;
-  const route = (percent: number) => client.setPolicy('web', { route: { shares: [{ version: 'v2', percent }] } });
-  await route(10);
-  await mesh.known(await mesh.register('c', await backends.start('c'), { version: 'v2' }));
-  await mesh.until('a call to c', () => callerNames.every((name) => backends.callsOf(name).includes('c')));
-  backends.forget();
-  await mesh.until('400 calls', () => callerNames.every((name) => backends.callsOf(name).length >= 400));
-  for (const name of callerNames) {
-    const canary = backends
-      .callsOf(name)
-      .slice(0, 400)
-      .filter((backend) => backend === 'c');
-    // Some libraries draw at random: 40 with a deviation of 6. Without the route, c would get 133.
-    expect({ name, calls: canary.length }).toSatisfy(({ calls }: { calls: number }) => calls > 10 && calls < 75);
-  }
-  await route(0);
-  await mesh.calledOnly('a', 'b');
-  await route(100);
-  await mesh.calledOnly('c');
-  await client.setPolicy('web', { route: null });
-}
-
-/** Member a comes back while the others stand still. It still has the instances a and b. */
-async function expectOldStateKept(mesh: Mesh): Promise<void> {
-  const { backends, cluster, door } = mesh;
-  for (const id of ['b', 'c']) cluster.signal(id, 'SIGSTOP');
-  cluster.start('a');
-  await mesh.until('member a to start', () => cluster.logTail('a', 5).includes('"serves"'));
-  const before = door.accepted;
-  mesh.leadTo('a');
-  backends.forget();
-  await mesh.until('the callers to connect', () => door.accepted >= before + callerNames.length);
-  await sleep(isWhole ? 70_000 : 2_000);
-  for (const name of callerNames) expect([name, ...new Set(backends.callsOf(name))]).toEqual([name, 'c']);
-  for (const id of ['b', 'c']) cluster.signal(id, 'SIGCONT');
-  await cluster.leader(stepMs);
-  await mesh.register('d', await backends.start('d'));
-  await mesh.calledOnly('c', 'd');
-}
 
 it('callers use the secrets that a service names, and check its name', async () => {
   const mesh = new Mesh();
@@ -119,7 +46,7 @@ it('callers use the secrets that a service names, and check its name', async () 
   const secure = (name: string) =>
     mesh.client.setPolicy('web', { tls: { trust: 'services-ca', certificate: 'own', names: [name] } });
   await secure('spiffe://example.com/web');
-  await mesh.callers.startAll('-tls');
+  await mesh.callers.startWithTls();
   await mesh.calledOnly('a');
   expect(mesh.flaws()).toEqual([]);
   // A connection that is open stays so.

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { must } from '../../../../src/base/assert.ts';
-import { RollcallClient, type Session, type SessionInstance } from '../../../../src/client/index.ts';
+import { RollcallClient, type Session, type InstanceInput } from '../../../../src/client/index.ts';
 import { freePortRange } from '../../processes/free-ports.ts';
 import type { Arrivals } from './arrivals.ts';
 import { Backend, checkPath } from './backend.ts';
@@ -46,7 +46,7 @@ type ProviderSpec = z.infer<typeof providerSchema>;
 export interface Provider {
   readonly backend: Backend;
   readonly spec: ProviderSpec;
-  readonly instance: SessionInstance;
+  readonly instance: InstanceInput;
   session?: Session;
 }
 
@@ -134,7 +134,7 @@ export class Providers {
   }
 }
 
-function instanceOf(id: string, ip: string, port: number, spec: ProviderSpec): SessionInstance {
+function instanceOf(id: string, ip: string, port: number, spec: ProviderSpec): InstanceInput {
   const { metadata, namespace, service, tags, version, weight, zone } = spec;
   const address = spec.hostName ? hostNameOf(ip) : ip;
   const endpoints = ['http', 'grpc'].map((protocol) => ({ name: protocol, protocol, address, port }));

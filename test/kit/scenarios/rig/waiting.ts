@@ -8,7 +8,7 @@ export const patienceMs = 60_000;
 /** Repeats `check` until it does not throw. Pauses grow, so that a wrong caller has few chances of a lucky sample. */
 export async function eventually<T>(check: () => T | Promise<T>, timeoutMs: number = patienceMs): Promise<T> {
   const deadlineMs = performance.now() + timeoutMs;
-  for (let pauseMs = 100; ; pauseMs *= 1.6) {
+  for (let pauseMs = 100; ; pauseMs = Math.min(pauseMs * 1.6, 5_000)) {
     const isLast = performance.now() >= deadlineMs;
     try {
       return await check();

@@ -12,7 +12,7 @@ export const examples = join(root, 'examples/mesh');
 const python = join(root, 'examples/python/.venv/bin/python');
 
 /** Go and Java take minutes to build, so only ROLLCALL_MESH=all runs them. */
-export const isWhole = process.env['ROLLCALL_MESH'] === 'all';
+const isWhole = process.env['ROLLCALL_MESH'] === 'all';
 export const callerNames: readonly CallerName[] = [
   'envoy',
   'python',
@@ -51,13 +51,12 @@ export class Callers {
     this.#serverPort = serverPort;
   }
 
-  /** @param suffix Of the names of the bootstrap files. */
-  async startAll(suffix: '' | '-tls'): Promise<void> {
+  async startWithTls(): Promise<void> {
     for (const name of callerNames) {
       if (name === 'envoy') continue;
       // These two read no certificates for the members from their bootstrap. On one machine they need none.
       const isPlain = name === 'node' || name === 'java';
-      const bootstrap = this.#write(`bootstrap${suffix}.json`, (text) =>
+      const bootstrap = this.#write('bootstrap-tls.json', (text) =>
         isPlain ? text.replace('"tls"', '"insecure"') : text,
       );
       const [file = '', ...args] = commands[name];
@@ -67,7 +66,7 @@ export class Callers {
         (line) => line === 'SERVING' || this.#failed(name, line),
       );
     }
-    void this.#callThrough(await this.startEnvoy(`envoy-sidecar${suffix}.yaml`));
+    void this.#callThrough(await this.startEnvoy('envoy-sidecar-tls.yaml'));
   }
 
   /** Resolves with the port of its listener. */

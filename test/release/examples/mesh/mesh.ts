@@ -8,7 +8,6 @@ import { type MemberPlan, ProcessCluster, waitFor } from '../../../kit/processes
 import { stepMs } from '../example-cluster.ts';
 import { Backends } from './backends.ts';
 import { callerNames, Callers } from './callers.ts';
-import { MemberProxy } from './member-proxy.ts';
 
 export interface MeshSettings {
   readonly members: readonly MemberPlan[];
@@ -19,7 +18,6 @@ export interface MeshSettings {
 /** Real members, the examples as callers, and servers for them to call. All of it ends with the test. */
 export class Mesh {
   readonly backends = new Backends();
-  readonly door = new MemberProxy();
   readonly directory = mkdtempSync(join(tmpdir(), 'rollcall-mesh-'));
   cluster!: ProcessCluster;
   client!: RollcallClient;
@@ -28,29 +26,23 @@ export class Mesh {
   async start({ tls, ...settings }: MeshSettings): Promise<void> {
     this.cluster = new ProcessCluster({ directory: this.directory, ...settings });
     this.client = new RollcallClient({ servers: this.cluster.clientAddresses, tls, callTimeoutMs: stepMs });
-    this.callers = new Callers(this.directory, await this.door.listen());
+    this.callers = new Callers(this.directory, settings.members[0]?.client ?? 0);
     onTestFinished(async () => {
       this.callers.stop();
       this.backends.stop();
-      this.door.close();
       this.client.close();
       await this.cluster.stop();
       rmSync(this.directory, { recursive: true, force: true });
     });
     this.cluster.startAll();
-    this.leadTo('a');
   }
 
-  leadTo(id: string): void {
-    this.door.leadTo(this.cluster.members.find((member) => member.id === id)?.client ?? 0);
-  }
-
-  async register(
-    id: string,
-    port: number,
-    { address = '127.0.0.1', protocol = 'grpc', version = 'v1' } = {},
-  ): Promise<number> {
-    const instance = { service: 'web', id, version, endpoints: [{ name: 'main', protocol, address, port }] };
+  async register(id: string, port: number): Promise<number> {
+    const instance = {
+      service: 'web',
+      id,
+      endpoints: [{ name: 'main', protocol: 'grpc', address: '127.0.0.1', port }],
+    };
     return (await this.client.register({ instance, lifetime: { persistent: true } })).header.revision;
   }
 
