@@ -48,7 +48,7 @@ export class ResolverCacheTracker implements WatcherSource {
     if (oldest === undefined) return [];
     const state = this.#state();
     const [summary] = state.services(namespace, service, '', 1).services;
-    const isCurrent = summary?.service === service && summary.modifyRevision === oldest.revision;
+    const isCurrent = summary?.service === service && summary.modifyRevision <= oldest.revision;
     const acknowledgedRevision = isCurrent ? state.position.revision : oldest.revision;
     // A and AAAA records carry no weights.
     return [{ identity: 'dns', origin: 'the caches of resolvers', acknowledgedRevision, obeysRoutes: false }];
