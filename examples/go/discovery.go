@@ -92,7 +92,10 @@ type watch struct {
 }
 
 func newWatch(members *members, service string, filter *pb.InstanceFilter) *watch {
-	return &watch{members: members, service: service, filter: filter, instances: map[string]*pb.InstanceView{}}
+	// An acknowledgement promises that drained instances get no more calls.
+	callable := &pb.InstanceFilter{Callable: true}
+	proto.Merge(callable, filter)
+	return &watch{members: members, service: service, filter: callable, instances: map[string]*pb.InstanceView{}}
 }
 
 // run hands over every batch once and in order, over broken streams and changed members, until ctx is done. It returns

@@ -7,8 +7,6 @@
 //	go run . watch SERVICE
 package main
 
-//go:generate go run ./generate
-
 import (
 	"context"
 	"crypto/rand"

@@ -1,5 +1,7 @@
 package main
 
+//go:generate go run ./generate
+
 import (
 	"context"
 	"crypto/tls"

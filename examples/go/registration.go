@@ -198,12 +198,12 @@ func (r *registration) keep(stop context.Context, stream sessionStream, answers 
 				return answer.err
 			}
 			if pong := answer.response.GetPong(); pong != nil && !closing {
-				overdue = nil
 				if pong.GetRenewed() {
+					overdue = nil
 					r.members.worked()
 				} else {
 					r.members.trouble("no leader confirms the registration")
-					// No leader confirmed it: the session may still live, and time runs.
+					// The ping counts as unanswered: this member may be cut off from the others.
 					nextPing.Reset(unconfirmedPause)
 				}
 			}

@@ -76,7 +76,8 @@ async function discover(members, service, filter) {
 async function watch(members, service, filter) {
   onSignal(() => process.exit(0));
   const ids = new Set();
-  const create = { watchId: 1, service, filter, progressIntervalMs: 2_000 };
+  // An acknowledgement promises that drained instances get no more calls.
+  const create = { watchId: 1, service, filter: { ...filter, callable: true }, progressIntervalMs: 2_000 };
   for (let failures = 0; ; failures++) {
     const stream = members.watch();
     // Cancelling the stream at the end is an error of the stream as well.

@@ -76,7 +76,9 @@ class Watch:
     def __init__(self, members: Members, service: str, filter: registry_pb2.InstanceFilter) -> None:
         self._members = members
         self._service = service
-        self._filter = filter
+        # An acknowledgement promises that drained instances get no more calls.
+        self._filter = registry_pb2.InstanceFilter(callable=True)
+        self._filter.MergeFrom(filter)
         self._revision = 0
         self._cluster_id = ""
         self.instances: dict[str, instance_pb2.InstanceView] = {}

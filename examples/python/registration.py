@@ -207,7 +207,8 @@ class Pings:
         return registry_pb2.SessionPing(ping_id=self._id)
 
     def answered(self, pong: registry_pb2.SessionPong) -> None:
-        self._unanswered_since = None
-        if not pong.renewed:
-            # No leader confirmed it: the session may still live, and time runs.
+        if pong.renewed:
+            self._unanswered_since = None
+        else:
+            # The ping counts as unanswered: this member may be cut off from the others.
             self._next = min(self._next, time.monotonic() + UNCONFIRMED_PAUSE_SECONDS)

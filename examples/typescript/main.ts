@@ -116,7 +116,8 @@ async function watch(client: RollcallClient, service: string, options: Options):
   const trouble = new Trouble();
   const batches = client.watch({
     service,
-    filter: filterOf(options),
+    // An acknowledgement promises that drained instances get no more calls.
+    filter: { ...filterOf(options), callable: true },
     // Not for the reader: a member that says nothing, or whose knowledge grows old, is left for another one.
     progressIntervalMs: 2_000,
     onInterrupted: (error) => trouble.begin(error),

@@ -47,8 +47,10 @@ final class Discovery {
   static void watch(Members members, String service, InstanceFilter filter) throws InterruptedException {
     var ids = new HashSet<String>();
     // Also holds the point up to which all was received: the next stream goes on there.
+    // An acknowledgement promises that drained instances get no more calls.
+    var callable = filter.toBuilder().setCallable(true);
     var create = WatchCreate.newBuilder()
-        .setWatchId(1).setService(service).setFilter(filter).setProgressIntervalMs(2_000);
+        .setWatchId(1).setService(service).setFilter(callable).setProgressIntervalMs(2_000);
     for (int failures = 0; ; failures++) {
       var stream = RegistryGrpc.newBlockingV2Stub(members.channel()).watch();
       try {
