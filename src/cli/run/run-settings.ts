@@ -10,8 +10,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { ConfigEntry } from '../../client/config/config-types.ts';
-import { valuesFor } from '../../client/config/config-release.ts';
-import { isSchemaKey } from '../../client/config/schema-check.ts';
+import { isSettingKey, valuesFor } from '../../base/settings/releases.ts';
 import { isText } from '../config/config-text.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 
@@ -26,7 +25,7 @@ const listName = '.rollcall-files.json';
 
 /** @param instance The id of the instance that gets them. */
 export function settingsOf(entries: Iterable<ConfigEntry>, prefix: string, instance: string): Settings {
-  const isSetting = (key: string): boolean => key.startsWith(prefix) && key !== prefix && !isSchemaKey(key);
+  const isSetting = (key: string): boolean => isSettingKey(key, prefix) && key !== prefix;
   // Consul keeps folders as empty keys, and an import may have brought them along.
   const isFolder = (key: string, { value }: ConfigEntry): boolean => key.endsWith('/') && value.length === 0;
   const shown = [...valuesFor(entries, instance)].filter(([key, entry]) => isSetting(key) && !isFolder(key, entry));

@@ -1,5 +1,5 @@
 import type { OutputUnit, Schema, SchemaDraft, Validator } from '@cfworker/json-schema';
-import { releasedKeyOf } from './next-key.ts';
+import { isSchemaKey, releasedKeyOf, schemaName } from '../../base/settings/special-keys.ts';
 
 // The web UI checks by the same rules, so nothing here needs Node.js or gRPC.
 
@@ -11,9 +11,6 @@ const schemaLimits = {
   /** Violations listed in one error. */
   faultsMax: 20,
 } as const;
-
-/** The name of a key with the schema of all keys beside and below it. */
-const schemaName = '.schema';
 
 export interface NewValue {
   readonly key: string;
@@ -76,9 +73,7 @@ export async function readSchema(read: () => Promise<Uint8Array | undefined>): P
 }
 
 /** @internal */
-export function isSchemaKey(key: string): boolean {
-  return key === schemaName || key.endsWith(`/${schemaName}`);
-}
+export { isSchemaKey };
 
 /** For `web/db/url`: '', `web/` and `web/db/`. */
 function prefixesOf(key: string): string[] {

@@ -35,6 +35,7 @@ import type {
   WatchConfigRequest,
 } from './config-types.ts';
 import { entryBytes, watchedKeys } from './config-watch.ts';
+import { inParts, watchedSettings } from './instance-settings.ts';
 import { needFeature } from '../caught-up.ts';
 import { type Freshness, readHeader, untilFresh, writeHeader } from '../fresh-state.ts';
 import { visibleRecords } from '../visible-records.ts';
@@ -141,7 +142,9 @@ export class ReplicatedConfigApi implements ConfigApi {
   }
 
   watch(request: WatchConfigRequest, caller: Caller, signal: AbortSignal): AsyncGenerator<ConfigBatch, void> {
-    return this.#watches.open(watchedKeys(request), request, caller, signal);
+    const { instance } = request;
+    if (instance === undefined) return this.#watches.open(watchedKeys(request), request, caller, signal);
+    return inParts(this.#watches.open(watchedSettings(request, instance), request, caller, signal));
   }
 
   get #table(): ReturnType<Replica['state']['table']> {

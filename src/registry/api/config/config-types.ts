@@ -57,6 +57,8 @@ export interface RollbackConfigRequest extends ConfigChange {
 export interface WatchConfigRequest extends ResumedWatch {
   readonly namespace: string;
   readonly prefix: string;
+  /** The id of the instance whose settings to send. Default: the stored keys. */
+  readonly instance?: string | undefined;
 }
 
 export interface KeysResponse {

@@ -16,6 +16,7 @@ import type {
 import {
   checkClusterId,
   checkedNamespace,
+  checkInstanceId,
   checkRange,
   checkReason,
   checkRequestId,
@@ -94,7 +95,9 @@ export function parseWatchConfig(bytes: Uint8Array): WatchConfigRequest {
   const { cluster_id: clusterId, namespace, prefix, resume_revision: resumeRevision } = values;
   checkKeyPrefix('prefix', prefix);
   checkClusterId('cluster_id', clusterId);
-  return { namespace: checkedNamespace('namespace', namespace), prefix, resumeRevision, clusterId };
+  const instance = values.instance || undefined;
+  if (instance !== undefined) checkInstanceId('instance', instance);
+  return { namespace: checkedNamespace('namespace', namespace), prefix, resumeRevision, clusterId, instance };
 }
 
 export function parseConfigHistory(bytes: Uint8Array): ConfigHistoryRequest {

@@ -36,8 +36,11 @@ export interface WatchedTable<Entry> {
   /** The caller needs permission to call `method` on `target`. */
   readonly method: GuardedMethod;
   readonly target: string;
-  readonly fromRecord: (record: TableRecord) => Entry;
-  readonly fromChange: (change: TableChange, table: TableReader) => Entry;
+  /** Both return undefined to send nothing. */
+  readonly fromRecord: (record: TableRecord, table: TableReader) => Entry | undefined;
+  readonly fromChange: (change: TableChange, table: TableReader) => Entry | undefined;
+  /** An entry combines several current records, so a batch is consistent only at the current revision. */
+  readonly isDerived?: boolean;
   /** An upper bound on an entry's size in a response. */
   readonly bytesOf: (entry: Entry) => number;
 }
@@ -106,7 +109,8 @@ export class TableWatchHub {
         evicted.signal.throwIfAborted();
         if (isDue && replica.ageMs() > configWatchAgeMsMax) throw cutOff();
         const changes = records.changes();
-        if (changes === 'forgotten') yield* records.all('reset');
+        const isTorn = watched.isDerived === true && records.revision < replica.state.position.revision;
+        if (changes === 'forgotten' || isTorn) yield* records.all('reset');
         else if (changes.length > 0) yield records.batch('delta', changes);
         else if (isDue) yield records.batch('progress', []);
       }
@@ -133,10 +137,10 @@ class WatchedRecords<Entry> {
 
   /** Yields all records, one part per turn. Each part starts with any changes to the records already sent. */
   async *all(kind: 'snapshot' | 'reset'): AsyncGenerator<TableBatch<Entry>, void> {
-    const { bytesOf, fromRecord, noun, prefix, scope, table } = this.#watched;
+    const { bytesOf, fromRecord, isDerived = false, noun, prefix, scope, table } = this.#watched;
     this.revision = this.#parts.replica.state.position.revision;
     for (let lastId = '', more = true; more; ) {
-      const entries = this.changes(lastId);
+      const entries = this.changes(isDerived ? undefined : lastId);
       if (entries === 'forgotten') {
         throw overloaded(`the ${noun} change faster than you read them; watch fewer, or read faster`);
       }
@@ -146,7 +150,8 @@ class WatchedRecords<Entry> {
       for (const record of more ? [] : recordsWith(state.table(table), scope, prefix, lastId)) {
         more = bytes > configWatchPartBytesMax;
         if (more) break;
-        const entry = fromRecord(record);
+        const entry = fromRecord(record, state.table(table));
+        if (entry === undefined) continue;
         bytes += bytesOf(entry);
         entries.push(entry);
         lastId = record.id;
@@ -174,6 +179,7 @@ class WatchedRecords<Entry> {
       this.revision = change.revision;
       if (!change.id.startsWith(prefix)) continue;
       const entry = this.#watched.fromChange(change, state.table(table));
+      if (entry === undefined) continue;
       bytes += this.#watched.bytesOf(entry);
       if (lastId === undefined || change.id <= lastId) entries.push(entry);
     }
