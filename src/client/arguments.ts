@@ -382,6 +382,7 @@ export const checkArguments = {
     'endpoints',
   ),
   sessionKey: objectOf(key, 'service', 'id'),
+  sessionRetire: objectOf({ timeoutMs: whole, drainTimeoutMs: whole, reason: text, signal }),
   sessionCall: objectOf({ timeoutMs: whole, reason: text, signal }),
   addMember: objectOf({ ...changing, peerAddress: text, learnerOnly: flag }, 'peerAddress'),
   changeMember: objectOf({ ...changing, memberId: text, byMemberId: text }, 'memberId'),

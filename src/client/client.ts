@@ -137,7 +137,8 @@ export class RollcallClient {
     this.#reporter = reportCalls ? reporter : undefined;
     const onRegistered = reporter.registered.bind(reporter);
     const shared = { clock, random, failFast, defaults };
-    this.#sessions = new Sessions({ routes, spread, callTimeoutMs, onRegistered, ...shared });
+    const listWatchers = this.listWatchers.bind(this);
+    this.#sessions = new Sessions({ listWatchers, routes, spread, callTimeoutMs, onRegistered, ...shared });
     const writes = (this.#writes = new RepeatableWrites(this.#send, random));
     this.#keepers = new LeaseKeepers({ pool, routes, clock, random, clusterId: () => writes.clusterId });
     const { onRetry } = options;

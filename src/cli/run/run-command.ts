@@ -13,6 +13,7 @@ import { freePort } from './free-port.ts';
 import { withHealthOptions } from '../registry/health-option.ts';
 import type { InstanceFlags } from '../registry/instance-options.ts';
 import { instanceOf, withInstanceOptions } from '../registry/instance-options.ts';
+import { withHost, withOwnAddress } from './run-address.ts';
 import { type ConfigPlan, RunConfig } from './run-config.ts';
 import type { RunPlan } from './run-plan.ts';
 import { Supervisor } from './run-supervisor.ts';
@@ -21,13 +22,16 @@ import { noteVersion } from '../registry/version-text.ts';
 
 const examples = `
 The environment of CMD has ROLLCALL_SERVICE, ROLLCALL_ID, ROLLCALL_NAMESPACE and
-ROLLCALL_SERVER, and with --port-env its port.
+ROLLCALL_SERVER, with --zone ROLLCALL_ZONE, and with --port-env its port.
+
+An endpoint without a host, or with 0.0.0.0 or [::], gets the address from which
+this machine reaches the members.
 
 In a systemd unit, set KillMode=mixed: otherwise systemd signals CMD before it
 is deregistered. Set SuccessExitStatus=143 too, the exit code after SIGTERM.
 
 Examples:
-  rollcall run web --endpoint main=http://10.0.0.7:8080 -- node server.js
+  rollcall run web --endpoint main=http://:8080 -- node server.js
   rollcall run web --endpoint main=http://10.0.0.7:8080 \\
       --check http://127.0.0.1:8080/healthz --version 1.4.0 -- ./web
   rollcall run api --port-env PORT --endpoint 'main=grpc://127.0.0.1:{port}' \\
@@ -204,7 +208,7 @@ function configPlanOf(instance: string, service: string, flags: RunFlags, { io }
 
 /** Validates now, so that an error names its option. The port placeholder is replaced later. */
 function endpointText(text: string): string {
-  parseEndpoint(text.replaceAll(portMark, '1'));
+  parseEndpoint(withHost(text, '127.0.0.1').replaceAll(portMark, '1'));
   return text;
 }
 
@@ -235,11 +239,13 @@ async function planOf(
   }
   checkTtl(flags.ttl, ttlMsMin, ttlMsMax);
   const port = portEnv === undefined ? '' : String(await freePort());
-  const instance = runInstanceOf(service, flags, port, context);
+  const endpoint = await withOwnAddress(flags.endpoint, context);
+  const instance = runInstanceOf(service, { ...flags, endpoint }, port, context);
   const environment = {
     ...context.io.environment,
     ROLLCALL_SERVICE: service,
     ROLLCALL_ID: instance.id,
+    ...(flags.zone === undefined ? {} : { ROLLCALL_ZONE: flags.zone }),
     ...environmentFor(context),
     ...(portEnv === undefined ? {} : { [portEnv]: port }),
   };

@@ -49,8 +49,8 @@ export const runTimes = {
   readyTellMs: 10_000,
   /** Delay between restart attempts. */
   startAgainMs: 1_000,
-  /** How long the command keeps running after the drain, for callers that have just resolved it. */
-  lingerMs: 1_000,
+  /** After the drain timeout, how long to wait for the member's result, and then for the names of late watchers. */
+  drainReportMs: 500,
   /** How long a change in the registry may delay the signal to the command. */
   leaveMs: 3_000,
 } as const;

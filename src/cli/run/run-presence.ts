@@ -3,7 +3,13 @@ import { SystemClock } from '../../base/system-clock.ts';
 import { pause } from '../../client/connection/backoff.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
-import type { LostInstance, Session, SessionRegistered } from '../../client/session/session-types.ts';
+import type {
+  LostInstance,
+  Session,
+  SessionRegistered,
+  SessionRetired,
+  SessionRetireOptions,
+} from '../../client/session/session-types.ts';
 import type { InstanceInput } from '../../client/types.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 
@@ -136,6 +142,16 @@ export class Presence {
     this.#stale = false;
     try {
       return (await this.#session?.update(this.#instance, { timeoutMs }))?.header.revision;
+    } catch (error) {
+      if (error instanceof ClientError) return undefined;
+      throw error;
+    }
+  }
+
+  /** Waits for the watchers, and deregisters the instance. Undefined if that failed. Call `leave` afterwards. */
+  async retire(options: SessionRetireOptions): Promise<SessionRetired | undefined> {
+    try {
+      return await this.#session?.retire(this.#instance, options);
     } catch (error) {
       if (error instanceof ClientError) return undefined;
       throw error;

@@ -1,16 +1,15 @@
 import { type Clock, timerMsMax } from '../../base/clock.ts';
 import { pause } from '../../client/connection/backoff.ts';
 import type { RollcallClient } from '../../client/client.ts';
-import { ClientError } from '../../client/client-error.ts';
 import type { LostInstance } from '../../client/session/session-types.ts';
 import type { InstanceInput } from '../../client/types.ts';
-import { watchersBehind, watcherText } from '../registry/acknowledgement.ts';
 import type { Check } from './local-check.ts';
 import { addressOf, runCheck, targetOf } from './local-check.ts';
 import { ChildCommand } from './child-command.ts';
 import { type CliContext, clockOf, type PassedSignal } from '../context.ts';
 import { CliError, cliErrorOf, exitCodes } from '../exit-codes.ts';
 import type { Change, RunConfig } from './run-config.ts';
+import { drainInstance, ignoreRejection } from './run-drain.ts';
 import { lostError, Presence, whyLost } from './run-presence.ts';
 import { type RunPlan, runTimes, withVariables } from './run-plan.ts';
 import { failureSummary } from '../output/retry-text.ts';
@@ -329,8 +328,9 @@ export class Supervisor {
     if (this.#stopping) return;
     this.#stopping = true;
     this.#ending.abort();
-    this.#drain()
-      .then(() => this.#leave(`stopped by ${signal}`))
+    const reason = `stopped by ${signal}`;
+    this.#drain(reason)
+      .then(() => this.#leave(reason))
       .then(() => {
         this.#stoppedBy = signal;
         return this.#child?.stop(signal);
@@ -341,25 +341,16 @@ export class Supervisor {
       });
   }
 
-  /** Drains the instance, and waits for its watchers to acknowledge that. */
-  async #drain(): Promise<void> {
-    const { drainMs, instance } = this.#plan;
-    if (drainMs === undefined) return;
-    const revision = await this.#presence.drain(Math.min(runTimes.leaveMs, drainMs));
-    const signal = this.#ended.signal;
-    if (revision === undefined || signal.aborted) return;
-    const { namespace = '', service } = instance;
-    const awaited = { namespace, service, revision, timeoutMs: drainMs, signal, clock: this.#clock };
-    const [behind] = await Promise.all([
-      // Do not wait for the watchers of an unresponsive member: it may have been down for a long time.
-      watchersBehind(this.#client, awaited, ({ watchers }) => watchers.length === 0).catch(ignoreRefusal),
-      pause(this.#clock, Math.min(runTimes.lingerMs, drainMs), signal),
-    ]);
-    const [first, ...others] = behind?.watchers ?? [];
-    if (first === undefined || signal.aborted) return;
-    const more = others.length === 0 ? '' : ` and ${others.length} more`;
-    const late = `has not acknowledged within ${formatDuration(drainMs)} that ${this.#name} stops`;
-    this.#warn(`${watcherText(first)}${more} ${late}; stopping ${this.#commandName}`);
+  /** Drains the instance and waits for its watchers. With a reason, it is then deregistered. */
+  async #drain(reason?: string): Promise<void> {
+    const { drainMs: timeoutMs, instance } = this.#plan;
+    if (timeoutMs === undefined) return;
+    const { signal } = this.#ended;
+    const drain = { client: this.#client, clock: this.#clock, presence: this.#presence, instance, timeoutMs, signal };
+    const watchers = await drainInstance(drain, reason);
+    if (watchers === undefined || signal.aborted) return;
+    const late = `has not acknowledged within ${formatDuration(timeoutMs)} that ${this.#name} stops`;
+    this.#warn(`${watchers} ${late}; stopping ${this.#commandName}`);
   }
 
   #leave(reason: string): Promise<void> {
@@ -394,7 +385,7 @@ export class Supervisor {
     try {
       for await (const _ of watch) if (watch.instances.size === 0) break;
     } catch (error) {
-      ignoreRefusal(error);
+      ignoreRejection(error);
       return;
     }
     if (this.#isEnding) return;
@@ -429,9 +420,4 @@ export class Supervisor {
   #warn(text: string): void {
     this.#context.output.message(`rollcall: ${text}`);
   }
-}
-
-/** Older members cannot list watchers, and some callers lack the permission. */
-function ignoreRefusal(error: unknown): undefined {
-  if (!(error instanceof ClientError)) throw error;
 }

@@ -2,24 +2,29 @@ import { must } from '../../base/assert.ts';
 import type { Timer } from '../../base/clock.ts';
 import type { rollcall } from '../../gen/rollcall.js';
 import { checkArguments } from '../arguments.ts';
+import type { ClientDefaults } from '../client-defaults.ts';
 import { ClientError } from '../client-error.ts';
 import { fromHeader, fromKey } from '../convert.ts';
 import { checkWithin } from '../input-checks.ts';
 import { clientLimits } from '../limits.ts';
 import { SessionHoldings } from './session-holdings.ts';
 import { SessionLink, type SessionLinkOptions } from './session-link.ts';
-import type { Operation, OperationParts, OperationResult } from './session-operations.ts';
+import type { Operation, OperationParts, OperationResponse, OperationResult } from './session-operations.ts';
 import { checkedName, checkReason, isInternal, sessionSpec } from './session-operations.ts';
 import { keyOf, operationOf, prepareRepeat, settle } from './session-operations.ts';
 import { SessionQueue } from './session-queue.ts';
+import { type ListWatchers, retire } from './session-retire.ts';
 import type * as session from './session-types.ts';
 import { SessionWrites } from './session-writes.ts';
-import type { Header, InstanceKey, SessionInstance } from '../types.ts';
+import type { InstanceKey, SessionInstance, WholeKey } from '../types.ts';
 
 export interface RegistrySessionOptions extends Omit<SessionLinkOptions, 'listener' | 'ttlMs'> {
   readonly session: session.SessionOptions;
   /** How long `close` may take by default. */
   readonly closeTimeoutMs: number;
+  /** @internal */
+  readonly defaults?: ClientDefaults;
+  readonly listWatchers?: ListWatchers;
   readonly onRegistered?: (name: { readonly namespace: string; readonly service: string }) => void;
   readonly onGone: (session: RegistrySession) => void;
 }
@@ -38,12 +43,6 @@ interface Restoring {
   lost: number;
 }
 
-/** The result for a caller. */
-interface Answer {
-  readonly result: OperationResult;
-  readonly header: Header;
-}
-
 /** The session that openSession returns: combines the stream, the waiting operations and the instances. */
 export class RegistrySession implements session.Session {
   readonly #options: RegistrySessionOptions;
@@ -59,6 +58,8 @@ export class RegistrySession implements session.Session {
   #wasOpen = false;
   #restoring: Restoring | undefined;
   #closing: Closing | undefined;
+  /** The running calls of `retire`, which `close` waits for. */
+  readonly #retiring = new Set<AbortController>();
   #ended = false;
   #endError: ClientError | undefined;
   #lastTrouble: ClientError | undefined;
@@ -85,7 +86,7 @@ export class RegistrySession implements session.Session {
     this.#link = new SessionLink({ routes, ...slots, start, spread, ttlMs, failFast, clock, random, listener });
     this.#writes = new SessionWrites({
       queue: this.#queue,
-      send: (bytes) => this.#link.write(bytes),
+      send: (bytes) => this.#link.write(bytes, this.#writes.underWay[0]?.drainMs),
       onRefused: (operation, error) => this.#refused(operation, error),
     });
     this.#link.start();
@@ -111,13 +112,11 @@ export class RegistrySession implements session.Session {
   }
 
   incarnationOf(key: InstanceKey): number | undefined {
-    return this.#holdings.incarnationOf(keyOf(checkedName(key)));
+    return this.#holdings.incarnationOf(keyOf(this.#nameOf(key)));
   }
 
-  async register(
-    instance: SessionInstance,
-    options: session.SessionCallOptions = {},
-  ): Promise<session.SessionRegistered> {
+  async register(given: SessionInstance, options: session.SessionCallOptions = {}): Promise<session.SessionRegistered> {
+    const instance = this.#options.defaults?.instance(given) ?? given;
     checkArguments.sessionInstance('instance', instance);
     const name = checkedName(instance);
     const max = clientLimits.sessionInstancesMax;
@@ -131,7 +130,8 @@ export class RegistrySession implements session.Session {
     return { header, incarnation: result.incarnation, replaced: result.status === 'replaced' };
   }
 
-  async update(instance: SessionInstance, options: session.SessionCallOptions = {}): Promise<session.SessionUpdated> {
+  async update(given: SessionInstance, options: session.SessionCallOptions = {}): Promise<session.SessionUpdated> {
+    const instance = this.#options.defaults?.instance(given) ?? given;
     checkArguments.sessionInstance('instance', instance);
     const parts = { kind: 'update', name: checkedName(instance), spec: sessionSpec(instance) } as const;
     const { result, header } = await this.#call(parts, options);
@@ -145,8 +145,23 @@ export class RegistrySession implements session.Session {
     checkArguments.sessionKey('key', key);
     const { reason = '' } = options;
     checkReason(reason);
-    const { result, header } = await this.#call({ kind: 'deregister', name: checkedName(key), reason }, options);
+    const { result, header } = await this.#call({ kind: 'deregister', name: this.#nameOf(key), reason }, options);
     return { header, existed: result.status === 'deregistered' };
+  }
+
+  async retire(key: InstanceKey, options: session.SessionRetireOptions = {}): Promise<session.SessionRetired> {
+    checkArguments.sessionKey('key', key);
+    if (this.#closing !== undefined) throw this.#closedError();
+    const { clock, listWatchers } = this.#options;
+    const call = new AbortController();
+    const parts = { clock, listWatchers, holdings: this.#holdings, send: this.#send.bind(this), ended: call.signal };
+    this.#retiring.add(call);
+    try {
+      return await retire(parts, this.#nameOf(key), options);
+    } finally {
+      this.#retiring.delete(call);
+      this.#pump();
+    }
   }
 
   async close(options: session.SessionCallOptions = {}): Promise<void> {
@@ -188,14 +203,27 @@ export class RegistrySession implements session.Session {
     this.#end(undefined);
   }
 
-  #call(parts: OperationParts, options: session.SessionCallOptions): Promise<Answer> {
+  #nameOf(key: InstanceKey): WholeKey {
+    return checkedName(this.#options.defaults?.scoped(key) ?? key);
+  }
+
+  #closedError(): ClientError {
+    return this.#endError ?? ClientError.closed('the session');
+  }
+
+  #call(parts: OperationParts, options: session.SessionCallOptions): Promise<OperationResponse> {
+    if (this.#closing !== undefined) throw this.#closedError();
+    return this.#send(parts, options);
+  }
+
+  #send(parts: OperationParts, options: session.SessionCallOptions): Promise<OperationResponse> {
     checkArguments.sessionCall('', options);
     const { timeoutMs, signal } = options;
     if (signal?.aborted === true) throw ClientError.cancelled(signal);
     if (timeoutMs !== undefined) checkWithin('timeoutMs', timeoutMs, 1, clientLimits.callTimeoutMsMax);
-    if (this.#ended || this.#closing !== undefined) throw this.#endError ?? ClientError.closed('the session');
+    if (this.#ended) throw this.#closedError();
     return new Promise((resolve, reject) => {
-      const onOutcome = (outcome: Answer | ClientError): void => {
+      const onOutcome = (outcome: OperationResponse | ClientError): void => {
         signal?.removeEventListener('abort', abort);
         const error = outcome instanceof ClientError ? outcome : refusalOf(operation, outcome.result);
         if (error !== undefined) reject(error);
@@ -218,8 +246,13 @@ export class RegistrySession implements session.Session {
 
   /** Sends waiting operations unless a write is in progress; after the last, closes the session if asked to. */
   #pump(): void {
-    if (this.#ended || !this.#link.isOpen || this.#writes.next()) return;
-    if (this.#closing !== undefined) this.#link.halfClose();
+    if (this.#ended || !this.#link.isOpen) return;
+    if (this.#writes.next()) {
+      // No caller waits for this drain any more.
+      if (this.#writes.underWay.every(({ drainMs, settled }) => settled && drainMs !== undefined)) this.#link.endWait();
+    } else if (this.#closing !== undefined && this.#retiring.size === 0) {
+      this.#link.halfClose();
+    }
   }
 
   #opened(opened: rollcall.v1.SessionOpened.$Properties, isNew: boolean): string | undefined {
@@ -357,6 +390,7 @@ export class RegistrySession implements session.Session {
     this.#ended = true;
     this.#endError = error;
     this.#link.stop();
+    for (const call of this.#retiring) call.abort();
     const cause = error ?? ClientError.closed('the session');
     for (const operation of [...this.#writes.takeBack(), ...this.#queue.clear()]) {
       settle(operation, withOutcome(cause, operation.sent));

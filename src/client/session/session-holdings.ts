@@ -40,6 +40,11 @@ export class SessionHoldings {
     return this.#held.get(key)?.incarnation;
   }
 
+  /** The encoded InstanceSpec that was last acknowledged. */
+  specOf(key: string): Uint8Array | undefined {
+    return this.#held.get(key)?.spec;
+  }
+
   /** Applies the result of one operation. */
   take(operation: Operation, { status, incarnation }: OperationResult): void {
     const { kind, key, name, spec } = operation;

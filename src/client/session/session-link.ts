@@ -122,10 +122,15 @@ export class SessionLink {
   }
 
   /** Sends a write, as one encoded SessionRequest, on an open stream. Only one at a time. */
-  write(bytes: Uint8Array): void {
+  write(bytes: Uint8Array, waitMs: number = 0): void {
     must(this.#stream, 'stream of a session').send(bytes);
-    this.#patience.writing();
+    this.#patience.writing(waitMs);
     this.#arm();
+  }
+
+  /** Ends the wait of the `retire` in flight, on an open stream. */
+  endWait(): void {
+    this.write(rollcall.v1.SessionRequest.encode({ endWait: {} }).finish());
   }
 
   /** Asks the member to end the session, on a stream that is open. */
@@ -229,7 +234,7 @@ export class SessionLink {
     return undefined;
   }
 
-  /** The member is about to stop, but still serves. */
+  /** The member is about to stop or has no leader, but the stream still works. */
   #leaveInTime(): void {
     const { openSlots, routes } = this.#options;
     // An earlier move has a longer timeout, or still waits for its slot.

@@ -13,14 +13,21 @@ const reasonBytesMax = 256;
 
 export type OperationKind = 'register' | 'update' | 'deregister' | 'restore' | 'verify';
 
+/** The member's response to an operation. */
+export interface OperationResponse {
+  readonly result: OperationResult;
+  readonly header: Header;
+}
+
 /** How an operation ended: the member's response, or why there is none. */
-export type Outcome = { readonly result: OperationResult; readonly header: Header } | ClientError;
+export type Outcome = OperationResponse | ClientError;
 
 export interface OperationResult {
   readonly status: 'registered' | 'replaced' | 'updated' | 'unchanged' | 'deregistered' | 'absent' | 'refused';
   readonly incarnation: number;
   readonly errorReason: string;
   readonly errorMessage: string;
+  readonly unacknowledgedWatchers?: number;
 }
 
 /**
@@ -37,6 +44,8 @@ export interface Operation {
   bytes: Uint8Array;
   /** `restore` and `verify`: the incarnation that is meant; 0 otherwise. */
   readonly incarnation: number;
+  /** Makes a `deregister` a `retire` with this timeout. */
+  readonly drainMs?: number | undefined;
   /** Called once by `settle`; undefined for the session's own. */
   readonly onOutcome: ((outcome: Outcome) => void) | undefined;
   /** The caller's timeout. */
@@ -92,16 +101,17 @@ export interface OperationParts {
   /** For `restore`, this session's last incarnation, or 0. For `verify`, the expected incarnation. */
   readonly incarnation?: number;
   readonly reason?: string;
+  readonly drainMs?: number;
   readonly onOutcome?: ((outcome: Outcome) => void) | undefined;
 }
 
 const nothing = new Uint8Array(0);
 
 export function operationOf(parts: OperationParts): Operation {
-  const { kind, name, spec = nothing, incarnation = 0, onOutcome } = parts;
+  const { kind, name, spec = nothing, incarnation = 0, drainMs, onOutcome } = parts;
   const bytes = encodedOperation(parts, spec);
   const start = { timer: undefined, settled: false, sent: false, repeated: false };
-  return { kind, key: keyOf(name), name, spec, bytes, incarnation, onOutcome, ...start };
+  return { kind, key: keyOf(name), name, spec, bytes, incarnation, drainMs, onOutcome, ...start };
 }
 
 /**
@@ -118,7 +128,10 @@ export function prepareRepeat(operation: Operation, ownIncarnation: number): voi
 /** Safe to share, because encoding is synchronous and leaves it empty. */
 const writer = new WireWriter();
 
-function encodedOperation({ kind, name, incarnation = 0, reason = '' }: OperationParts, spec: Uint8Array): Uint8Array {
+function encodedOperation(
+  { kind, name, incarnation = 0, reason = '', drainMs = 0 }: OperationParts,
+  spec: Uint8Array,
+): Uint8Array {
   switch (kind) {
     case 'register':
       return writer.beginMessage(1).bytesPresent(1, spec).endMessage().finish();
@@ -130,8 +143,9 @@ function encodedOperation({ kind, name, incarnation = 0, reason = '' }: Operatio
       return writer.beginMessage(2).bytesPresent(1, spec).uint(2, incarnation).endMessage().finish();
     case 'deregister': {
       const { namespace, service, id } = name;
-      writer.beginMessage(3).beginMessage(1).string(1, namespace).string(2, service).string(3, id).endMessage();
-      return writer.uint(2, incarnation).string(3, reason).endMessage().finish();
+      writer.beginMessage(drainMs === 0 ? 3 : 4);
+      writer.beginMessage(1).string(1, namespace).string(2, service).string(3, id).endMessage();
+      return writer.uint(2, incarnation).string(3, reason).uint(4, drainMs).endMessage().finish();
     }
     default:
       return unreachable(kind);
@@ -176,7 +190,13 @@ export function resultOf(
   const status = statuses[(message.status ?? 0) - 1];
   if (status === undefined || !possible[kind].has(status)) return undefined;
   const { incarnation, errorReason, errorMessage } = message;
-  return { status, incarnation: incarnation ?? 0, errorReason: errorReason ?? '', errorMessage: errorMessage ?? '' };
+  return {
+    status,
+    incarnation: incarnation ?? 0,
+    errorReason: errorReason ?? '',
+    errorMessage: errorMessage ?? '',
+    unacknowledgedWatchers: message.unacknowledgedWatchers ?? 0,
+  };
 }
 
 /** Gives the outcome to the caller, only once. */

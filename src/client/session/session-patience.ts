@@ -19,7 +19,7 @@ export interface SessionPatienceOptions {
  */
 export class SessionPatience {
   readonly #options: SessionPatienceOptions;
-  /** When the current write was sent. */
+  /** When the current write was sent, plus the time that it tells the member to wait. */
   #writeSentMs = never;
   /** Consecutive writes that timed out. */
   #lateWrites = 0;
@@ -51,8 +51,8 @@ export class SessionPatience {
   }
 
   /** A write is sent now. */
-  writing(): void {
-    this.#writeSentMs = this.#options.clock.monotonicMs();
+  writing(waitMs: number = 0): void {
+    this.#writeSentMs = this.#options.clock.monotonicMs() + waitMs;
   }
 
   /** The write was answered. */

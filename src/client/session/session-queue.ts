@@ -1,4 +1,5 @@
 import { assert, must } from '../../base/assert.ts';
+import { retireLimits } from '../../base/limits/retire-limits.ts';
 import { ClientError } from '../client-error.ts';
 import { clientLimits } from '../limits.ts';
 import type { Operation } from './session-operations.ts';
@@ -96,6 +97,7 @@ export class SessionQueue {
       const next = must(operation, 'first operation of an instance');
       if (taken.length === Math.min(countMax, writeOperationsMax)) break;
       if (taken.length > 0 && bytes + next.bytes.length + frameBytes > writeBytesMax) break;
+      if (!mayJoin(taken, next)) break;
       bytes += next.bytes.length + frameBytes;
       taken.push(next);
     }
@@ -125,6 +127,12 @@ export class SessionQueue {
     this.#operations += sign;
     this.#bytes += sign * bytes.length;
   }
+}
+
+/** `retire` shares a write only with others of the same timeout. */
+function mayJoin(write: readonly Operation[], { drainMs }: Operation): boolean {
+  if (write.length === 0) return true;
+  return write[0]?.drainMs === drainMs && (drainMs === undefined || write.length < retireLimits.operationsMax);
 }
 
 function tooMany(what: string, max: number): ClientError {

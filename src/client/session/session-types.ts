@@ -82,6 +82,16 @@ export interface SessionDeregistered {
   readonly existed: boolean;
 }
 
+export interface SessionRetireOptions extends SessionDeregisterOptions {
+  /** The longest wait for watchers, ms; 1 to 86,400,000, default 5,000. It starts again after a move to another member. */
+  readonly drainTimeoutMs?: number | undefined;
+}
+
+export interface SessionRetired extends SessionDeregistered {
+  /** Watchers that had not acknowledged the drain in time, as far as known. */
+  readonly unacknowledgedWatchers: number;
+}
+
 /**
  * Keeps the instances of one process registered over one stream. It renews them, moves to another member if its own
  * fails, resumes a session that is still alive, and restores one that has ended.
@@ -109,6 +119,15 @@ export interface Session {
   update(instance: SessionInstance, options?: SessionCallOptions): Promise<SessionUpdated>;
   /** Removes one of its instances. Resolves with `existed: false` if it was not registered. */
   deregister(key: InstanceKey, options?: SessionDeregisterOptions): Promise<SessionDeregistered>;
+  /**
+   * Removes one of its instances without losing calls: sets it to `draining`, waits for at least 1 s and until its
+   * watchers have acknowledged that, and deregisters it. Keep serving until this resolves.
+   *
+   * Up to 100 calls of one turn wait together, and later calls of the session may wait behind them. Once the wait has
+   * begun, `signal` and `timeoutMs` end it: the call rejects, and the instance is deregistered. With older members,
+   * waiting for watchers needs the permission `read`.
+   */
+  retire(key: InstanceKey, options?: SessionRetireOptions): Promise<SessionRetired>;
   /**
    * Finishes earlier calls, deregisters all instances, and resolves once that is acknowledged. Rejects with TIMEOUT
    * after `timeoutMs` (default: the `callTimeoutMs` of the client); the instances then expire with their time to live.

@@ -9,7 +9,10 @@ import type { Session, SessionOptions } from './session-types.ts';
 
 /** @internal */
 export interface SessionsOptions
-  extends Pick<RegistrySessionOptions, 'clock' | 'failFast' | 'onRegistered' | 'random' | 'routes' | 'spread'> {
+  extends Pick<
+    RegistrySessionOptions,
+    'clock' | 'defaults' | 'failFast' | 'listWatchers' | 'onRegistered' | 'random' | 'routes' | 'spread'
+  > {
   readonly callTimeoutMs: number;
 }
 

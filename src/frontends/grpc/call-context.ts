@@ -49,7 +49,9 @@ export function callerOf({ callers }: CallContext, call: AnyCall): Caller {
 
 /** Like `callerOf`, for a stream, whose permissions are rechecked when they change. */
 export function callerOfStream(context: CallContext, call: AnyCall): Caller {
-  return { ...callerOf(context, call), uses: new StreamUses() };
+  const caller = callerOf(context, call);
+  const address = (): string | undefined => reachableAddress(caller.origin, context.isLoopbackOnly?.() ?? false);
+  return { address, uses: new StreamUses(), ...caller };
 }
 
 /**

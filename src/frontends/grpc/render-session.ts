@@ -45,10 +45,19 @@ export function renderSessionResponse(answer: SessionResponse): Uint8Array {
   return writer.finishPooled();
 }
 
-function writeResult({ status, incarnation, reason, message }: SessionResult): void {
+function writeResult({
+  status,
+  incarnation,
+  reason,
+  message,
+  instance,
+  unacknowledgedWatchers = 0,
+}: SessionResult): void {
   writer.beginMessage(3);
   writer.uint(1, resultStatusNumber(status)).uint(2, incarnation).string(3, reason).string(4, message);
   if (reason !== '') writer.bytes(5, encodeRpcStatus(statusFactsOf(reason), message));
+  if (instance !== undefined) writer.bytes(6, instance);
+  writer.uint(7, unacknowledgedWatchers);
   writer.endMessage();
 }
 

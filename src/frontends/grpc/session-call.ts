@@ -31,6 +31,7 @@ export class SessionStreamCall implements SessionSink {
   readonly caller: Caller;
   readonly #call: ServerDuplexStream<Buffer, Buffer>;
   readonly #registry: RegistryApi;
+  readonly #address: string | undefined;
   readonly #context: CallContext;
   readonly #record: StreamRecord;
   readonly #onClosed: () => void;
@@ -52,6 +53,7 @@ export class SessionStreamCall implements SessionSink {
     onClosed: () => void,
   ) {
     this.caller = callerOfStream(context, call);
+    this.#address = this.caller.address?.();
     this.#call = call;
     this.#registry = registry;
     this.#context = context;
@@ -114,7 +116,7 @@ export class SessionStreamCall implements SessionSink {
   #receive(bytes: Uint8Array): void {
     if (this.#ended) return;
     try {
-      const message = parseSession(bytes);
+      const message = parseSession(bytes, this.#address);
       if (message.kind === 'open') this.#open(message.request);
       else if (this.#session === undefined) throw invalidField('request', `is ${message.kind}, the first must be open`);
       else if (message.kind === 'leave') this.#leave(this.#session);

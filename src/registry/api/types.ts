@@ -277,6 +277,7 @@ export type SessionMessage =
       readonly sequence: number;
       readonly operations: readonly CheckedOperation[];
     }
+  | { readonly kind: 'end-wait' }
   | { readonly kind: 'ping'; readonly pingId: Uint64 };
 
 export type CheckedOperation =
@@ -285,9 +286,18 @@ export type CheckedOperation =
       readonly spec: CheckedSpec;
       readonly restore: boolean;
       readonly ownIncarnation: number;
+      /** The member has filled defaults into `spec`. */
+      readonly hasDefaults?: true;
     }
   | { readonly kind: 'update'; readonly spec: CheckedSpec; readonly incarnation: number }
-  | { readonly kind: 'deregister'; readonly name: InstanceName; readonly incarnation: number; readonly reason: string };
+  | {
+      readonly kind: 'deregister';
+      readonly name: InstanceName;
+      readonly incarnation: number;
+      readonly reason: string;
+      /** Set for `retire`: the timeout of the drain that comes first. */
+      readonly drainMs?: number;
+    };
 
 /** A message to a session's client. */
 export type SessionResponse =
@@ -308,12 +318,15 @@ export type SessionResponse =
     }
   | { readonly kind: 'pong'; readonly pingId: Uint64; readonly renewed: boolean }
   | { readonly kind: 'lost'; readonly lost: LostInstance }
-  /** The member is about to stop. */
+  /** The member is about to stop, or has no leader. */
   | { readonly kind: 'going' };
 
 /** `message` is '' unless the operation was rejected. */
 export interface SessionResult extends SessionOutcome {
   readonly message: string;
+  /** The registered spec, if it has defaults. */
+  readonly instance?: Uint8Array | undefined;
+  readonly unacknowledgedWatchers?: number;
 }
 
 /** Receives a session's responses. */

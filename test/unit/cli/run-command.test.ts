@@ -1,4 +1,6 @@
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { ClientError } from '../../../src/client/client-error.ts';
 import { RunHarness } from './run-harness.ts';
 
 let h: RunHarness;
@@ -58,6 +60,28 @@ describe('stopping a command with rollcall run', () => {
     run.signal('SIGTERM');
     expect(await run.exitCode).toBe(143);
     expect(run.stderr).toMatch(/anonymous at \S+, served by member a has not acknowledged within 500ms that web\//);
+  });
+
+  it('waits for watchers even if it may not list them', async () => {
+    const denied = new ClientError('PERMISSION_DENIED', 'PERMISSION_DENIED', '');
+    vi.spyOn(RollcallClient.prototype, 'listWatchers').mockRejectedValue(denied);
+    const run = await h.registered();
+    await h.client.watch({ service }).next();
+    run.signal('SIGTERM');
+    await h.net.elapse(4_000);
+    expect(h.child.running).toBe(true);
+    expect(await run.exitCode).toBe(143);
+    expect(run.stderr).toContain('a watcher has not acknowledged within 5s');
+  });
+
+  it('stops waiting when the command exits', async () => {
+    const run = await h.registered(['--drain-timeout', '1m']);
+    await h.client.watch({ service }).next();
+    run.signal('SIGTERM');
+    await h.net.elapse(2_000);
+    h.child.exit(0);
+    await h.net.elapse(300);
+    expect([await h.instance(), await run.exitCode]).toEqual([undefined, 0]);
   });
 
   it('lets it serve for one more second if nobody watches', async () => {

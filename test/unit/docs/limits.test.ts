@@ -4,6 +4,7 @@ import { responseLimits } from '../../../src/registry/api/response-limits.ts';
 import { featureLevels } from '../../../src/base/feature-levels.ts';
 import { keyBytesMax } from '../../../src/base/key-names.ts';
 import { apiLimits } from '../../../src/base/limits/api-limits.ts';
+import { retireLimits } from '../../../src/base/limits/retire-limits.ts';
 import { lockLimits } from '../../../src/registry/api/locks/locks-api.ts';
 import { serviceCountLimits } from '../../../src/registry/api/registry/service-counts.ts';
 import { must } from '../../../src/base/assert.ts';
@@ -99,6 +100,7 @@ const limits: readonly (readonly [string, string])[] = [
 
   ['a request', bytes(apiLimits.requestBytesMax)],
   ['instances of a `BatchRegister`, operations of a session write', count(apiLimits.batchItemsMax)],
+  ['`retire` operations of a session write', count(retireLimits.operationsMax)],
   ['leases of a `KeepAlive` request', count(apiLimits.leaseIdsMax)],
   ['request id', bytes(apiLimits.requestIdBytesMax)],
   ['time for which a request id is remembered', `${stateMachineLimits.requestIdTtlMs / 1_000} s`],

@@ -152,7 +152,7 @@ export const registryMethods: Methods<'Registry'> = {
     errors: ['UNKNOWN_SESSION', 'SESSION_TAKEN', 'SUPERSEDED', ...idempotentWriteErrors],
     errorNote:
       'A rejected operation does not end the stream: its result is REFUSED, with SUPERSEDED or UNKNOWN_INSTANCE as ' +
-      '`error_reason`. A ping that no leader confirms does not end it either: `renewed` is then false.',
+      '`error_reason`. A ping that no leader confirms gets `renewed` false; see also `SessionGoing`.',
     example: { open: { ttlMs: 3_000 } },
   },
 };

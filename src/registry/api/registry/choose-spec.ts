@@ -20,14 +20,18 @@ const endpointShapes = endpointsShape.table.fields;
  * @param address Where other machines reach the caller; undefined if the member does not see that.
  * @throws RollcallError INVALID_FIELD for a missing address that the member does not know
  */
-export function chosenSpec({ values, bytes }: SpecMessage, address: string | undefined): Uint8Array | undefined {
+export function chosenSpec(
+  { values, bytes }: SpecMessage,
+  address: string | undefined,
+  path: string = 'instance',
+): Uint8Array | undefined {
   const { endpoints, id } = values;
-  if (id === '') checkNotEmpty('instance.endpoints', endpoints.length, apiLimits.endpointsMax);
+  if (id === '') checkNotEmpty(`${path}.endpoints`, endpoints.length, apiLimits.endpointsMax);
   const isWhole = endpoints.every((one) => Object.values(one.values).every((value) => value !== ''));
   const [first] = endpoints;
   if (first === undefined || (isWhole && id !== '')) return undefined;
   const addresses = endpoints.map((endpoint, i) => {
-    const field = `instance.endpoints[${i}].address`;
+    const field = `${path}.endpoints[${i}].address`;
     const found = endpoint.values.address || knownAddress(field, address);
     // Checked first: in the id, a wrong address would be harder to notice.
     checkAddress(field, found);

@@ -10,6 +10,9 @@ import { checkOwner, executeAllowed } from '../allowed-commands.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { isForeignCluster } from '../clusters.ts';
 import { rejectionError } from '../rejection.ts';
+import { LeaderLoss } from './leader-loss.ts';
+import { Retirement } from './retirement.ts';
+import { withStoredDefaults } from './stored-defaults.ts';
 import { resultsOf, toOperations } from './session-operations.ts';
 import type { RenewalStatus, SessionRenewals } from './session-renewals.ts';
 import type { SessionSlots } from './session-slots.ts';
@@ -22,6 +25,7 @@ export interface HubSessionOptions {
   readonly clock: Clock;
   readonly renewals: SessionRenewals;
   readonly slots: SessionSlots;
+  readonly watcherQueries: SessionSlots;
   readonly sink: SessionSink;
   readonly caller: Caller;
   readonly onAttached: (sessionId: number) => void;
@@ -30,7 +34,10 @@ export interface HubSessionOptions {
   readonly onFatal: (error: unknown) => void;
 }
 
-type Write = Extract<SessionMessage, { kind: 'write' }> & { readonly bytes: number };
+type Write = Extract<SessionMessage, { kind: 'write' }> & {
+  readonly bytes: number;
+  readonly retirement: Retirement | undefined;
+};
 
 /** The errors of a command that was retried until its timeout without reaching a leader. */
 const leaderless: ReadonlySet<string> = new Set(['NO_LEADER', 'NOT_PROPOSED', 'OUTCOME_UNKNOWN']);
@@ -45,6 +52,11 @@ export class HubSession implements SessionCall {
   #sessionId = 0;
   #attachment = 0;
   #attached = false;
+  #ttlMs = 0;
+  /** The last write that an earlier stream has applied. */
+  #inheritedSequence = 0;
+  /** Set while renewals fail. */
+  #leaderLoss: LeaderLoss | undefined;
   #writes: Write[] = [];
   #writing = false;
   /** In arrival order; the first `#pingsInFlight` of them are being renewed. */
@@ -82,6 +94,9 @@ export class HubSession implements SessionCall {
     switch (message.kind) {
       case 'write':
         this.#take(message);
+        return;
+      case 'end-wait':
+        this.#endWaits();
         return;
       case 'ping':
         if (this.#pings.length >= apiLimits.sessionPingsQueuedMax) {
@@ -181,6 +196,8 @@ export class HubSession implements SessionCall {
     this.#sessionId = sessionId;
     this.#attachment = attachment;
     this.#attached = true;
+    this.#ttlMs = ttlMs;
+    this.#inheritedSequence = lastSequence;
     this.#options.onAttached(sessionId);
     const header = this.#header(this.#options.replica.state.position.revision);
     this.#options.sink.send({ kind: 'opened', header, sessionId, ttlMs, lastSequence, instances, moreLost });
@@ -216,7 +233,7 @@ export class HubSession implements SessionCall {
       bytes += operation.kind === 'deregister' ? operation.reason.length : operation.spec.bytes.length;
     }
     this.#options.slots.addBytes(bytes);
-    this.#writes.push({ bytes, ...message });
+    this.#writes.push({ bytes, retirement: Retirement.of(this.#options, message.operations), ...message });
     this.#work();
   }
 
@@ -242,7 +259,16 @@ export class HubSession implements SessionCall {
     if (this.#inputEnded && !this.#over) await this.#closeSession();
   }
 
-  async #write({ sequence, operations }: Write): Promise<void> {
+  #endWaits(): void {
+    for (const { retirement } of this.#writes) retirement?.endWait();
+  }
+
+  async #write({ sequence, operations, retirement }: Write): Promise<void> {
+    if (retirement !== undefined) {
+      await this.#retry(() => retirement.drain(this.#sessionId, this.#attachment, sequence));
+      await retirement.wait();
+      if (this.#over) return;
+    }
     const body: CommandBody = {
       kind: 'write-session',
       sessionId: this.#sessionId,
@@ -253,7 +279,11 @@ export class HubSession implements SessionCall {
     const result = await this.#execute(body, '');
     if (result === undefined || this.#over) return;
     if (result.kind !== 'session-written') throw new InvariantError(`${body.kind} answered with ${result.kind}`);
-    const results = resultsOf(operations, result.outcomes);
+    let results = resultsOf(operations, result.outcomes);
+    if (retirement !== undefined) results = retirement.withWatchers(results);
+    if (sequence === this.#inheritedSequence) {
+      results = withStoredDefaults(this.#options.replica.state, this.#sessionId, operations, results);
+    }
     this.#options.sink.send({ kind: 'written', header: this.#header(result.revision), sequence, results });
   }
 
@@ -271,14 +301,18 @@ export class HubSession implements SessionCall {
    * Executes a command. Retries if it was not accepted or the outcome is unknown: all commands of a session can be
    * repeated. Undefined if the stream has ended.
    */
-  async #execute(body: CommandBody, requestId: string): Promise<CommandResult | undefined> {
+  #execute(body: CommandBody, requestId: string): Promise<CommandResult | undefined> {
+    return this.#retry(() => this.#executeOnce(body, requestId));
+  }
+
+  async #retry<Result>(attempt: () => Promise<Result | RollcallError>): Promise<Result | undefined> {
     const { clock, replica, slots } = this.#options;
     if (!(await this.#entered())) return undefined;
     const giveUpMs = clock.monotonicMs() + 2 * replica.electionTimeoutMs;
     try {
       for (;;) {
         if (this.#over) return undefined;
-        const failure = await this.#executeOnce(body, requestId);
+        const failure = await attempt();
         if (!(failure instanceof RollcallError)) return failure;
         const { field, retryAfterMs } = failure;
         // If apply rejected a field, only the client can decide on a retry.
@@ -344,12 +378,30 @@ export class HubSession implements SessionCall {
       this.#end(ended(this.#sessionId, 'unknown'));
       return;
     }
+    this.#trackLeader(status === 'renewed');
     const answered = this.#pings.splice(0, this.#pingsInFlight);
     this.#pingsInFlight = 0;
     for (const pingId of answered) {
       this.#options.sink.send({ kind: 'pong', pingId, renewed: status === 'renewed' });
     }
     this.#renew();
+  }
+
+  #trackLeader(isRenewed: boolean): void {
+    if (isRenewed) {
+      this.#leaderLoss?.cancel();
+      this.#leaderLoss = undefined;
+      return;
+    }
+    const { clock, replica, sink } = this.#options;
+    this.#leaderLoss ??= new LeaderLoss({
+      clock,
+      replica,
+      ttlMs: this.#ttlMs,
+      onGoing: () => sink.send({ kind: 'going' }),
+      onEnd: (error) => this.#end(error),
+    });
+    this.#leaderLoss.renewalFailed();
   }
 
   #lost(lost: LostInstance): void {
@@ -370,6 +422,8 @@ export class HubSession implements SessionCall {
   #leave(): void {
     assert(!this.#over, 'a stream of a session ends twice');
     this.#over = true;
+    this.#leaderLoss?.cancel();
+    this.#endWaits();
     for (const { bytes } of this.#writes) this.#options.slots.addBytes(-bytes);
     this.#writes = [];
     this.#pings = [];

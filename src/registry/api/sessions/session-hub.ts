@@ -6,6 +6,7 @@ import { quotaKeyOf, Quotas, type SharedQuota } from '../../../base/limits/share
 import type { Replica } from '../../../core/replica/types.ts';
 import type { SessionChange } from '../../../core/state-machine/types.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { retireLimits } from '../../../base/limits/retire-limits.ts';
 import { HubSession } from './hub-session.ts';
 import type { LeaseHolder } from '../traffic/map-types.ts';
 import { SessionRenewals } from './session-renewals.ts';
@@ -36,6 +37,7 @@ export class SessionHub {
   readonly #options: SessionHubOptions;
   readonly #renewals: SessionRenewals;
   readonly #slots = new SessionSlots();
+  readonly #watcherQueries = new SessionSlots(retireLimits.queriesMax);
   readonly #streams: SharedQuota;
   /** The attached streams; if a session has two, the later one. */
   readonly #attached = new Map<number, HubSession>();
@@ -71,6 +73,7 @@ export class SessionHub {
       clock: this.#options.clock,
       renewals: this.#renewals,
       slots: this.#slots,
+      watcherQueries: this.#watcherQueries,
       sink,
       caller,
       onAttached: (sessionId) => {

@@ -25,15 +25,17 @@ export function toOperations(operations: readonly CheckedOperation[]): SessionOp
   });
 }
 
-/** Adds the error messages, which apply does not store. */
+/** Adds the error messages and completed specs, which apply does not store. */
 export function resultsOf(
   operations: readonly CheckedOperation[],
   outcomes: readonly SessionOutcome[],
 ): readonly SessionResult[] {
   assertEqual(outcomes.length, operations.length, 'outcomes of a write');
   return outcomes.map((outcome, i) => {
-    if (outcome.status !== 'refused') return { message: '', ...outcome };
-    return { ...outcome, message: refusalText(must(operations[i], 'operation'), outcome) };
+    const operation = must(operations[i], 'operation');
+    if (outcome.status === 'refused') return { ...outcome, message: refusalText(operation, outcome) };
+    if (operation.kind !== 'register' || operation.hasDefaults !== true) return { message: '', ...outcome };
+    return { message: '', instance: operation.spec.bytes, ...outcome };
   });
 }
 

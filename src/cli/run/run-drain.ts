@@ -1,0 +1,70 @@
+import type { Clock } from '../../base/clock.ts';
+import { retireLimits } from '../../base/limits/retire-limits.ts';
+import type { RollcallClient } from '../../client/client.ts';
+import { ClientError } from '../../client/client-error.ts';
+import { pause } from '../../client/connection/backoff.ts';
+import type { InstanceKey, Watcher } from '../../client/types.ts';
+import { type AwaitedRevision, watchersBehind, watcherText } from '../registry/acknowledgement.ts';
+import { runTimes } from './run-plan.ts';
+import type { Presence } from './run-presence.ts';
+
+interface Drain {
+  readonly client: RollcallClient;
+  readonly clock: Clock;
+  readonly presence: Presence;
+  readonly instance: InstanceKey;
+  readonly timeoutMs: number;
+  /** Aborts when the command has ended. */
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Drains an instance and waits for its watchers. Returns a description of those that have not acknowledged, if any.
+ *
+ * @param reason Why the instance is deregistered afterwards. Undefined: it stays, for a restart.
+ */
+export async function drainInstance(drain: Drain, reason: string | undefined): Promise<string | undefined> {
+  const { client, clock, instance, presence, signal, timeoutMs } = drain;
+  // `retire` would set the status too, but an unreachable registry must not cost the whole drain timeout.
+  const revision = await presence.drain(Math.min(runTimes.leaveMs, timeoutMs));
+  if (revision === undefined || signal.aborted) return undefined;
+  const { namespace = '', service } = instance;
+  const awaited: AwaitedRevision = { namespace, service, revision, timeoutMs, signal, clock };
+  if (reason === undefined) {
+    const [behind] = await Promise.all([
+      // Do not wait for the watchers of an unresponsive member: it may have been down for a long time.
+      watchersBehind(client, awaited, ({ watchers }) => watchers.length === 0).catch(ignoreRejection),
+      pause(clock, Math.min(retireLimits.lingerMs, timeoutMs), signal),
+    ]);
+    return described(behind?.watchers ?? []);
+  }
+  const count = await retire(drain, reason);
+  if (count === 0) return undefined;
+  const query = { ...awaited, timeoutMs: runTimes.drainReportMs };
+  const behind = await watchersBehind(client, query, () => true).catch(ignoreRejection);
+  return described(behind?.watchers ?? [], count);
+}
+
+/** Returns the number of watchers that have not acknowledged; undefined if it is unknown. */
+async function retire({ clock, presence, signal, timeoutMs }: Drain, reason: string): Promise<number | undefined> {
+  const drainTimeoutMs = Math.min(Math.ceil(timeoutMs), retireLimits.timeoutMsMax);
+  const late = new AbortController();
+  const timer = clock.setTimer(drainTimeoutMs + runTimes.drainReportMs, () => late.abort());
+  try {
+    const retired = await presence.retire({ reason, drainTimeoutMs, signal: AbortSignal.any([signal, late.signal]) });
+    return retired?.unacknowledgedWatchers;
+  } finally {
+    timer.cancel();
+  }
+}
+
+function described(watchers: readonly Watcher[], count: number = watchers.length): string | undefined {
+  if (count === 0) return undefined;
+  const [first] = watchers;
+  return `${first === undefined ? 'a watcher' : watcherText(first)}${count === 1 ? '' : ` and ${count - 1} more`}`;
+}
+
+/** Older members cannot list watchers, and some callers lack the permission `read`. */
+export function ignoreRejection(error: unknown): undefined {
+  if (!(error instanceof ClientError)) throw error;
+}
