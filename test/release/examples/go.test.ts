@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, type TestContext } from 'vitest';
 import { root } from '../../kit/project/project.ts';
 import type { Command } from './example-program.ts';
+import { expectCallableWatch, expectMoveWithoutRenewals } from './client-rules.ts';
 import { expectEncryption } from './encryption.ts';
 import { expectResolution } from './resolution.ts';
 import { expectSmallestRegistration } from './smallest-registration.ts';
@@ -47,15 +48,24 @@ function example(context: TestContext): Command {
 describe('the example in Go', () => {
   it('survives the loss of any member', (context) => expectSurvival(example(context)), 240_000);
 
-  it('builds from the files that its README says to copy', (context) => {
-    example(context);
-    const copy = join(folder, 'own/program');
-    const [, listed = ''] = /, copy (.+?)\. /.exec(readFileSync(join(cwd, 'README.md'), 'utf8')) ?? [];
-    for (const [, name = ''] of listed.matchAll(/`(.+?)`/g)) cpSync(join(cwd, name), join(copy, name), { recursive: true });
-    cpSync(join(root, 'proto'), join(folder, 'proto'), { recursive: true });
-    writeFileSync(join(copy, 'main.go'), 'package main\n\nfunc main() {}\n');
-    expect(go('-C', copy, 'generate') || go('-C', copy, 'build', '.')).toBe('');
-  }, buildMs);
+  it('watches only callable instances', (context) => expectCallableWatch(example(context)));
+
+  it('leaves a member that renews nothing', (context) => expectMoveWithoutRenewals(example(context)));
+
+  it(
+    'builds from the files that its README says to copy',
+    (context) => {
+      example(context);
+      const copy = join(folder, 'own/program');
+      const [, listed = ''] = /, copy (.+?)\. /.exec(readFileSync(join(cwd, 'README.md'), 'utf8')) ?? [];
+      for (const [, name = ''] of listed.matchAll(/`(.+?)`/g))
+        cpSync(join(cwd, name), join(copy, name), { recursive: true });
+      cpSync(join(root, 'proto'), join(folder, 'proto'), { recursive: true });
+      writeFileSync(join(copy, 'main.go'), 'package main\n\nfunc main() {}\n');
+      expect(go('-C', copy, 'generate') || go('-C', copy, 'build', '.')).toBe('');
+    },
+    buildMs,
+  );
 
   it('resolves a service', (context) => expectResolution(example(context)));
 

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { describe, it, type TestContext } from 'vitest';
 import { root } from '../../kit/project/project.ts';
 import type { Command } from './example-program.ts';
+import { expectCallableWatch } from './client-rules.ts';
 import { expectEncryption } from './encryption.ts';
 import { expectSmallestRegistration } from './smallest-registration.ts';
 import { expectSurvival } from './survival.ts';
@@ -18,6 +19,8 @@ function example(context: TestContext): Command {
 
 describe('the example in JavaScript', () => {
   it('survives the loss of any member', (context) => expectSurvival(example(context)), 240_000);
+
+  it('watches only callable instances', (context) => expectCallableWatch(example(context)));
 
   it('sends the smallest registration', (context) => expectSmallestRegistration(example(context)));
 

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { beforeAll, describe, it, type TestContext } from 'vitest';
 import { root } from '../../kit/project/project.ts';
 import type { Command } from './example-program.ts';
+import { expectCallableWatch, expectMoveWithoutRenewals } from './client-rules.ts';
 import { expectEncryption } from './encryption.ts';
 import { expectResolution } from './resolution.ts';
 import { expectSmallestRegistration } from './smallest-registration.ts';
@@ -28,6 +29,10 @@ function example(context: TestContext): Command {
 
 describe('the example in Python', () => {
   it('survives the loss of any member', (context) => expectSurvival(example(context)), 240_000);
+
+  it('watches only callable instances', (context) => expectCallableWatch(example(context)));
+
+  it('leaves a member that renews nothing', (context) => expectMoveWithoutRenewals(example(context)));
 
   it('resolves a service', (context) => expectResolution(example(context)));
 
