@@ -58,6 +58,8 @@ function sessionCommand(request: rollcall.v1.SessionRequest.$Properties): Comman
       return command({ ...body, operations: toOperations(operations) });
     }
     case 'ping':
+    case 'end-wait':
+      return { endWait: {} };
     case 'leave':
       throw new Error(`${parsed.kind} is no command`);
   }
