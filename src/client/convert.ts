@@ -226,6 +226,7 @@ export function fromStatus(message: rollcall.v1.StatusResponse): MemberReport {
     writesLimited: message.writesLimited,
     awaitedMembers: message.awaitedMembers,
     splitMembers: message.splitMembers,
+    checkLimitations: message.checkLimitations,
     omittedInstances: message.omittedInstances,
     backupError: message.backupError,
     logBytes: message.logBytes,

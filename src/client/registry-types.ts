@@ -46,7 +46,7 @@ export interface InstanceInput extends InstanceKey {
   readonly status?: Exclude<InstanceStatus, 'unrecognised'> | undefined;
   /** How the members find out whether the instance works. Default: they do not check. */
   readonly check?: HealthCheck | undefined;
-  /** Further checks, at most 15. The instance is failing if any of its checks fails. */
+  /** Further checks, at most 63. The instance is failing if any of its checks fails. */
   readonly moreChecks?: readonly HealthCheck[] | undefined;
   /** Registration data of the Consul API, as JSON. Send it back unchanged. */
   readonly consul?: string | undefined;

@@ -485,6 +485,7 @@ export interface StatusResponse {
   readonly splitMembers: readonly string[];
   readonly backupError: string;
   readonly omittedInstances: readonly string[];
+  readonly checkLimitations: readonly string[];
 }
 
 export function writeStatusResponse(writer: WireWriter, message: StatusResponse): void {
@@ -527,6 +528,7 @@ export function writeStatusResponse(writer: WireWriter, message: StatusResponse)
   for (const item of message.splitMembers) writer.stringPresent(37, item);
   writer.string(38, message.backupError);
   for (const item of message.omittedInstances) writer.stringPresent(45, item);
+  for (const item of message.checkLimitations) writer.stringPresent(46, item);
 }
 
 export interface ListMembersResponse {

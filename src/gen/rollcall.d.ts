@@ -4810,6 +4810,9 @@ export namespace rollcall {
             /** StatusResponse omittedInstances. */
             omittedInstances: string[];
 
+            /** StatusResponse checkLimitations. */
+            checkLimitations: string[];
+
             /**
              * Creates a new StatusResponse instance using the specified properties.
              * @param [properties] Properties to set
@@ -4958,6 +4961,9 @@ export namespace rollcall {
 
                 /** StatusResponse omittedInstances */
                 omittedInstances?: (string[]|null);
+
+                /** StatusResponse checkLimitations */
+                checkLimitations?: (string[]|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

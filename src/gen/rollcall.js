@@ -6484,6 +6484,7 @@ export const rollcall = $root.rollcall = (() => {
                 this.awaitedMembers = [];
                 this.splitMembers = [];
                 this.omittedInstances = [];
+                this.checkLimitations = [];
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
@@ -6529,6 +6530,7 @@ export const rollcall = $root.rollcall = (() => {
             StatusResponse.prototype.splitMembers = $util.emptyArray;
             StatusResponse.prototype.backupError = "";
             StatusResponse.prototype.omittedInstances = $util.emptyArray;
+            StatusResponse.prototype.checkLimitations = $util.emptyArray;
 
             StatusResponse.create = function(properties) {
                 return new StatusResponse(properties);
@@ -6623,6 +6625,9 @@ export const rollcall = $root.rollcall = (() => {
                 if (message.omittedInstances != null && message.omittedInstances.length)
                     for (let i = 0; i < message.omittedInstances.length; ++i)
                         writer.uint32(362).string(message.omittedInstances[i]);
+                if (message.checkLimitations != null && message.checkLimitations.length)
+                    for (let i = 0; i < message.checkLimitations.length; ++i)
+                        writer.uint32(370).string(message.checkLimitations[i]);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -7001,6 +7006,14 @@ export const rollcall = $root.rollcall = (() => {
                             if (!(message.omittedInstances && message.omittedInstances.length))
                                 message.omittedInstances = [];
                             message.omittedInstances.push(reader.stringVerify());
+                            continue;
+                        }
+                    case 46: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.checkLimitations && message.checkLimitations.length))
+                                message.checkLimitations = [];
+                            message.checkLimitations.push(reader.stringVerify());
                             continue;
                         }
                     }

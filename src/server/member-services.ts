@@ -19,7 +19,7 @@ import { RollcallError } from '../base/errors.ts';
 import { certifies } from '../base/member-ids.ts';
 import type { Random } from '../base/random.ts';
 import { Quotas } from '../base/limits/shared-quota.ts';
-import { consulHealth } from '../frontends/consul/consul-health.ts';
+import { checkLimitationsIn, consulHealth } from '../frontends/consul/consul-health.ts';
 import type { Listener } from '../registry/health/check-messages.ts';
 import { MemberHealth } from '../registry/health/member-health.ts';
 import type { Probe } from '../registry/health/probe.ts';
@@ -120,6 +120,7 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
     access,
     follows: () => traffic.follows.size,
     sessionStreams: () => sessions.streams,
+    checkLimitations: (isVisible) => checkLimitationsIn(replica, isVisible),
     omittedInstances: options.omittedInstances,
     certificateExpiresMs: options.tls?.expiresMs,
     clock,

@@ -10,7 +10,7 @@ import { exitCodes } from '../exit-codes.ts';
 import type { Output } from '../output/output.ts';
 import { counted } from '../output/render.ts';
 import { requireLeader } from './status-command.ts';
-import { type Note, notesOf, omissionNotes } from './status-notes.ts';
+import { limitationNotes, type Note, notesOf, omissionNotes } from './status-notes.ts';
 
 const examples = `
 Examples:
@@ -48,7 +48,8 @@ export function addHealthCommand(program: Command, io: CliIo, done: (exitCode: n
         const last = first.leader === undefined && !timeoutGiven ? await survey(timeoutMs) : first;
         const signal = AbortSignal.timeout(answerMsMax);
         const ofCluster = last.leader === undefined ? [] : await notesOf(client, signal, nowMs);
-        return [last, [...ofCluster, ...omissionNotes(last.asked.flatMap(({ report }) => report ?? []))]] as const;
+        const reports = last.asked.flatMap(({ report }) => report ?? []);
+        return [last, [...ofCluster, ...omissionNotes(reports), ...limitationNotes(reports)]] as const;
       });
       const isOfVariable = command.getOptionValueSourceWithGlobals('server') === 'env';
       const view = isOfVariable ? withoutStrays(found, output) : found;

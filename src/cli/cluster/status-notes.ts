@@ -54,6 +54,14 @@ export function omissionNotes(reports: readonly { readonly omittedInstances: rea
   }));
 }
 
+export function limitationNotes(reports: readonly { readonly checkLimitations: readonly string[] }[]): Note[] {
+  return [...new Set(reports.flatMap(({ checkLimitations }) => checkLimitations))].map((message) => ({
+    kind: 'check-limited',
+    message,
+    next: 'change the check, or run an agent on its machine; see docs/consul.md',
+  }));
+}
+
 function commandFor(word: string, { namespace, service }: Pick<TrafficPolicy, 'namespace' | 'service'>): string {
   return `\`rollcall ${word} ${service}${namespace === 'default' ? '' : ` --namespace ${namespace}`}\``;
 }

@@ -138,6 +138,11 @@ const member = part('member', {
   writesLimited: flag('this leader rejects writes that need space: too few members have free disk space').optional(),
   awaitedMembers: list(z.string(), 'voters that have not joined since a restore on this member').optional(),
   splitMembers: list(z.string(), 'members that run a second cluster after a restore').optional(),
+  checkLimitations: z
+    .array(z.string())
+    .readonly()
+    .describe('parts of Consul checks that members do not honour')
+    .optional(),
   omittedInstances: z
     .array(z.string())
     .readonly()

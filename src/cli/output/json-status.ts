@@ -29,7 +29,9 @@ const problem = part('problem', {
 });
 
 const note = part('note', {
-  kind: z.enum(['route-overdue', 'remote', 'fallback-active', 'instance-omitted']).describe('the subject'),
+  kind: z
+    .enum(['route-overdue', 'remote', 'fallback-active', 'instance-omitted', 'check-limited'])
+    .describe('the subject'),
   message: text('human-readable text'),
   next: text('what to do about it'),
 });

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { checkLimits } from '../../base/limits/check-limits.ts';
 import { listOf } from '../../base/checked-list.ts';
 import type { FileProblem } from '../../base/text/file-text.ts';
 import { FileError } from '../../base/text/file-text.ts';
@@ -138,8 +139,8 @@ const instanceSchema = z.strictObject(
     check: check.optional(),
     moreChecks: listOf(check, {
       other: 'write a list, such as [tcp, http:/healthz]',
-      max: 15,
-      tooMany: 'has too many elements; write at most 15',
+      max: checkLimits.moreMax,
+      tooMany: `has too many elements; write at most ${checkLimits.moreMax}`,
     }).optional(),
     consul: text().optional(),
   },

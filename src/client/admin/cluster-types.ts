@@ -36,6 +36,8 @@ export interface MemberReport {
   readonly configBytes: number;
   /** Callable instances that DNS or xDS omitted in the last minute, with the reason; one for each service. */
   readonly omittedInstances: readonly string[];
+  /** Parts of Consul checks that members do not honour; one check for each of at most 10 services. */
+  readonly checkLimitations: readonly string[];
   readonly diskFreeBytes: number;
   /** This leader rejects writes that need disk space, because too few members have enough. */
   readonly writesLimited: boolean;

@@ -1,8 +1,13 @@
+import type { Replica } from '../../core/replica/types.ts';
 import type { MemberHealthOptions } from '../../registry/health/member-health.ts';
 import { SessionInvalidator } from './kv/session-checks.ts';
 import { MemberChecks } from './registrations/member-checks.ts';
+import { existingIndexIn } from './registrations/registered.ts';
 import type { RegistrationWriterOptions } from './registrations/registration-writer.ts';
 import { StatusUpdater } from './registrations/status-updater.ts';
+
+const limitationsMax = 10;
+const limitationLengthMax = 500;
 
 /** The health checking of Consul registrations. Every member needs it, even one that does not serve Consul's API. */
 export function consulHealth(
@@ -13,4 +18,21 @@ export function consulHealth(
     tasks: [new StatusUpdater(options)],
     sessionTask: (context) => new SessionInvalidator(context),
   };
+}
+
+/**
+ * Describes checks that members do not fully honour, for `rollcall status`.
+ *
+ * @param isVisible Takes `namespace/service`.
+ */
+export function checkLimitationsIn(replica: Replica, isVisible: (target: string) => boolean): readonly string[] {
+  const texts: string[] = [];
+  for (const [service, [first]] of existingIndexIn(replica)?.limited ?? []) {
+    if (texts.length === limitationsMax) break;
+    if (first?.limitation === undefined || !isVisible(service)) continue;
+    // The text contains the client's input.
+    const limitation = first.limitation.slice(0, limitationLengthMax).replace(/[^ -~]+/g, '. ');
+    texts.push(`a check of ${first.name.id} of ${service}: ${limitation}`);
+  }
+  return texts;
 }

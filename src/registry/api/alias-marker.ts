@@ -4,7 +4,7 @@ import { rollcall } from '../../gen/rollcall.js';
 export const aliasMarker = '"alias":';
 
 /** @param bytes An encoded spec, or a message that contains one. */
-export function mayHaveAlias({ buffer, byteOffset, length }: Uint8Array): boolean {
+function mayHaveAlias({ buffer, byteOffset, length }: Uint8Array): boolean {
   return Buffer.from(buffer, byteOffset, length).includes(aliasMarker);
 }
 

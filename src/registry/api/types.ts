@@ -411,6 +411,8 @@ export interface ClusterStatus {
   readonly configBytes: number;
   /** Callable instances that DNS or xDS omitted in the last minute, with the reason; one for each service. */
   readonly omittedInstances: readonly string[];
+  /** Parts of Consul checks that members do not honour; one check for each of at most 10 services. */
+  readonly checkLimitations: readonly string[];
   /** Unix ms; 0: the member has no certificate. */
   readonly certificateExpiresMs: number;
 }

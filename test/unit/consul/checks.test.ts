@@ -1,7 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
+import { checkLimitationsIn } from '../../../src/frontends/consul/consul-health.ts';
 import { MemberChecks } from '../../../src/frontends/consul/registrations/member-checks.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
+import { neededFeature } from '../../../src/registry/api/needed-feature.ts';
 import { remarks } from '../../../src/registry/health/probe.ts';
 import { failures } from '../../../src/registry/probe/failures.ts';
 import { callable, checks, entries, put, register, tcp, ttl } from '../../kit/doubles/consul-checks.ts';
@@ -148,6 +150,9 @@ it('keeps the format of feature level 8 there, and converts it at the next write
       { id: 'beat', name: 'beat', type: 'ttl', status: 'passing' },
     ],
   });
+  const many = rollcall.v1.InstanceSpec.encode({ ...specIn(old), moreChecks: range(16).map(() => ({ kind: 1 })) });
+  const update = { kind: 'update', name, spec: many.finish(), incarnation: 1 } as const;
+  expect([8, 9].map((level) => neededFeature(update, level)?.field)).toEqual(['instance.more_checks', undefined]);
   await registerNatively(specIn(old));
   await cluster.run(6_000);
   expect(callable(cluster)).toEqual([name.id]);
@@ -188,6 +193,10 @@ describe('a definition', () => {
   ])('says what members do not honour: %j', async (check, output) => {
     await register(cluster, { Check: { Interval: '1s', ...check } });
     expect((await checks(cluster, 'Output'))['service:web']).toContain(output);
+    const notes = (isVisible: boolean) => checkLimitationsIn(cluster.replica(cluster.follower), () => isVisible);
+    expect([notes(true), notes(false)]).toEqual([[expect.stringContaining(output)], []]);
+    await put(cluster, 'agent/check/deregister/service:web');
+    expect(notes(true)).toEqual([]);
   });
 
   it.each([

@@ -201,7 +201,7 @@ describe('the check of an instance', () => {
       ],
     });
     const many = Array.from({ length: 1_000 }, () => ({ kind: v1.CheckKind.CHECK_KIND_TCP }));
-    expect(of({ kind: v1.CheckKind.CHECK_KIND_TCP }, ...many)?.probes?.targets.length).toBe(16);
+    expect(of({ kind: v1.CheckKind.CHECK_KIND_TCP }, ...many)?.probes?.targets.length).toBe(64);
   });
 
   it('is ignored if it is invalid, since older members store any bytes', () => {

@@ -2,6 +2,7 @@ import { beforeEach, expect, it } from 'vitest';
 import { decodeCommand, encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
 import { commandLimits } from '../../../src/core/state-machine/codecs/command-shapes.ts';
 import { type InstanceChange, mayGrow } from '../../../src/core/state-machine/types.ts';
+import { storedConditionOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { golden } from '../../kit/project/golden.ts';
 import { command, Driver, nameOf, reload, specBytes } from '../../kit/support/state-machine/driver.ts';
 
@@ -65,4 +66,27 @@ it('takes over and removes the largest number of leased instances', () => {
 it('lets a deregistration update other instances while the registry is full', () => {
   const bodies = [bodyOf(remove('a', 1), put('b', 1)), bodyOf(remove('a', 1), put('c', 0)), bodyOf(put('b', 1))];
   expect(bodies.map((body) => mayGrow(command(body)))).toEqual([false, true, true]);
+});
+
+it('sets the condition together with the spec, but not for a former leader', () => {
+  const name = nameOf('c');
+  const checked = {
+    kind: 'put-checked',
+    name,
+    ifRevision: 0,
+    spec: specBytes('one'),
+    failure: 2,
+    isStatusOnly: true,
+    term: 0,
+  } as const;
+  const failure = () => storedConditionOf(driver.state.view('default', name.service, 'c') ?? new Uint8Array())?.failure;
+  expect(apply({ ...checked, term: 99 })).toMatchObject({ reason: 'CHANGED_MEANWHILE' });
+  const { revision } = apply(checked);
+  expect(failure()).toBe(2);
+  apply({ ...checked, ifRevision: revision, failure: 0 });
+  expect(failure()).toBeUndefined();
+  expect([true, false].map((isStatusOnly) => mayGrow(command(bodyOf({ ...checked, isStatusOnly }))))).toEqual([
+    false,
+    true,
+  ]);
 });

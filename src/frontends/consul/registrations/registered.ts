@@ -28,8 +28,8 @@ export interface Registered {
   readonly nodeDigest: string | undefined;
   /** Its condition differs from the state of its checks. */
   readonly hasStaleCondition: boolean;
-  /** Members do not honour a part of one of its checks. */
-  readonly hasLimitation: boolean;
+  /** The first part of its checks that members do not honour. */
+  readonly limitation: string | undefined;
   /** Set if this registration is the record of its node. */
   readonly record?: StoredNode;
   /** All fields of that record. */
@@ -52,7 +52,7 @@ export function registeredOf(name: InstanceName, instance: Registration & Instan
     isDirect: written.isDirect === true,
     nodeDigest: (name.service === nodeService ? nodeStateOf(written) : written).nodeDigest,
     hasStaleCondition: failure !== instanceFailure(written),
-    hasLimitation: written.checks.some(({ limitation }) => limitation !== undefined),
+    limitation: written.checks.find(({ limitation }) => limitation !== undefined)?.limitation,
     // Permissions for this service are permissions for nodes.
     ...(name.service === nodeService ? { record: written.node, recordFields: written } : {}),
   };
@@ -67,6 +67,11 @@ export function registeredIn(replica: Replica, clock: Clock): RegisteredInstance
   return index;
 }
 
+/** The index, if it is in use. The leader has one whenever there is a Consul registration. */
+export function existingIndexIn(replica: Replica): RegisteredInstances | undefined {
+  return indexes.get(replica);
+}
+
 /** Indexes Consul registrations by service id, check id and node, since requests name those and not the service. */
 export class RegisteredInstances implements InstanceReader {
   /** By namespace, service and id of Rollcall. */
@@ -76,6 +81,8 @@ export class RegisteredInstances implements InstanceReader {
   readonly #byNode = new Map<string, Set<Registered>>();
   readonly #byLowerCaseNode = new Map<string, Set<Registered>>();
   readonly #byNodeAddress = new Map<string, Set<Registered>>();
+  /** By namespace and service. */
+  readonly #limited = new Map<string, Set<Registered>>();
   readonly #byAlias = new Map<string, Set<Registered>>();
   readonly #listeners: ((changed: Registered) => void)[] = [];
   readonly #records = new Map<string, Registered>();
@@ -115,6 +122,11 @@ export class RegisteredInstances implements InstanceReader {
   /** The registrations of a node that have an alias check of this service id. */
   withAliasOf(namespace: string, node: string, id: string): readonly Registered[] {
     return [...(this.#byAlias.get(JSON.stringify([namespace, node, id])) ?? [])];
+  }
+
+  /** The registrations with a limitation, by `namespace/service`. */
+  get limited(): ReadonlyMap<string, ReadonlySet<Registered>> {
+    return this.#limited;
   }
 
   all(): Iterable<Registered> {
@@ -206,11 +218,12 @@ export class RegisteredInstances implements InstanceReader {
     for (const listener of this.#waiting) listener();
   }
 
-  *#places({ aliases, checkIds, id, name: { namespace }, node, nodeAddress }: Registered) {
+  *#places({ aliases, checkIds, id, limitation, name: { namespace, service }, node, nodeAddress }: Registered) {
     yield [this.#byId, keyOf(namespace, id)] as const;
     yield [this.#byNode, keyOf(namespace, node)] as const;
     yield [this.#byLowerCaseNode, keyOf(namespace, node.toLowerCase())] as const;
     yield [this.#byNodeAddress, keyOf(namespace, nodeAddress)] as const;
+    if (limitation !== undefined) yield [this.#limited, keyOf(namespace, service)] as const;
     for (const alias of aliases) yield [this.#byAlias, JSON.stringify([namespace, node, alias])] as const;
     for (const check of new Set(checkIds)) yield [this.#byCheck, keyOf(namespace, check)] as const;
   }

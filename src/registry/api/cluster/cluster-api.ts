@@ -20,6 +20,8 @@ export interface ClusterApiOptions {
   readonly sessionStreams: () => number;
   /** Describes the instances that DNS or xDS omit, for the services that pass the test. Default: none. */
   readonly omittedInstances?: ((isVisible: (target: string) => boolean) => readonly string[]) | undefined;
+  /** Likewise for the parts of Consul checks that members do not honour. */
+  readonly checkLimitations?: ClusterApiOptions['omittedInstances'];
   /** Unix ms. Default: the member has no certificate. */
   readonly certificateExpiresMs?: (() => number) | undefined;
   readonly clock: Clock;
@@ -70,6 +72,7 @@ export class ReplicaClusterApi implements ClusterApi {
       ...counts,
       configKeys,
       configBytes,
+      checkLimitations: this.#options.checkLimitations?.(isVisible) ?? [],
       omittedInstances: this.#options.omittedInstances?.(isVisible) ?? [],
       certificateExpiresMs: this.#options.certificateExpiresMs?.() ?? 0,
     };
