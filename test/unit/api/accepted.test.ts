@@ -59,7 +59,6 @@ function sessionCommand(request: rollcall.v1.SessionRequest.$Properties): Comman
     }
     case 'ping':
     case 'end-wait':
-      return { endWait: {} };
     case 'leave':
       throw new Error(`${parsed.kind} is no command`);
   }
