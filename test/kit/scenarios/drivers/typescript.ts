@@ -81,6 +81,12 @@ serve({
     return { incarnation };
   },
 
+  async retire({ id, service }: Key) {
+    const session = take(sessions, `${service}/${id}`);
+    await session.retire({ service, id });
+    await session.close();
+  },
+
   async call(request: Query & CallRequest & { protocol: 'http' | 'grpc' }) {
     const { headers, method, protocol, service, tag, timeoutMs } = request;
     if (protocol === 'grpc') return grpcCall(channelOf(request), request);

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { must } from '../../../../src/base/assert.ts';
 import { type Provider, type Providers, providerSchema } from '../rig/providers.ts';
 import { type Action, backendNames, expandNames, step } from './step.ts';
 
@@ -28,4 +29,12 @@ export const backendSteps = {
   crash: forEach((provider, providers) => providers.crash(provider)),
   revive: forEach((provider, providers) => providers.start(provider)),
   deregister: forEach((provider, providers) => providers.deregister(provider)),
+
+  retire: forEach(async (provider) => {
+    const { backend, spec } = provider;
+    const session = must(provider.session, `the session of ${backend.name}`);
+    await session.retire({ namespace: spec.namespace, service: spec.service, id: backend.name });
+    backend.close();
+    await session.close();
+  }),
 };
