@@ -1,7 +1,7 @@
 description: Calls stay in the callers' zone, and leave it while it is drained.
 target: { zone: a }
 limits:
-  zones: [dns, consul]
+  zones: [dns, nginx, consul]
 steps:
   - backends: { near: { zone: a }, far: { zone: b } }
   - callers: { start: all }

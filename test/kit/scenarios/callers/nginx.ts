@@ -38,8 +38,8 @@ export const nginx: CallerKind = {
     ]);
     await listening(port);
 
-    const { namespace, service, tag, zone } = target;
-    const query = [service, tag && `--tag ${tag}`, zone && `--zone ${zone}`].filter(Boolean).join(' ');
+    const { namespace, service, tag } = target;
+    const query = tag === undefined ? service : `${service} --tag ${tag}`;
     workspace.write('reload.sh', adapt(blockStarting('README.md', '#!/bin/sh'), [/resolve hello/, `resolve ${query}`]));
     workspace.write('rollcall', `#!/bin/sh\nexec "${process.execPath}" "${launcher}" "$@"`);
     const [watch] = must(/rollcall watch hello .*?reload\.sh/.exec(readText('README.md')) ?? undefined, 'the recipe');
