@@ -29,6 +29,9 @@ registry:
   key: ""
   # A file with the token of this gateway. Default: ""
   tokenFile: ""
+  # A directory for the last known instances, so that the gateway can start while no member responds. Default: "",
+  # which means that of ROLLCALL_CACHE, or none
+  cacheDirectory: ""
 
 # Who may call, by name. Each sends its token in the header Rollcall-Token. Required without `anonymous`.
 callers: {}

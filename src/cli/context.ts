@@ -177,6 +177,8 @@ export async function withClient<R>(
 ): Promise<R> {
   const client = new RollcallClient({
     namespace: 'default',
+    cacheDirectory: context.io.environment['ROLLCALL_CACHE'],
+    onWarning: (message) => context.output.message(message),
     servers: context.servers,
     tls: context.tls,
     tokenFile: context.tokenFile,

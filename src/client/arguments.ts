@@ -251,6 +251,7 @@ export const checkArguments = {
     zone: text,
     id: text,
     startTimeoutMs: whole,
+    cacheDirectory: text,
     onWarning: callback,
     clock: anything,
     random: anything,
@@ -338,7 +339,7 @@ export const checkArguments = {
     otherwise: listOf(configOperation),
   }),
   rollbackConfig: objectOf({ ...configChange, ifVersion: whole, toVersion: whole }),
-  watchConfig: objectOf({ namespace: text, prefix: text, onInterrupted: callback, signal }),
+  watchConfig: objectOf({ namespace: text, prefix: text, allowStale: flag, onInterrupted: callback, signal }),
   lock: objectOf({ namespace: text, ttlMs: whole, waitMs: whole, reason: text, signal }),
   drain: objectOf({ namespace: text, selector, reason: text, ttlMs: whole, signal }, 'selector'),
   setPolicy: objectOf({

@@ -17,6 +17,7 @@ export function withEnvironment(options: ClientOptions): ClientOptions {
     namespace: options.namespace ?? variable('ROLLCALL_NAMESPACE', checkNamespace) ?? defaultNamespace,
     zone: options.zone ?? variable('ROLLCALL_ZONE', checkZone),
     id: options.id ?? variable('ROLLCALL_ID', checkInstanceId),
+    cacheDirectory: options.cacheDirectory ?? environmentValue('ROLLCALL_CACHE'),
     startTimeoutMs: options.startTimeoutMs ?? clientLimits.startTimeoutMs,
   };
 }

@@ -122,9 +122,26 @@ export class ClientError extends Error {
     });
   }
 
+  /**
+   * Converts an encoded google.rpc.Status in a response.
+   * @internal
+   */
+  static ofStatus(bytes: Uint8Array, address: string): ClientError {
+    try {
+      const { code, message } = google.rpc.Status.decode(bytes);
+      const { reason, ...details } = detailsOf(bytes);
+      return new ClientError(codeName(code), isReason(reason) ? reason : 'UNRECOGNISED', message, {
+        address,
+        ...details,
+      });
+    } catch (cause) {
+      return ClientError.badAnswer(address, 'no google.rpc.Status', cause);
+    }
+  }
+
   /** Converts the error of grpc-js for a call to `address`. */
   static ofCall(error: ServiceError, address: string): ClientError {
-    const details = detailsOf(error);
+    const details = detailsOf(error.metadata?.get(detailsKey)[0]);
     const code = codeName(error.code);
     const message = error.details === '' ? code : error.details;
     const { field, retryAfterMs, facts } = details;
@@ -198,10 +215,9 @@ interface Details {
 const errorDomain = 'rollcall';
 const detailsKey = 'grpc-status-details-bin';
 
-/** Reads the google.rpc.Status of the trailer. Ignores details that cannot be read. */
-function detailsOf(error: ServiceError): Details {
+/** Reads an encoded google.rpc.Status. Ignores details that cannot be read. */
+function detailsOf(bytes: Uint8Array | string | undefined): Details {
   const details: Details = { reason: '', field: undefined, retryAfterMs: undefined, facts: {} };
-  const [bytes] = error.metadata?.get(detailsKey) ?? [];
   if (!(bytes instanceof Uint8Array)) return details;
   try {
     for (const { type_url, value } of google.rpc.Status.decode(bytes).details) {

@@ -24,6 +24,11 @@ export interface ClientOptions {
    * `fromEnvironment`, otherwise no limit.
    */
   readonly startTimeoutMs?: number | undefined;
+  /**
+   * A directory for the last answers of resolvers and views, so that the program can start while no member responds.
+   * Secret settings are left out. Default: none.
+   */
+  readonly cacheDirectory?: string | undefined;
   /** Receives problems that fail no call. Default: Node prints them as warnings. */
   readonly onWarning?: ((message: string) => void) | undefined;
   /** Default: from the environment (see ClientTls), otherwise plaintext. */

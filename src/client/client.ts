@@ -1,5 +1,5 @@
 import type { Clock } from '../base/clock.ts';
-import { type Random, shuffled } from '../base/random.ts';
+import { shuffled } from '../base/random.ts';
 import { SystemClock } from '../base/system-clock.ts';
 import { environmentValue } from '../base/system-environment.ts';
 import { SystemRandom } from '../base/system-random.ts';
@@ -7,6 +7,7 @@ import { checkedAddress, checkedAddresses, localServers, splitAddresses } from '
 import { checkArguments } from './arguments.ts';
 import type { Connect } from './connection/channel.ts';
 import { type AnswerOf, answerIn, requestBytes, type RequestOf, type SendOrder } from './calls/answers.ts';
+import { CacheFiles } from './cache-files.ts';
 import { ClientDefaults, withEnvironment } from './client-defaults.ts';
 import { ClientError } from './client-error.ts';
 import type { ClientOptions, KeepAliveOptions } from './client-options.ts';
@@ -17,6 +18,7 @@ import { Backups } from './admin/backups.ts';
 import { ClusterOrders } from './admin/cluster-orders.ts';
 import { fromStatus } from './convert.ts';
 import { discover, listNamespaces, listServices } from './calls/discovery.ts';
+import { FollowStream } from './follow/follow-stream.ts';
 import { grpcChannels } from './connection/grpc-channel.ts';
 import {
   checkClusterId,
@@ -46,7 +48,7 @@ import {
 } from './calls/registrations.ts';
 import { RepeatableWrites } from './calls/repeatable-writes.ts';
 import type { ClientFetchOptions, ResolverOptions } from './resolve/resolver-types.ts';
-import { ServiceResolver } from './resolve/service-resolver.ts';
+import { type ResolverParts, ServiceResolver } from './resolve/service-resolver.ts';
 import type { Session, SessionOptions } from './session/session-types.ts';
 import { Sessions } from './session/sessions.ts';
 import { StreamLanes } from './connection/stream-lanes.ts';
@@ -79,7 +81,6 @@ export class RollcallClient {
   readonly config: ConfigOrders;
   readonly #pool: MemberPool;
   readonly #clock: Clock;
-  readonly #random: Random;
   readonly #connect: Connect;
   readonly #callTimeoutMs: number;
   readonly #attemptTimeoutMs: number;
@@ -90,6 +91,7 @@ export class RollcallClient {
   readonly #keepers: LeaseKeepers;
   readonly #sessions: Sessions;
   readonly #locks: Locks;
+  readonly #resolving: ResolverParts;
   readonly #fetched: KeptResolvers;
   readonly #spans: ClientSpans | undefined;
   readonly #reporter: CallReporter | undefined;
@@ -98,8 +100,8 @@ export class RollcallClient {
   #closed = false;
 
   /**
-   * Creates a client that knows where it runs: ROLLCALL_NAMESPACE, ROLLCALL_ZONE and ROLLCALL_ID, which `rollcall run`
-   * sets, are the defaults of its options. Every client takes servers and credentials from the environment.
+   * Creates a client that knows where it runs: ROLLCALL_NAMESPACE, _ZONE, _ID and _CACHE, as under `rollcall run`, are
+   * the defaults of its options. Every client takes servers and credentials from the environment.
    *
    * @throws ClientError INVALID_FIELD for an invalid option or variable.
    */
@@ -118,7 +120,7 @@ export class RollcallClient {
     const { servers = splitAddresses(environmentValue('ROLLCALL_SERVER') ?? localServers) } = options;
     const given = checkedAddresses(typeof servers === 'string' ? splitAddresses(servers) : servers);
     const clock = (this.#clock = options.clock ?? new SystemClock());
-    const random = (this.#random = options.random ?? new SystemRandom());
+    const random = options.random ?? new SystemRandom();
     this.access = new AccessOrders(this.#send, random);
     const connect = (this.#connect = options.connect ?? grpcChannels(options, given));
     this.#callTimeoutMs = callTimeoutMs;
@@ -151,7 +153,12 @@ export class RollcallClient {
       return this.resolver(name.slice(slash + 1), { namespace, prefer: ['http', 'https'] });
     };
     this.#fetched = new KeptResolvers(open, clock, callTimeoutMs);
-    this.config = new ConfigOrders(this.#send, { pool, ...shared });
+    const { cacheDirectory: directory } = options;
+    const cache = directory ? new CacheFiles({ directory, servers: given, warn: defaults.warn, ...shared }) : undefined;
+    const follows = new FollowStream({ pool, ...shared });
+    const watchSet = this.watchSet.bind(this);
+    this.#resolving = { follows, watchSet, cache, spans: this.#spans, reporter: this.#reporter, ...shared };
+    this.config = new ConfigOrders(this.#send, { pool, cache, ...shared });
     this.#watchStream = new WatchStream({ pool, clock, random, failFast });
     this.#locks = new Locks({ client: this, send: this.#send, pool, clock, random, callTimeoutMs });
   }
@@ -369,12 +376,10 @@ export class RollcallClient {
 
   /**
    * Chooses an instance of a service for each call, without asking a member. Keep it as long as the program calls the
-   * service; counts as a watch.
+   * service. A client has at most 1,000.
    */
   resolver(service: string, options: ResolverOptions = {}): ServiceResolver {
-    const watchSet = (wanted: types.WatchedSetOptions): WatchedSet => this.watchSet(wanted);
-    const parts = { watchSet, clock: this.#clock, random: this.#random, spans: this.#spans, reporter: this.#reporter };
-    return new ServiceResolver(service, this.#defaults.instance(options), parts);
+    return new ServiceResolver(service, this.#defaults.instance(options), this.#resolving);
   }
 
   /**
@@ -429,6 +434,8 @@ export class RollcallClient {
     this.#keepers.close();
     this.#locks.close();
     this.#sessions.abandon();
+    this.#resolving.follows.close();
+    this.#resolving.cache?.close();
     this.#watchStream.close();
     this.config.close();
     this.#backups.close();

@@ -47,7 +47,7 @@ export const clientLimits = {
   /** The idle timeout of a backup stream. Longer than a member may take to start. */
   backupSilenceMs: 30_000,
 
-  /** Watches per client. Matches a member's limit per stream. */
+  /** Watches per client, and as many resolvers. Matches a member's limit per stream. */
   watchesMax: 1_000,
   /** Key watches per client. Each has a stream, and a member accepts 128 per connection. */
   configWatchesMax: 64,
@@ -74,7 +74,22 @@ export const clientLimits = {
   /** A member whose progress batches are older than this has lost its leader: another one is asked. */
   watchAgeMsMax: 15_000,
 
-  /** A resolver retries a rejected watch after one to two times this delay. */
+  /** A follow stream moves to the next member after three missed heartbeats, or as long without a leader. */
+  followSilenceMs: 6_000,
+  followAgeMsMax: 6_000,
+  /** After a member has rejected a follow, the others get this long for their answers before the stream moves. */
+  followMoveAfterMs: 250,
+  /** How often a client checks whether its member has been upgraded to `Follow`. */
+  followProbeMs: 60_000,
+  /** A resolver or view without a first answer accepts a stale one after this, and then reads its cache file. */
+  staleAfterMs: 2_000,
+  cacheAfterMs: 3_000,
+  /** Cache files that one client writes, and the minimum interval between two writes of one. */
+  cacheFilesMax: 1_000,
+  cacheWriteIntervalMs: 1_000,
+  /** How long a resolver keeps the targets that a new cluster does not know. */
+  keptTargetsMs: 600_000,
+  /** A resolver retries a rejected query after one to two times this delay. */
   resolverRetryMs: 10_000,
   slowStartMsMax: 3_600_000,
   /** Services cached for gRPC channels. Above this, one without a channel is evicted. */

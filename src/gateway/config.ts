@@ -48,6 +48,7 @@ export const gatewaySchema = z.strictObject({
       certificate: file().default(''),
       key: file().default(''),
       tokenFile: file().default(''),
+      cacheDirectory: file().default(''),
     })
     .prefault({}),
   trustedProxies: z.array(network(), 'write a list of addresses or networks, such as ["10.0.0.0/8"]').default([]),
@@ -140,6 +141,7 @@ export function gatewayConfigOf(
       certificate: absolute(certificate),
       key: absolute(key),
       tokenFile: absolute(tokenFile),
+      cacheDirectory: absolute(config.registry.cacheDirectory),
     },
   };
 }

@@ -7,7 +7,9 @@ import { RetryBudget } from '../base/balance/retries.ts';
 import { type Clock, nextTurn } from '../base/clock.ts';
 import { FileError } from '../base/text/file-text.ts';
 import type { Random } from '../base/random.ts';
+import { environmentValue } from '../base/system-environment.ts';
 import { RollcallClient } from '../client/client.ts';
+import { clientLimits } from '../client/limits.ts';
 import type { ServiceResolver } from '../client/resolve/service-resolver.ts';
 import { HttpServer } from '../daemon/http/http-server.ts';
 import { operatingRoutes } from '../daemon/http/operating-routes.ts';
@@ -29,8 +31,8 @@ import { createHttp2Server } from './listener/http2-server.ts';
 import { PlainRoutes } from './routes/plain-routes.ts';
 import { resolverOptions } from './selection.ts';
 
-/** How long a gateway that starts waits for the registry. */
-const knownMsMax = 3_000;
+/** How long a gateway that starts waits for the registry or its cache files. */
+const knownMsMax = clientLimits.cacheAfterMs + 100;
 const spansGraceMs = 1_000;
 
 export interface GatewayOptions {
@@ -41,7 +43,7 @@ export interface GatewayOptions {
   readonly onFault: (error: unknown) => void;
   /** Called if a changed file is invalid. Its previous content stays in use. */
   readonly onRefused: (error: unknown) => void;
-  /** Called if the span collector fails. Default: ignored. */
+  /** Called if the span collector or the cache fails, or the registry is late. Default: ignored. */
   readonly onWarning?: (message: string, error: unknown) => void;
 }
 
@@ -64,12 +66,14 @@ export class Gateway {
 
   constructor(options: GatewayOptions) {
     this.#options = options;
-    const { ca, certificate, key, servers, tokenFile } = options.config.registry;
+    const { ca, cacheDirectory, certificate, key, servers, tokenFile } = options.config.registry;
     const tls = { ca, certificate, key };
     this.#client = new RollcallClient({
       namespace: 'default',
       servers,
       serviceName: 'gateway',
+      cacheDirectory: cacheDirectory || environmentValue('ROLLCALL_CACHE'),
+      onWarning: (message) => options.onWarning?.(message, undefined),
       ...(ca === '' && certificate === '' ? {} : { tls }),
       ...(tokenFile === '' ? {} : { tokenFile }),
     });
@@ -197,7 +201,11 @@ export class Gateway {
     return new Map(
       Object.entries(config.services).map(([name, settings]) => {
         const { callsPerSecond, host, timeoutMs } = settings;
-        const resolver = this.#client.resolver(name, { ...resolverOptions(settings), viaGateways: true });
+        const resolver = this.#client.resolver(name, {
+          ...resolverOptions(settings),
+          viaGateways: true,
+          withInstances: true,
+        });
         const gate = new RateLimit(callsPerSecond || Infinity, clock);
         const service = { name, resolver, budget: new RetryBudget(), timeoutMs, gate, host, legOf };
         // An instance may serve both HTTP and gRPC, on different ports.

@@ -35,7 +35,9 @@ export class Selection {
     this.#services = services;
     const open = (key: string): ServiceResolver => {
       const { service, ...conditions } = JSON.parse(key) as Wanted;
-      return client.resolver(service, { ...resolverOptions(must(settings[service], service)), ...conditions });
+      const options = resolverOptions(must(settings[service], service));
+      // Callers choose these queries, and must not be able to fill the cache directory.
+      return client.resolver(service, { withInstances: true, isTemporary: true, ...options, ...conditions });
     };
     this.#kept = new KeptResolvers(open, clock, knownMsMax);
   }

@@ -1,6 +1,7 @@
+import { priorities } from '../instances/routing.ts';
 import { type HashRing, hashRing, loadBound, nodesFor } from './hash-ring.ts';
 import { capacityFactors, capacityOf, type LoadReport } from './load-report.ts';
-import { type Server, newServer, openServers } from './servers.ts';
+import { type Server, newServer, openServers, preferred } from './servers.ts';
 import { evenRoll, nearPart, placeAt, type Share, type Shares, sharesOf } from './shares.ts';
 
 /** How to choose among the instances that can be called. */
@@ -30,7 +31,11 @@ export interface BalancerOptions {
 export interface Target {
   /** Unique among the targets. */
   readonly id: string;
-  /** 0: only called if there is no other. */
+  /** As in rollcall.v1.Target. */
+  readonly priority: number;
+  /** Relative to the other targets of its priority. */
+  readonly share: number;
+  /** For `consistent-hash`, whose ring must be the same for callers in all zones. */
   readonly weight: number;
   readonly zone: string;
   /** Changes when the instance restarts. */
@@ -41,8 +46,10 @@ export interface Target {
 export interface Outcome {
   /** The instance was not reached or could not respond, so that other callers should avoid it. */
   readonly failed?: boolean;
-  /** The instance returned an application error, such as 500. Only the service map counts these. */
+  /** The instance returned an application error, such as 500. After five in a row, it is avoided if others succeed. */
   readonly erred?: boolean;
+  /** The caller gave up before a response began. Counts like `erred`. */
+  readonly abandoned?: boolean;
   /** The load that the server reported. */
   readonly load?: LoadReport | undefined;
 }
@@ -63,6 +70,8 @@ export const balancerBounds = {
   /** An instance is avoided for this time after a failed call, twice as long after each further one. */
   avoidMsMin: 1_000,
   avoidMsMax: 30_000,
+  /** Consecutive errors and abandoned calls that count as a failure. */
+  errorsMax: 5,
   /** The fraction of its full share that a new instance starts with. */
   slowStartMin: 0.1,
   /** How often shares are recomputed for load reports and slow start. */
@@ -71,7 +80,7 @@ export const balancerBounds = {
   reportAgeMsMax: 180_000,
 } as const;
 
-/** Spreads the calls of one caller over the instances of a service. */
+/** Spreads the calls of one caller over one group of a routing answer. */
 export class Balancer<T extends Target> {
   readonly #options: BalancerOptions;
   readonly #roll: () => number;
@@ -86,7 +95,7 @@ export class Balancer<T extends Target> {
   /** Built on first use and cached until the next update. */
   #ring: HashRing<Server<T>> | undefined;
   #avoided: readonly T[] = [];
-  #nearRegistered = 0;
+  #successes = 0;
   #turn = 0;
   #calls = 0;
 
@@ -98,12 +107,8 @@ export class Balancer<T extends Target> {
     this.#start = roll();
   }
 
-  /**
-   * Replaces the instances to call.
-   *
-   * @param nearRegistered How many instances the caller's zone has, including those that are not callable.
-   */
-  update(targets: readonly T[], nowMs: number, nearRegistered: number = 0): void {
+  /** Replaces the instances to call. */
+  update(targets: readonly T[], nowMs: number): void {
     // No slow start for the initial targets: the caller is new, not the instances.
     const startedMs = this.#order.length === 0 ? Number.NEGATIVE_INFINITY : nowMs;
     const ids = new Set(targets.map(({ id }) => id));
@@ -119,7 +124,6 @@ export class Balancer<T extends Target> {
       this.#servers.set(target.id, server);
       return server;
     });
-    this.#nearRegistered = nearRegistered;
     this.#ring = undefined;
     this.#sharesUntilMs = Number.NEGATIVE_INFINITY;
   }
@@ -134,7 +138,7 @@ export class Balancer<T extends Target> {
     if (picked !== undefined && isLeft(picked)) return picked.target;
     const others = this.#open.filter(isLeft);
     // An avoided server is better than none.
-    const left = others.length > 0 ? others : this.#order.filter(isLeft);
+    const left = preferred(others.length > 0 ? others : this.#order.filter(isLeft));
     return left[Math.floor(this.#roll() * left.length)]?.target;
   }
 
@@ -153,7 +157,7 @@ export class Balancer<T extends Target> {
   }
 
   /** A call that was `started` has ended. */
-  ended(id: string, nowMs: number, { failed = false, load }: Outcome = {}): void {
+  ended(id: string, nowMs: number, { abandoned, erred, failed, load }: Outcome = {}): void {
     const server = this.#servers.get(id);
     if (server === undefined) return;
     // The instance may have been replaced during the call.
@@ -167,8 +171,15 @@ export class Balancer<T extends Target> {
       server.reportedMs = nowMs;
       this.#sharesUntilMs = Math.min(this.#sharesUntilMs, nowMs + balancerBounds.shareAgeMsMax);
     }
-    if (!failed) server.failures = 0;
-    else if (nowMs >= server.avoidedUntilMs) this.#avoid(server, nowMs);
+    if (!failed && !erred && !abandoned) {
+      server.failures = server.errors = 0;
+      this.#successes++;
+      return;
+    }
+    if (server.errors++ === 0) server.successesSeen = this.#successes;
+    // If no other instance has succeeded meanwhile, the requests or a shared dependency are at fault.
+    const isOutlier = server.errors >= balancerBounds.errorsMax && this.#successes > server.successesSeen;
+    if ((failed || isOutlier) && nowMs >= server.avoidedUntilMs) this.#avoid(server, nowMs);
   }
 
   #avoid(server: Server<T>, nowMs: number): void {
@@ -177,6 +188,7 @@ export class Balancer<T extends Target> {
     // The server returns with a slow start, so only a few calls are at risk if it still fails.
     server.startedMs = server.avoidedUntilMs;
     server.failures++;
+    server.successesSeen = this.#successes;
     this.#sharesUntilMs = nowMs;
   }
 
@@ -218,19 +230,35 @@ export class Balancer<T extends Target> {
     const factors = capacityFactors(capacities);
     // Shares change over time, as load reports expire and new instances ramp up.
     let isMoving = capacities.some((capacity) => capacity !== undefined);
+    const shareOf = policy === 'round-robin' ? evenShares(this.#order, zone) : ({ share }: Target): number => share;
+    const isCalled = ({ target }: Server<T>): boolean => target.priority === priorities.called;
     const shares = open.map(({ startedMs, target }, i): Share => {
       const grown = slowStartMs === 0 ? 1 : Math.min(1, (nowMs - startedMs) / slowStartMs);
       isMoving ||= grown < 1;
-      const own = policy === 'round-robin' ? 1 : (target.weight || 1) * (factors[i] as number);
-      return { weight: own * Math.max(slowStartMin, grown), isNear: zone !== '' && target.zone === zone };
+      const own = shareOf(target) * (policy === 'round-robin' ? 1 : (factors[i] as number));
+      return { weight: own * Math.max(slowStartMin, grown), isNear: target.priority === priorities.called };
     });
-    const near = shares.filter(({ isNear }) => isNear).length;
     this.#open = open;
     this.#avoided = this.#order.flatMap((each) => (!each.isOpen && each.avoidedUntilMs > nowMs ? [each.target] : []));
-    this.#shares = sharesOf(shares, nearPart(near, Math.max(near, this.#nearRegistered)));
+    // Avoided instances send calls to the standby zones, as unregistered ones would.
+    this.#shares = sharesOf(shares, nearPart(open.filter(isCalled).length, this.#order.filter(isCalled).length));
     this.#sharesUntilMs = isMoving ? nowMs + shareAgeMsMax : Number.POSITIVE_INFINITY;
     for (const { avoidedUntilMs } of this.#order) {
       if (avoidedUntilMs > nowMs) this.#sharesUntilMs = Math.min(this.#sharesUntilMs, avoidedUntilMs);
     }
   }
+}
+
+/** Removes the weights from the shares, but keeps the division between the caller's zone and the others. */
+function evenShares(servers: readonly Server<Target>[], zone: string): (target: Target) => number {
+  const sideOf = (target: Target): number => 2 * target.priority + Number(zone !== '' && target.zone === zone);
+  const sides = new Map<number, { readonly sum: number; readonly count: number }>();
+  for (const { target } of servers) {
+    const { count = 0, sum = 0 } = sides.get(sideOf(target)) ?? {};
+    sides.set(sideOf(target), { sum: sum + target.share, count: count + 1 });
+  }
+  return (target) => {
+    const { count = 1, sum = 1 } = sides.get(sideOf(target)) ?? {};
+    return sum / count;
+  };
 }

@@ -1,32 +1,59 @@
 import { idHashOf } from '../instances/choose-instances.ts';
+import { gatewayProtocol } from '../instances/fallback.ts';
+import { priorities } from '../instances/routing.ts';
 import { mixed } from '../random.ts';
 import { partAt } from '../route-parts.ts';
 import { Balancer, type BalancerOptions, type Outcome, type Target, type Wish } from './balancer.ts';
 import { evenRoll } from './shares.ts';
 
-/** The targets that get one share of the calls together. */
-export interface TargetPart<T> {
-  /** Unique among the parts, and the same from update to update. */
-  readonly name: string;
+export interface GroupTarget extends Target {
+  /** One part of the route in one cluster. Its number may differ between updates. */
+  readonly group: number;
   /** Undefined: the caller's cluster. */
-  readonly cluster: string | undefined;
-  readonly isGateway: boolean;
-  /** 0: only called if there is no other. */
-  readonly share: number;
-  readonly targets: readonly T[];
-  /** As for `Balancer.update`. */
-  readonly nearRegistered: number;
+  readonly cluster?: string | undefined;
+  readonly protocol: string;
 }
 
-interface Lane<T extends Target> extends Omit<TargetPart<T>, 'nearRegistered' | 'targets'> {
+/** The targets that get one share of the calls together. */
+export interface TargetGroup<T> {
+  readonly cluster: string | undefined;
+  readonly isGateway: boolean;
+  /** The lowest of its targets. */
+  priority: number;
+  /** 0: only called if there is no other. */
+  share: number;
+  readonly targets: T[];
+}
+
+interface Lane<T extends Target> extends TargetGroup<T> {
   readonly balancer: Balancer<T>;
+}
+
+/** The groups of a routing answer, by priority. */
+export function groupsOf<T extends GroupTarget>(targets: readonly T[]): TargetGroup<T>[] {
+  const groups = new Map<number, TargetGroup<T>>();
+  for (const target of targets) {
+    const { cluster, priority, protocol } = target;
+    const group = groups.get(target.group) ?? {
+      cluster,
+      isGateway: protocol === gatewayProtocol,
+      priority,
+      share: 0,
+      targets: [],
+    };
+    groups.set(target.group, group);
+    group.priority = Math.min(group.priority, priority);
+    if (priority === priorities.called) group.share += target.share;
+    group.targets.push(target);
+  }
+  return [...groups.values()].sort((a, b) => a.priority - b.priority);
 }
 
 /** Keeps the hash that chooses a version apart from the one that chooses an instance. */
 const versionSalt = 0x5bd1e995;
 
-/** Picks a cluster and a version according to the fallback and the route, and then an instance. */
-export class RoutedBalancer<T extends Target> {
+/** Picks from a routing answer: first a group, then one of its targets. */
+export class RoutedBalancer<T extends GroupTarget> {
   readonly #options: BalancerOptions;
   readonly #roll: () => number;
   #lanes: readonly Lane<T>[] = [];
@@ -41,14 +68,17 @@ export class RoutedBalancer<T extends Target> {
     this.#roll = roll;
   }
 
-  update(parts: readonly TargetPart<T>[], nowMs: number): void {
-    const before = new Map(this.#lanes.map(({ balancer, name }) => [name, balancer]));
+  update(targets: readonly T[], nowMs: number): void {
+    const before = this.#byTarget;
+    const unused = new Set<Balancer<T> | undefined>(before.values());
     this.#byTarget = new Map();
-    this.#lanes = parts.map(({ nearRegistered, targets, ...part }) => {
-      const balancer = before.get(part.name) ?? new Balancer<T>(this.#options, this.#roll);
-      balancer.update(targets, nowMs, nearRegistered);
-      if (parts.length > 1) for (const { id } of targets) this.#byTarget.set(id, balancer);
-      return { ...part, balancer };
+    this.#lanes = groupsOf(targets).map((group) => {
+      // Groups have no lasting name, so each continues with the balancer that knows one of its targets.
+      const known = group.targets.map(({ id }) => before.get(id)).find((each) => unused.delete(each));
+      const balancer = known ?? new Balancer<T>(this.#options, this.#roll);
+      balancer.update(group.targets, nowMs);
+      for (const { id } of group.targets) this.#byTarget.set(id, balancer);
+      return { balancer, ...group };
     });
   }
 
@@ -81,15 +111,11 @@ export class RoutedBalancer<T extends Target> {
   }
 
   started(id: string): void {
-    this.#balancerOf(id)?.started(id);
+    this.#byTarget.get(id)?.started(id);
   }
 
   ended(id: string, nowMs: number, outcome?: Outcome): void {
-    this.#balancerOf(id)?.ended(id, nowMs, outcome);
-  }
-
-  #balancerOf(id: string): Balancer<T> | undefined {
-    return this.#lanes.length > 1 ? this.#byTarget.get(id) : this.#lanes[0]?.balancer;
+    this.#byTarget.get(id)?.ended(id, nowMs, outcome);
   }
 
   /** A key keeps its version from call to call, and while the share of that version grows. */

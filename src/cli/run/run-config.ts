@@ -97,7 +97,7 @@ export class RunConfig {
     this.#client = client;
     this.#namespace = namespace;
     const { signal } = this.#closed;
-    this.#changes = client.config.watch({ namespace, prefix: plan.prefix, signal, onInterrupted });
+    this.#changes = client.config.watch({ namespace, prefix: plan.prefix, allowStale: true, signal, onInterrupted });
   }
 
   /** The environment variables to start the command with. */
@@ -129,6 +129,8 @@ export class RunConfig {
   async #read(): Promise<boolean> {
     const next = await this.#changes.next();
     if (next.done === true) return false;
+    // The command might run with a default password instead.
+    if (next.value.lacksSecrets) return this.#read();
     this.#latest = settingsOf(next.value.entries.values(), this.#plan.prefix, this.#plan.instance);
     return true;
   }

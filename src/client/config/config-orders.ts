@@ -2,6 +2,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
 import type { rollcall } from '../../gen/rollcall.js';
 import { checkArguments } from '../arguments.ts';
+import type { CacheFiles } from '../cache-files.ts';
 import type { ClientDefaults } from '../client-defaults.ts';
 import { ClientError } from '../client-error.ts';
 import type { SendOrder } from '../calls/answers.ts';
@@ -14,11 +15,18 @@ import { defaultNamespace, fromHeader, toConsistency } from '../convert.ts';
 import { withWholeNumbers } from '../input-checks.ts';
 import { clientLimits } from '../limits.ts';
 import type { NewValue } from './schema-check.ts';
+import { withStaleStart } from './stale-start.ts';
 import { startTimer } from '../start-timer.ts';
-import { TableWatches, type TableWatchesOptions } from '../watch/table-watch.ts';
+import { type FollowOptions, TableWatches, type TableWatchesOptions } from '../watch/table-watch.ts';
 import type { ReadOptions } from '../types.ts';
 
 const requestIdBytes = 12;
+
+/** @internal */
+interface ConfigOrdersOptions extends TableWatchesOptions {
+  readonly defaults?: ClientDefaults;
+  readonly cache?: CacheFiles | undefined;
+}
 
 /** The configuration store: keys with their values and recent versions. */
 export class ConfigOrders {
@@ -27,10 +35,12 @@ export class ConfigOrders {
   readonly #clock: Clock;
   readonly #watches: TableWatches;
   readonly #schemas: ConfigSchemas;
+  readonly #cache: CacheFiles | undefined;
   readonly #defaults: ClientDefaults | undefined;
 
   /** @internal */
-  constructor(send: SendOrder, options: TableWatchesOptions & { readonly defaults?: ClientDefaults }) {
+  constructor(send: SendOrder, options: ConfigOrdersOptions) {
+    this.#cache = options.cache;
     this.#defaults = options.defaults;
     this.#send = send;
     this.#random = options.random;
@@ -154,6 +164,7 @@ export class ConfigOrders {
    */
   watch(options: types.WatchConfigOptions = {}): AsyncIterableIterator<types.ConfigChange> {
     checkArguments.watchConfig('', options);
+    if (options.allowStale) return this.#watchFromStale(options, options);
     return this.#watches.open(watchedKeys(this.#scoped(options)), options);
   }
 
@@ -172,7 +183,7 @@ export class ConfigOrders {
       fail: (error) => late.abort(error),
     });
     const follow = (closed: AbortSignal) => (onHeard: (ageMs: number) => void) =>
-      this.#watches.open(watchedKeys(this.#scoped(options)), {
+      this.#watchFromStale(options, {
         signal: AbortSignal.any([closed, late.signal, ...(signal ? [signal] : [])]),
         onHeard,
         onInterrupted: (error) => (cause = error),
@@ -210,6 +221,21 @@ export class ConfigOrders {
   async #check(values: readonly NewValue[], options: types.CheckConfigOptions): Promise<void> {
     const { checkSchema = true, namespace = defaultNamespace, signal } = this.#scoped(options);
     if (checkSchema) await this.#schemas.check(values, { namespace, signal });
+  }
+
+  #watchFromStale(keys: types.WatchConfigOptions, options: FollowOptions): AsyncGenerator<types.ConfigChange, void> {
+    const { namespace = defaultNamespace, prefix = '' } = this.#scoped(keys);
+    const query = { namespace, prefix };
+    return withStaleStart({
+      watch: (ended) => {
+        const signal = options.signal ? AbortSignal.any([options.signal, ended]) : ended;
+        return this.#watches.open(watchedKeys(query), { ...options, signal });
+      },
+      listStale: (signal) => this.list({ consistency: 'stale', signal, ...query }),
+      cache: this.#cache?.file('settings', query),
+      clock: this.#clock,
+      warn: (message) => this.#defaults?.warn(message),
+    });
   }
 
   #scoped<Options extends Pick<ReadOptions, 'namespace'>>(options: Options): Options {

@@ -133,6 +133,8 @@ export interface WatchConfigOptions extends CallOptions {
   readonly namespace?: string | undefined;
   /** A key or key prefix. Default: all keys. */
   readonly prefix?: string | undefined;
+  /** Begin with provisional steps if no leader responds within 2 s, as a view does. Default false. */
+  readonly allowStale?: boolean | undefined;
   /** Called when the connection breaks; the watch resumes on another member. */
   readonly onInterrupted?: ((error: ClientError) => void) | undefined;
 }
@@ -152,6 +154,10 @@ export interface ViewConfigOptions<T> extends CallOptions {
 
 /** One step of a watch: first the initial keys, then each change. */
 export interface ConfigChange {
+  /** With `allowStale`: the keys are from one member without a leader, or from the cache file, which has no secrets. */
+  readonly provisional?: 'cache' | 'stale';
+  /** The step is from the cache file, and some keys are absent because they are secret. */
+  readonly lacksSecrets?: boolean;
   readonly header: Header;
   readonly revision: number;
   /** All keys as of `revision`, by their names. The watch keeps this map, and changes it before the next change. */

@@ -86,12 +86,13 @@ export class ConfigView<T> {
         return;
       }
       if (change === undefined) break;
-      this.#take(change.entries);
+      if (change.provisional) heard(change.header.ageMs);
+      this.#take(change);
     }
     this.#settle?.reject(ClientError.closed('the view'));
   }
 
-  #take(entries: ReadonlyMap<string, ConfigEntry>): void {
+  #take({ entries, provisional }: ConfigChange): void {
     const before = this.#present;
     let value: T;
     try {
@@ -100,7 +101,8 @@ export class ConfigView<T> {
       this.#asOfMs = this.#heardMs;
     } catch (error) {
       this.#isBehind = true;
-      this.#failed(error as Error);
+      // Provisional values may lack a secret or a new key, so the view waits for the real ones.
+      if (!provisional) this.#failed(error as Error);
       return;
     }
     if (before !== undefined && isDeepStrictEqual(before.value, value)) return;

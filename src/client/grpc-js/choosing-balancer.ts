@@ -14,6 +14,8 @@ export interface Chooser {
   choose(except: ReadonlySet<string>, metadata: Metadata): string | undefined;
   started(id: string): void;
   ended(id: string, outcome: Outcome): void;
+  /** A connection to the instance has failed. */
+  unreachable(id: string): void;
 }
 
 /** An endpoint that grpc-js passes through from the resolver. */
@@ -127,6 +129,7 @@ export class ChoosingBalancer implements experimental.LoadBalancer {
       const state = balancer.getConnectivityState();
       if (state === READY) ready.set(id, balancer.getPicker());
       else others.add(id);
+      if (state === TRANSIENT_FAILURE) this.#chooser?.unreachable(id);
       isConnecting ||= state === CONNECTING || state === IDLE;
     }
     if (ready.size > 0) {

@@ -86,7 +86,7 @@ export class FollowedService implements Chooser, ObservedService {
   /** The timeout for the registry's first response. */
   readonly #patience: Timer;
   #news: News | undefined;
-  /** Built lazily for the first span after a change. */
+  /** Built lazily for the first call after a change. */
   #byAddress: ReadonlyMap<string, ResolvedEndpoint> | undefined;
 
   constructor({ clock, keyFrom, resolve }: FollowedServiceParts) {
@@ -125,6 +125,11 @@ export class FollowedService implements Chooser, ObservedService {
 
   ended(id: string, outcome: Outcome): void {
     this.resolver.ended(id, outcome);
+  }
+
+  unreachable(id: string): void {
+    // Not while the channel is updating its picker, since this may change its instances.
+    queueMicrotask(() => this.resolver.unreachable(id));
   }
 
   endpointAt(address: string): ResolvedEndpoint | undefined {

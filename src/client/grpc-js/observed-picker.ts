@@ -23,8 +23,8 @@ const traces = new WeakMap<object, { readonly parent: TraceContext; attempts: nu
 export function observedPicker(grpc: Grpc, picker: experimental.Picker, of: ObservedService): experimental.Picker {
   const { COMPLETE, QUEUE } = grpc.experimental.PickResultType;
   const { clock, resolver } = of;
-  const end = (span: CallSpan | undefined, durationMs: number, code: number): void => {
-    resolver.counted(durationMs, faultCodes.has(code));
+  const end = (span: CallSpan | undefined, durationMs: number, code: number, version?: string): void => {
+    resolver.counted(durationMs, faultCodes.has(code), version);
     const name = grpc.status[code] ?? 'UNKNOWN';
     if (span?.isRecording) span.set({ 'rpc.system.name': 'grpc', 'rpc.status_code': name });
     span?.end(code === 0 ? undefined : name);
@@ -41,9 +41,10 @@ export function observedPicker(grpc: Grpc, picker: experimental.Picker, of: Obse
       const { onCallEnded, pickResultType, subchannel } = result;
       const isComplete = pickResultType === COMPLETE;
       if (pickResultType === QUEUE || (!isComplete && metadata.getOptions().waitForReady)) return result;
+      const endpoint = of.endpointAt(subchannel?.getAddress() ?? '');
       const span = trace && spans?.begin(resolver.service, trace.parent);
       if (trace && span?.isRecording) {
-        resolver.describe(span, of.endpointAt(subchannel?.getAddress() ?? ''), (trace.attempts += 1));
+        resolver.describe(span, endpoint, (trace.attempts += 1));
       }
       if (!isComplete) {
         end(span, 0, grpc.status.UNAVAILABLE);
@@ -55,7 +56,7 @@ export function observedPicker(grpc: Grpc, picker: experimental.Picker, of: Obse
         ...result,
         onCallEnded: (code, details, trailer) => {
           onCallEnded?.(code, details, trailer);
-          end(span, clock.monotonicMs() - startMs, code);
+          end(span, clock.monotonicMs() - startMs, code, endpoint?.version);
         },
       };
     },

@@ -65,7 +65,7 @@ export function candidateOf(
   };
 }
 
-export function endpointOf(candidate: Candidate): ResolvedEndpoint {
+export function endpointOf(candidate: ResolvedEndpoint): ResolvedEndpoint {
   const { address, cluster, id, name, port, protocol, version, weight, zone } = candidate;
   const endpoint = { id, address, port, protocol, name, weight, zone, version };
   return cluster === undefined ? endpoint : { ...endpoint, cluster };

@@ -1,4 +1,3 @@
-import { setMaxListeners } from 'node:events';
 import type { CallableSet } from '../../base/instances/callable-set.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { countCallable, type RemoteSet, Recovery, withFallback } from '../../base/instances/fallback.ts';
@@ -26,8 +25,6 @@ const stepMs = 1_000;
 export class FallbackWatch {
   readonly #parts: FallbackParts;
   readonly #recovery = new Recovery();
-  /** One controller per reachable cluster. */
-  readonly #lines = new Map<string, AbortController>();
   #set: WatchedSet | undefined;
   #places: readonly RemoteSet<Candidate>[] = [];
   #atLeast = 0;
@@ -85,9 +82,9 @@ export class FallbackWatch {
     return withFallback(own, this.#places, { atLeast, counted });
   }
 
-  /** Returns a signal that aborts when the cluster becomes unreachable; undefined if it already is. */
-  cutOf(cluster: string): AbortSignal | undefined {
-    return this.#lines.get(cluster)?.signal;
+  /** The fallback clusters that are unreachable. */
+  get staleClusters(): string[] {
+    return this.#places.filter(({ isStale }) => isStale).map(({ cluster }) => cluster);
   }
 
   close(): void {
@@ -101,15 +98,6 @@ export class FallbackWatch {
     this.#isPending = false;
     this.#atLeast = first?.elsewhere?.atLeast ?? 0;
     this.#places = this.#atLeast === 0 ? [] : placesOf(set.instances.values(), this.#parts.options);
-    // Notify first, so that aborted calls retry with the new selection.
     this.#parts.onChange();
-    for (const { cluster, isStale } of this.#places) {
-      const line = this.#lines.get(cluster) ?? new AbortController();
-      setMaxListeners(0, line.signal);
-      this.#lines.set(cluster, line);
-      if (!isStale) continue;
-      this.#lines.delete(cluster);
-      line.abort(new Error(`cluster ${cluster} does not answer any more`));
-    }
   }
 }

@@ -32,7 +32,7 @@ export class KeptResolvers {
     const [oldest] = this.#resolvers;
     if (oldest !== undefined && this.#resolvers.size > clientLimits.keptResolversMax) this.#drop(...oldest);
     if (resolver.ageMs !== undefined) return resolver;
-    const span = resolver.spans?.continued(methods.watch.slice(1));
+    const span = resolver.spans?.continued(methods.follow.slice(1));
     span?.set({ 'rollcall.service': resolver.service });
     try {
       await this.#known(resolver, signal);

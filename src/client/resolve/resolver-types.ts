@@ -17,13 +17,23 @@ export interface ResolverOptions
    * @internal
    */
   readonly viaGateways?: boolean | undefined;
+  /**
+   * Also watch the registered instances, for `registered`.
+   * @internal
+   */
+  readonly withInstances?: boolean | undefined;
+  /**
+   * Write no cache file.
+   * @internal
+   */
+  readonly isTemporary?: boolean | undefined;
   /** Default `weighted-round-robin`. */
   readonly policy?: Policy | undefined;
   /** How long the share of a new instance grows, ms; default 10,000. 0: it gets its full share at once. */
   readonly slowStartMs?: number | undefined;
   /** Called after the instances have changed. */
   readonly onChange?: (() => void) | undefined;
-  /** Called if the registry rejects the watch. The resolver keeps its instances and retries later. */
+  /** Called if the registry rejects the query. The resolver keeps its instances and retries later. */
   readonly onFailed?: ((error: ClientError) => void) | undefined;
 }
 

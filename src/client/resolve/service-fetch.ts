@@ -124,7 +124,8 @@ async function attemptAt(server: PickedEndpoint, path: string, request: RequestI
         : { error, redirect, failed: isBlocked || line?.signal.aborted === true || isOfInstance(error, request) };
   }
   server.cut?.removeEventListener('abort', onCut);
-  done({ failed: attempt.failed, erred: (attempt.response?.status ?? 0) >= 500 });
+  const { failed, response } = attempt;
+  done({ failed, erred: (response?.status ?? 0) >= 500, abandoned: !response && request.signal?.aborted === true });
   return attempt;
 }
 

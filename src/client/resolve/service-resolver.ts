@@ -2,30 +2,27 @@ import { setMaxListeners } from 'node:events';
 import type { Outcome } from '../../base/balance/balancer.ts';
 import { RoutedBalancer } from '../../base/balance/routed-balancer.ts';
 import type { CallSpan } from '../../base/call-span.ts';
-import { callableSet } from '../../base/instances/callable-set.ts';
-import { calledNow } from '../../base/instances/fallback.ts';
-import type { Clock, Timer } from '../../base/clock.ts';
-import type { Random } from '../../base/random.ts';
+import type { Timer } from '../../base/clock.ts';
+import { gatewayProtocol } from '../../base/instances/fallback.ts';
+import { priorities } from '../../base/instances/routing.ts';
 import { checkArguments } from '../arguments.ts';
 import { ClientError } from '../client-error.ts';
-import { checkWithin } from '../input-checks.ts';
+import { KeptTargets } from '../follow/kept-targets.ts';
+import type { RoutedEndpoint, RoutingAnswer } from '../follow/routing-answer.ts';
+import { type FeedParts, RoutingFeed } from '../follow/routing-feed.ts';
+import { checkFilter, checkNamespace, checkService, checkWithin } from '../input-checks.ts';
 import { clientLimits } from '../limits.ts';
-import { type Called, calledParts } from './called-parts.ts';
-import { type Candidate, candidateOf, endpointOf, leftOutOf } from './choosable.ts';
-import { gatewayProtocol, placesOf } from './fallback-places.ts';
-import { FallbackWatch } from './fallback-watch.ts';
+import { startTimer } from '../start-timer.ts';
+import { endpointOf } from './choosable.ts';
+import { ClusterSignals } from './cluster-signals.ts';
 import type { FetchOptions, PickedEndpoint, PickOptions, ResolverOptions } from './resolver-types.ts';
 import { ServiceFetch } from './service-fetch.ts';
 import type { CallMeter, CallReporter } from '../tracing/call-reporter.ts';
 import type { ClientSpans } from '../tracing/client-spans.ts';
-import type { Instance, ResolvedEndpoint, SetChange, WatchedSetOptions } from '../types.ts';
-import type { WatchedSet } from '../watch/watched-set.ts';
+import type { Instance, ResolvedEndpoint } from '../types.ts';
 
 /** @internal */
-export interface ResolverParts {
-  readonly watchSet: (options: WatchedSetOptions) => WatchedSet;
-  readonly clock: Clock;
-  readonly random: Random;
+export interface ResolverParts extends FeedParts {
   /** Undefined: calls are not traced. */
   readonly spans: ClientSpans | undefined;
   /** Undefined: calls are not counted. */
@@ -44,27 +41,18 @@ export class ServiceResolver {
   readonly service: string;
   readonly #options: ResolverOptions;
   readonly #parts: ResolverParts;
-  readonly #balancer: RoutedBalancer<Called<Candidate>>;
-  readonly #fallback: FallbackWatch;
+  readonly #feed: RoutingFeed;
+  readonly #kept: KeptTargets;
+  readonly #balancer: RoutedBalancer<RoutedEndpoint>;
+  readonly #clusters = new ClusterSignals();
   readonly #fetch = new ServiceFetch(this, () => this.service);
-  /** Instances with a suitable endpoint, callable or not, by id. */
-  readonly #candidates = new Map<string, Candidate>();
   readonly #ready: Promise<void>;
-  /** The seed for subsetting; random unless the caller gave an id. */
-  readonly #caller: string;
+  readonly #startTimer: Timer;
   #settle: { readonly resolve: () => void; readonly reject: (error: ClientError) => void } | undefined;
-  /** The watch whose instances are in use. */
-  #set: WatchedSet | undefined;
-  /** The latest watch; becomes `#set` once its instances arrive. */
-  #opened: WatchedSet | undefined;
-  #retryTimer: Timer | undefined;
-  #failure: ClientError | undefined;
+  #answer: RoutingAnswer | undefined;
   #endpoints: readonly ResolvedEndpoint[] = [];
   #reachable: readonly ResolvedEndpoint[] = [];
-  /** Excluded instances with reasons. Built lazily for the first span after a change. */
-  #leftOut: string[] | undefined;
   #meter: CallMeter | undefined;
-  #degraded = false;
   #isRouted = false;
   #closed = false;
   readonly #close = (): void => this.close();
@@ -76,31 +64,42 @@ export class ServiceResolver {
   constructor(service: string, options: ResolverOptions, parts: ResolverParts) {
     checkArguments.name('service', service);
     checkArguments.resolver('', options);
-    const { caller, limit, policy = 'weighted-round-robin', signal, slowStartMs = 10_000, zone = '' } = options;
+    const { filter, limit, policy = 'weighted-round-robin', signal, slowStartMs = 10_000, zone = '' } = options;
+    checkService('service', service);
+    checkNamespace('namespace', options.namespace ?? '');
+    if (filter !== undefined) checkFilter(filter);
     checkWithin('slowStartMs', slowStartMs, 0, clientLimits.slowStartMsMax);
     if (limit !== undefined) checkWithin('limit', limit, 1, Number.MAX_SAFE_INTEGER);
     this.service = service;
     this.#options = options;
     this.#parts = parts;
-    const { random } = parts;
+    const { clock, defaults, random } = parts;
     const roll = (): number => random.below('pick', rollRange) / rollRange;
-    this.#caller = caller ?? `${roll()}`;
     this.#balancer = new RoutedBalancer({ policy, zone, slowStartMs }, roll);
-    this.#fallback = new FallbackWatch({ ...parts, service, options, onChange: () => this.#tell() });
+    this.#kept = new KeptTargets(clock, filter, () => this.#update());
+    this.#feed = new RoutingFeed(service, options, parts, {
+      onAnswer: (answer) => this.#take(answer),
+      onFailed: (error) => this.#failed(error),
+    });
     this.#ready = new Promise((resolve, reject) => {
       this.#settle = { resolve, reject };
     });
     // Callers that do not use `ready` get the failure by `pick`.
     this.#ready.catch(() => undefined);
-    this.#watch();
+    this.#feed.start();
+    this.#startTimer = startTimer(clock, defaults, {
+      subject: `the instances of ${service}`,
+      cause: () => this.#feed.failure,
+      fail: (error) => this.#settle?.reject(error),
+    });
     if (signal !== undefined) setMaxListeners(0, signal);
     signal?.addEventListener('abort', this.#close);
     if (signal?.aborted === true) this.close();
   }
 
-  /** Resolves once the instances are known. Rejects with ClientError if the registry rejects the watch. */
+  /** Resolves once the instances are known. Rejects with ClientError if the query fails, or after `startTimeoutMs`. */
   ready(): Promise<void> {
-    return this.#ready;
+    return this.#answer === undefined ? this.#ready : Promise.resolve();
   }
 
   /**
@@ -125,9 +124,12 @@ export class ServiceResolver {
       isOpen = false;
       const endMs = clock.monotonicMs();
       this.#balancer.ended(id, endMs, outcome);
-      this.counted(endMs - startMs, outcome.failed === true || outcome.erred === true);
+      this.counted(endMs - startMs, Boolean(outcome.failed || outcome.erred || outcome.abandoned), picked.version);
+      // An error response proves that the connection works.
+      if (outcome.failed && !outcome.erred) this.unreachable(id);
     };
-    const cut = picked.cluster === undefined ? undefined : this.#fallback.cutOf(picked.cluster);
+    const cut =
+      picked.cluster === undefined || this.#options.cluster ? undefined : this.#clusters.signalOf(picked.cluster);
     return cut === undefined ? { ...picked, done } : { ...picked, done, cut };
   }
 
@@ -136,8 +138,9 @@ export class ServiceResolver {
    * @internal
    */
   choose(options: PickOptions, nowMs: number = this.#parts.clock.monotonicMs()): ResolvedEndpoint | undefined {
-    const picked = this.#balancer.pick(nowMs, options);
-    return picked && endpointOf(picked.instance);
+    const except = this.#kept.exceptions(options.except);
+    const picked = this.#balancer.pick(nowMs, except === options.except ? options : { ...options, except });
+    return picked && endpointOf(picked);
   }
 
   /** @internal */
@@ -151,11 +154,19 @@ export class ServiceResolver {
   }
 
   /**
+   * A connection to the instance has failed.
+   * @internal
+   */
+  unreachable(id: string): void {
+    if (this.#kept.drop(id)) this.#update();
+  }
+
+  /**
    * Records a call for the service map.
    * @internal
    */
-  counted(durationMs: number, isError: boolean): void {
-    this.#meter?.add(durationMs, isError);
+  counted(durationMs: number, isError: boolean, version?: string): void {
+    this.#meter?.add(durationMs, isError, version);
   }
 
   /** @internal */
@@ -168,9 +179,9 @@ export class ServiceResolver {
    * @internal
    */
   describe(span: CallSpan, picked: ResolvedEndpoint | undefined, attempts: number): void {
-    this.#leftOut ??= leftOutOf([...this.#candidates.values()], this.#reachable, avoidedMax);
     const failing = this.#balancer.avoided(this.#parts.clock.monotonicMs()).slice(0, avoidedMax);
-    const avoided = [...failing.map(({ id }) => `${id}: calls have failed`), ...this.#leftOut].slice(0, avoidedMax);
+    const excluded = this.#answer?.excluded ?? [];
+    const avoided = [...failing.map(({ id }) => `${id}: calls have failed`), ...excluded].slice(0, avoidedMax);
     span.set({
       'rollcall.namespace': this.#options.namespace,
       'rollcall.service': this.service,
@@ -211,11 +222,11 @@ export class ServiceResolver {
   }
 
   /**
-   * All registered instances, callable or not, each with its selected endpoint.
+   * With the option `withInstances`: all registered instances, callable or not, each with its selected endpoint.
    * @internal
    */
-  get registered(): readonly (ResolvedEndpoint & { readonly instance: Instance })[] {
-    return [...this.#candidates.values()].map((each) => ({ ...endpointOf(each), instance: each.instance }));
+  registered(): Promise<readonly (ResolvedEndpoint & { readonly instance: Instance })[]> {
+    return this.#feed.instances();
   }
 
   /**
@@ -226,18 +237,18 @@ export class ServiceResolver {
     return this.#isRouted;
   }
 
-  /** Instances with failing checks are in use, because no others are callable, or too few for the route. */
+  /** Instances that fail their checks or are no longer registered are in use, because too few others are callable. */
   get degraded(): boolean {
-    return this.#degraded;
+    return this.#answer?.degraded === true || this.#kept.size > 0;
   }
 
   /** The maximum age of the cache, ms; grows while the cluster is unreachable. Undefined before the first load. */
   get ageMs(): number | undefined {
-    return this.#isWaiting() ? undefined : this.#set?.ageMs;
+    return this.#feed.ageMs;
   }
 
   get revision(): number {
-    return this.#set?.revision ?? 0;
+    return this.#feed.revision;
   }
 
   /**
@@ -246,130 +257,58 @@ export class ServiceResolver {
    */
   noInstance(): ClientError {
     const { service } = this;
-    const cause = this.#failure;
+    const cause = this.#feed.failure;
     const unknown = `the instances of ${service} are not known: ${cause?.message ?? 'await ready() first'}`;
     const { cluster } = this.#options;
     const command = cluster ? `resolve ${service} --cluster ${cluster}` : `explain ${service}`;
-    const none = `no instance of ${service} can be called; \`rollcall ${command}\` says why`;
-    return new ClientError('UNAVAILABLE', 'NOT_CALLABLE', this.#set === undefined ? unknown : none, { cause });
+    const none = this.#answer?.whyEmpty || `no instance of ${service} can be called; \`rollcall ${command}\` says why`;
+    return new ClientError('UNAVAILABLE', 'NOT_CALLABLE', this.#answer === undefined ? unknown : none, { cause });
   }
 
-  /** Ends the watch. `pick` keeps using the last instances. */
+  /** Stops following the service. `pick` keeps using the last instances. */
   close(): void {
     if (this.#meter !== undefined && !this.#closed) this.#meter.users -= 1;
     this.#closed = true;
     this.#options.signal?.removeEventListener('abort', this.#close);
-    this.#retryTimer?.cancel();
-    this.#fallback.close();
-    this.#set?.close();
-    this.#opened?.close();
+    this.#startTimer.cancel();
+    this.#kept.close();
+    this.#feed.stop();
   }
 
-  #watch(): void {
-    const { cluster, filter, namespace } = this.#options;
-    const set = this.#parts.watchSet({
-      service: this.service,
-      namespace,
-      filter,
-      obeysRoutes: true,
-      ...(cluster ? { cluster } : { onFallbacks: () => this.#fallback.begin() }),
-      onChange: (changes) => this.#changed(set, changes),
-      onFailed: (error) => this.#failed(error),
-      onInterrupted: (error) => {
-        if (this.#set === undefined) this.#failure = error;
-      },
-    });
-    this.#opened = set;
-    set.ready().then(
-      // A service without instances has no first change.
-      () => this.#changed(set, []),
-      () => undefined,
-    );
-  }
-
-  #changed(set: WatchedSet, changes: readonly SetChange[]): void {
-    if (set !== this.#set) {
-      this.#set = set;
-      const { cluster, namespace } = this.#options;
-      if (!cluster && !this.#closed)
-        this.#meter ??= this.#parts.reporter?.meterOf({ namespace, service: this.service });
-      this.#candidates.clear();
-      for (const instance of set.instances.values()) this.#put(instance);
-    } else if (changes.length === 0) {
-      return;
-    } else {
-      for (const change of changes) {
-        if (change.kind === 'put') this.#put(change.instance);
-        else this.#candidates.delete(change.before.id);
-      }
-    }
-    this.#failure = undefined;
-    this.#tell();
-  }
-
-  /** No local instance is callable, and the fallback's instances have not arrived yet. */
-  #isWaiting(): boolean {
-    return this.#settle !== undefined && this.#fallback.isPending && this.#reachable.length === 0;
-  }
-
-  #tell(): void {
-    if (this.#set === undefined) return;
-    this.#update();
-    if (this.#isWaiting()) return;
+  #take(answer: RoutingAnswer): void {
+    const { cluster, namespace } = this.#options;
+    if (!cluster) this.#meter ??= this.#parts.reporter?.meterOf({ namespace, service: this.service });
+    this.#answer = answer;
+    this.#kept.update(answer);
+    this.#startTimer.cancel();
     this.#settle?.resolve();
-    this.#settle = undefined;
-    this.#options.onChange?.();
-  }
-
-  #put(instance: Instance): void {
-    const candidate = candidateOf(instance, this.#options);
-    if (candidate === undefined) this.#candidates.delete(instance.id);
-    else this.#candidates.set(instance.id, candidate);
+    this.#update();
+    // Last, so that aborted calls retry with the new targets.
+    this.#clusters.update(answer.staleClusters);
   }
 
   #update(): void {
-    const { limit, zone = '' } = this.#options;
-    const all = [...this.#candidates.values()];
-    const [there] = this.#options.cluster
-      ? placesOf(
-          all.map(({ instance }) => instance),
-          this.#options,
-        )
-      : [];
-    const set = this.#options.cluster ? (there?.set ?? callableSet([])) : this.#fallback.mix(callableSet(all));
-    const parts = calledParts(set, all, { zone, seed: this.#caller, limit });
-    this.#degraded = set.degraded;
-    this.#leftOut = undefined;
-    this.#isRouted = set.instances.some(({ cluster, route }) => (route ?? cluster) !== undefined);
-    const endpointsOf = (some: typeof parts): ResolvedEndpoint[] =>
-      some.flatMap(({ targets }) => targets.map(({ instance }) => endpointOf(instance)));
-    this.#reachable = endpointsOf(parts);
-    const isPlain = set.parts.every(({ cluster }) => cluster === undefined) && !this.#options.cluster;
-    this.#endpoints = isPlain
-      ? this.#reachable
-      : endpointsOf(calledNow(parts)).filter(({ protocol }) => protocol !== gatewayProtocol);
-    this.#balancer.update(parts, this.#parts.clock.monotonicMs());
+    const targets = this.#kept.targets();
+    const isKeeping = this.#kept.size > 0;
+    this.#balancer.update(targets, this.#parts.clock.monotonicMs());
+    this.#isRouted =
+      isKeeping ||
+      Boolean(this.#options.zone) ||
+      targets.some(({ cluster, group }) => group > 0 || cluster !== undefined);
+    this.#reachable = targets.map(endpointOf);
+    this.#endpoints = this.#reachable.filter(
+      ({ protocol }, i) => protocol !== gatewayProtocol && (targets[i]?.priority ?? 0) < priorities.standbyCluster,
+    );
+    if (this.#closed) return;
+    // Until the new cluster knows the kept targets, the former file is the better one.
+    if (this.#answer !== undefined && !isKeeping) this.#feed.save(this.#answer);
+    this.#options.onChange?.();
   }
 
   #failed(error: ClientError): void {
-    if (this.#closed || error.reason === 'CLOSED') return;
-    this.#failure = error;
+    if (error.reason === 'CLOSED') return this.close();
+    this.#startTimer.cancel();
     this.#settle?.reject(error);
-    this.#settle = undefined;
     this.#options.onFailed?.(error);
-    const { clock, random } = this.#parts;
-    const { resolverRetryMs } = clientLimits;
-    // Permissions and tokens may be corrected while the program runs.
-    const pauseMs = resolverRetryMs + random.below('resolver-retry', resolverRetryMs);
-    this.#retryTimer = clock.setTimer(pauseMs, () => this.#retry(), { unref: true });
-  }
-
-  #retry(): void {
-    try {
-      this.#watch();
-    } catch (error) {
-      if (!(error instanceof ClientError)) throw error;
-      this.#failed(error);
-    }
   }
 }

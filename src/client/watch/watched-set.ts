@@ -63,6 +63,11 @@ export class WatchedSet {
     return this.#revision;
   }
 
+  /** The cluster that `revision` belongs to. */
+  get clusterId(): string {
+    return this.#clusterId;
+  }
+
   /** The maximum age of the set, ms: the time since the last response, plus its age. Undefined before the first. */
   get ageMs(): number | undefined {
     return this.#asOfMs === undefined ? undefined : this.#clock.monotonicMs() - this.#asOfMs;

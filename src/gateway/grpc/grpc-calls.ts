@@ -115,6 +115,7 @@ export class GrpcCalls {
       server.done({
         failed: !call.signal.aborted && answer.isFailure,
         erred: faultCodes.has(Number(answer.trailers?.['grpc-status'])),
+        abandoned: call.signal.aborted && answer.headers === undefined,
         load: load === undefined ? undefined : parseLoad(Buffer.from(String(load), 'base64')),
       });
     });

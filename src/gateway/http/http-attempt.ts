@@ -39,6 +39,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
   #failed: boolean | undefined;
   #erred = false;
   #hasBody = false;
+  #awaitsCaller = false;
   #isOver = false;
 
   constructor(options: AttemptOptions) {
@@ -50,6 +51,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
 
   /** Restarts the response timeout, unless the response has started. */
   awaitInstance(): void {
+    this.#awaitsCaller = false;
     if (this.#failed !== undefined || this.#isOver) return;
     const { call, clock } = this.#options;
     this.#late?.cancel();
@@ -61,6 +63,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
 
   /** Suspends the timeout while waiting for the request body: a slow upload is not the instance's fault. */
   awaitCaller(): void {
+    this.#awaitsCaller = true;
     this.#late?.cancel();
   }
 
@@ -82,13 +85,13 @@ export class Attempt implements Dispatcher.DispatchHandler {
     const { call, clock, mayRetry, resolve } = this.#options;
     const { request, response } = call;
     const failed = isUnavailable(status);
+    this.#erred = status >= 500;
     if (failed && this.#mayRepeat() && mayRetry(`${status}`)) {
       this.#end(true);
       resolve('again');
       return;
     }
     this.#failed = failed;
-    this.#erred = status >= 500;
     const isLast = !response.shouldKeepAlive || /\bclose\b/i.test(String(headers.connection));
     if (isLast) endConnectionAfter({ request, response, clock });
     // HTTP/2 has no reason phrase.
@@ -143,7 +146,8 @@ export class Attempt implements Dispatcher.DispatchHandler {
     }
     const hasLeft = response.destroyed;
     const isStale = this.#isReused && !this.#isLate && isRepeatable(request);
-    this.#end(!hasLeft && !isStale);
+    // A caller that leaves during its upload was not waiting for the instance.
+    this.#end(!hasLeft && !isStale, hasLeft && !this.#awaitsCaller);
     if (hasLeft) resolve('answered');
     else if (isStale) resolve('stale');
     else {
@@ -170,12 +174,12 @@ export class Attempt implements Dispatcher.DispatchHandler {
     else this.#upstream.abort(error);
   }
 
-  #end(failed: boolean): void {
+  #end(failed: boolean, abandoned = false): void {
     this.#isOver = true;
     this.#late?.cancel();
     this.#options.call.response.off('close', this.#closed);
     this.#options.server.cut?.removeEventListener('abort', this.#cut);
-    this.#options.server.done({ failed, erred: this.#erred });
+    this.#options.server.done({ failed, erred: this.#erred, abandoned });
   }
 }
 

@@ -43,7 +43,7 @@ export async function forwardUpgrade(call: UpgradeCall): Promise<number> {
   for (;;) {
     const server = attempts.next();
     const result = await attempt(call, server, body);
-    server.done({ failed: typeof result !== 'number' });
+    server.done(typeof result === 'number' ? { erred: result >= 500, abandoned: result === 499 } : { failed: true });
     if (typeof result === 'number') return result;
     const { error, isLate, wasSent } = result;
     const isRepeatable =

@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { failureText } from '../../client/traffic/failure-text.ts';
 import type { ServiceResolver } from '../../client/resolve/service-resolver.ts';
-import type { Instance } from '../../client/types.ts';
+import type { Instance, ResolvedEndpoint } from '../../client/types.ts';
 import { aggregate } from './aggregate.ts';
 import { embeddedBody } from '../http/response-body.ts';
 import type { GatewayConfig } from '../config.ts';
@@ -66,15 +66,21 @@ export class PlainRoutes {
     if (method !== 'GET' && method !== 'HEAD') throw new Problem(405, 'use GET for /query', { allow: 'GET, HEAD' });
     const fields = new FormFields(call.query, ['name', ...conditionNames, 'all']);
     const withAll = fields.flag('all');
-    const { endpoints, registered } = await this.#select(call, fields);
+    const resolver = await this.#select(call, fields);
+    const registered = new Map<string, ResolvedEndpoint & { readonly instance?: Instance }>(
+      (await resolver.registered()).map((each) => [each.id, each]),
+    );
+    const endpoints = resolver.endpoints.filter(({ cluster }) => cluster === undefined);
+    // Cached and missing instances are called without being registered.
+    for (const endpoint of endpoints) if (!registered.has(endpoint.id)) registered.set(endpoint.id, endpoint);
     const callable = new Set(endpoints.map(({ id }) => id));
-    const listed = registered.filter(({ id }) => withAll || callable.has(id));
+    const listed = [...registered.values()].filter(({ id }) => withAll || callable.has(id));
     if (listed.length > listedMax) {
       throw new Problem(400, `${listed.length} instances match, at most ${listedMax} are listed; add conditions`);
     }
     const json = listed.toSorted(byId).map(({ address, id, instance, port, protocol, version, zone }) => {
-      const { metadata, tags } = instance;
-      const reason = hindrance(instance);
+      const { metadata = {}, tags = [] } = instance ?? {};
+      const reason = instance ? hindrance(instance) : 'its registration is unknown';
       return {
         id,
         address,

@@ -66,7 +66,7 @@ function withPuts(to: number, ...events: rollcall.v1.WatchEvent.$Properties[]): 
 
 const ids = (web: ServiceResolver): string[] => web.endpoints.map(({ id }) => id);
 
-describe('a resolver', () => {
+describe('a resolver at a member without Follow', () => {
   it('picks callable instances in turn, and follows changes', async () => {
     let changes = 0;
     const { send, web } = await resolving({ onChange: () => changes++, policy: 'round-robin' });

@@ -37,7 +37,7 @@ describe('traffic methods', () => {
     const answer = await client.resolve('web', { ...question, minRevision: 5, filter: { tags: ['blue'] } });
     expect(answer).toEqual({
       header: { ...header, consistency: 'linearizable', ageMs: 0 },
-      endpoints: [{ ...found, zone: '', version: '' }],
+      endpoints: [{ ...found, zone: '', version: '', priority: 0, share: 0 }],
       degraded: true,
       known: true,
       registered: 3,

@@ -77,7 +77,8 @@ export class FakeMember {
   }
 
   constructor(behaviour: Behaviour, clock: Clock, listen: (service: Service) => Listener) {
-    const names = Object.keys(methods) as MethodName[];
+    // Like a member before feature level 9, so that resolvers use the scripted watch.
+    const names = (Object.keys(methods) as MethodName[]).filter((name) => name !== 'follow');
     const definition = Object.fromEntries(names.map((name) => [name, methodDefinition(name)]));
     const implementation = Object.fromEntries(
       names.map((name) => {

@@ -29,7 +29,7 @@ it('one trace goes from a caller through the gateway to two services, with a ret
     '      checkout: rollcall.v1.Config/Put',
     '        rollcall: rollcall.v1.Config/Put',
     '          rollcall: log',
-    '      checkout: rollcall.v1.Registry/Watch',
+    '      checkout: rollcall.v1.Traffic/Follow',
     '    rollcall-gateway: failed attempt',
   ];
   await vi.waitFor(() => expect([...new Set(collector.tree(trace))]).toEqual([...new Set(tree)]), 20_000);

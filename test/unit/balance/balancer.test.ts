@@ -7,10 +7,11 @@ import {
   policies,
   type Target,
 } from '../../../src/base/balance/balancer.ts';
+import { callableSet } from '../../../src/base/instances/callable-set.ts';
+import { routingAnswer } from '../../../src/base/instances/routing.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 
-const far = { weight: 100, zone: 'b' };
-const near = { weight: 100, zone: 'a' };
+const usual = { weight: 100, zone: '', priority: 0, share: 1 };
 
 function rollOf(seed: number): () => number {
   const random = new SeededRandom(seed);
@@ -22,7 +23,7 @@ function balancer(options: Partial<BalancerOptions> = {}): Balancer<Target> {
 }
 
 function named(...ids: readonly string[]): Target[] {
-  return ids.map((id) => ({ id, weight: 100, zone: '' }));
+  return ids.map((id) => ({ id, ...usual }));
 }
 
 /** The part of 1,000 calls that each instance gets, in percent. */
@@ -41,30 +42,41 @@ function fail(from: Balancer<Target>, id: string, nowMs: number): void {
 }
 
 describe('zones', () => {
-  const all = [
-    { id: 'a1', ...near },
-    { id: 'a2', ...near },
-    { id: 'b1', ...far },
-    { id: 'b2', ...far },
-  ];
+  function answerFor(zone: string, drained?: string): Target[] {
+    const all = ['a1', 'a2', 'b1', 'b2'].map((id) => {
+      return { id, weight: 100, zone: id.charAt(0), status: 0, failure: 0, drained: id === drained };
+    });
+    return routingAnswer(callableSet(all), { zone }).map(({ instance, ...target }) => ({ ...instance, ...target }));
+  }
 
   it('keep the calls of their own callers', () => {
     const from = balancer({ zone: 'a' });
-    from.update(all, 0, 2);
+    from.update(answerFor('a'), 0);
     expect(shares(from)).toEqual({ a1: 50, a2: 50 });
   });
 
-  it('spill calls over when too many of their instances are missing', () => {
+  it.each(['weighted-round-robin', 'round-robin'] as const)(
+    'spill calls over when instances are missing: %s',
+    (policy) => {
+      const from = balancer({ zone: 'a', policy });
+      from.update(answerFor('a', 'a1'), 0);
+      // One of two is left, and takes 1.4 times its usual load.
+      expect(shares(from)).toEqual({ a2: 70, b1: 15, b2: 15 });
+    },
+  );
+
+  it('spill calls over when instances are avoided, and keep retries as long as they can', () => {
     const from = balancer({ zone: 'a' });
-    from.update(all.slice(1), 0, 2);
-    // One of two is left, and takes 1.4 times its usual load.
+    from.update(answerFor('a'), 0);
+    for (let i = 0; i < 20; i++) expect(from.pick(0, { except: new Set(['a1']) })?.id).toBe('a2');
+    fail(from, 'a1', 0);
     expect(shares(from)).toEqual({ a2: 70, b1: 15, b2: 15 });
   });
 
   it('do not matter to callers without one, or whose zone has no instance', () => {
     for (const zone of ['', 'c']) {
       const from = balancer({ zone });
-      from.update(all, 0, 0);
+      from.update(answerFor(zone), 0);
       expect(shares(from)).toEqual({ a1: 25, a2: 25, b1: 25, b2: 25 });
     }
   });
@@ -111,9 +123,9 @@ describe('an instance to which calls fail', () => {
 
   it('is called again at once after it was restarted', () => {
     const from = balancer();
-    from.update([{ id: 'a', weight: 100, zone: '', incarnation: 1 }, ...named('b')], 0);
+    from.update([{ id: 'a', ...usual, incarnation: 1 }, ...named('b')], 0);
     fail(from, 'a', 0);
-    from.update([{ id: 'a', weight: 100, zone: '', incarnation: 2 }, ...named('b')], 1);
+    from.update([{ id: 'a', ...usual, incarnation: 2 }, ...named('b')], 1);
     expect(shares(from, 1)).toEqual({ a: 50, b: 50 });
   });
 
@@ -126,6 +138,28 @@ describe('an instance to which calls fail', () => {
     alone.update(named('a'), 0);
     fail(alone, 'a', 0);
     expect(alone.pick(0)?.id).toBe('a');
+  });
+});
+
+describe.each([{ erred: true }, { abandoned: true }])('an instance whose calls end with %j', (outcome) => {
+  /** Each letter is a call to that instance; capitals succeed. */
+  function avoidedAfter(calls: string): string[] {
+    const from = balancer();
+    from.update(named('a', 'b', 'c'), 0);
+    for (const call of calls) from.ended(call.toLowerCase(), 0, call < 'a' ? {} : outcome);
+    return from.avoided(0).map(({ id }) => id);
+  }
+
+  it('is avoided after five in a row', () => {
+    expect(['aBaaa', 'aBaaaa', 'aBaaaAaBaaa'].map(avoidedAfter)).toEqual([[], ['a'], []]);
+  });
+
+  it('is not avoided while no other instance succeeds', () => {
+    expect(avoidedAfter(`B${'abc'.repeat(10)}`)).toEqual([]);
+  });
+
+  it('is not avoided beyond half of the instances', () => {
+    expect(avoidedAfter('abC'.repeat(10))).toHaveLength(1);
   });
 });
 
@@ -181,6 +215,8 @@ describe('any balancer', () => {
   const target = fc.record({
     id: fc.constantFrom('a', 'b', 'c', 'd', 'e'),
     weight: fc.constantFrom(0, 1, 100, 10_000),
+    priority: fc.integer({ min: 0, max: 3 }),
+    share: fc.constantFrom(1, 1_000, 1_000_000),
     zone: fc.constantFrom('', 'a', 'b'),
   });
   const step = fc.oneof(
@@ -202,7 +238,7 @@ describe('any balancer', () => {
           for (const each of steps) {
             if ('update' in each) {
               present = each.update.map(({ id }) => id);
-              from.update(each.update, nowMs, each.update.length);
+              from.update(each.update, nowMs);
             } else if ('waitMs' in each) nowMs += each.waitMs;
             else from.ended(each.ended, nowMs, { failed: each.failed });
             const except = new Set(tried);

@@ -23,7 +23,13 @@ function balancer(
 }
 
 function targets(weightOf: (i: number) => number = () => 100): Target[] {
-  return Array.from({ length: instances }, (_, i) => ({ id: `web-${i}`, weight: weightOf(i), zone: '' }));
+  return Array.from({ length: instances }, (_, i) => ({
+    id: `web-${i}`,
+    weight: weightOf(i),
+    share: weightOf(i),
+    priority: 0,
+    zone: '',
+  }));
 }
 
 /** Calls that each instance got. */

@@ -13,9 +13,9 @@ export class VirtualCluster {
   readonly #cluster: MemoryCluster;
   readonly #frontEnds = new Map<string, ServingProcess>();
 
-  /** Resolves when the cluster accepts every kind of write. */
-  static async start(net: VirtualNetwork, ids: readonly string[] = ['a']): Promise<VirtualCluster> {
-    const cluster = new VirtualCluster(net, ids);
+  /** Resolves when the cluster accepts every kind of write. Another seed gives it another cluster id. */
+  static async start(net: VirtualNetwork, ids: readonly string[] = ['a'], seed = 1): Promise<VirtualCluster> {
+    const cluster = new VirtualCluster(net, ids, seed);
     await Promise.all(ids.map((id) => cluster.startMember(id)));
     const isUpgraded = (id: string): boolean =>
       cluster.#cluster
@@ -25,10 +25,10 @@ export class VirtualCluster {
     return cluster;
   }
 
-  private constructor(net: VirtualNetwork, ids: readonly string[]) {
+  private constructor(net: VirtualNetwork, ids: readonly string[], seed: number) {
     this.addresses = ids.map((id) => `${id}:2`);
     this.#net = net;
-    this.#cluster = new MemoryCluster({ ids });
+    this.#cluster = new MemoryCluster({ ids, seed });
     net.clock.setTimer(tickMs, () => this.#tick());
   }
 

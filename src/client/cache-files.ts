@@ -1,0 +1,126 @@
+import { hash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { mkdir } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+import type { Clock } from '../base/clock.ts';
+import { NewFile } from '../base/new-file.ts';
+import type { Random } from '../base/random.ts';
+import { pause } from './connection/backoff.ts';
+import { clientLimits } from './limits.ts';
+
+/** Part of each file name. Raise it when a cached value changes its shape. */
+const format = 1;
+
+interface CacheOptions {
+  readonly directory: string;
+  /** Keeps the files of different clusters apart. */
+  readonly servers: readonly string[];
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly warn: (message: string) => void;
+}
+
+/**
+ * The last answer to one query.
+ * @internal
+ */
+export interface CacheFile<Value> {
+  /** Undefined if there is no usable file. `ageMs` is the time since it was saved. */
+  read(): { readonly value: Value; readonly ageMs: number } | undefined;
+  /** Saves in the background. A failure is only a warning. */
+  write(value: Value): void;
+}
+
+interface Content<Value> {
+  readonly savedMs: number;
+  readonly value: Value;
+}
+
+/**
+ * A directory of last answers, for a start without any member. Processes may share it.
+ * @internal
+ */
+export class CacheFiles {
+  readonly #options: CacheOptions;
+  readonly #directory: string;
+  readonly #paths = new Set<string>();
+  readonly #pending = new Map<string, Content<unknown>>();
+  readonly #closed = new AbortController();
+  #isWriting = false;
+  #lastProblem = '';
+
+  constructor(options: CacheOptions) {
+    this.#options = options;
+    this.#directory = resolve(options.directory);
+  }
+
+  /** @param query Everything that the answer depends on. */
+  file<Value>(kind: 'instances' | 'settings', query: object): CacheFile<Value> {
+    const name = digest([format, this.#options.servers.toSorted(), query]).slice(0, 32);
+    const path = join(this.#directory, `${kind}-${name}.json`);
+    return { read: () => this.#read(path), write: (value) => this.#queue(path, value) };
+  }
+
+  /** Writes pending answers without further delay. */
+  close(): void {
+    this.#closed.abort();
+  }
+
+  #read<Value>(path: string): ReturnType<CacheFile<Value>['read']> {
+    try {
+      const { content, sha256 } = JSON.parse(readFileSync(path, 'utf8')) as { content: Content<Value>; sha256: string };
+      if (sha256 !== digest(content)) throw new Error('wrong checksum');
+      return { value: content.value, ageMs: Math.max(0, this.#options.clock.wallMs() - content.savedMs) };
+    } catch (error) {
+      const { code, syscall } = error as NodeJS.ErrnoException;
+      const problem = syscall === undefined ? 'is corrupt; the next answer replaces it' : `cannot be read (${code})`;
+      if (code !== 'ENOENT') this.#options.warn(`ignoring the cache file ${path}, which ${problem}`);
+      return undefined;
+    }
+  }
+
+  #queue(path: string, value: unknown): void {
+    const max = clientLimits.cacheFilesMax;
+    if (this.#paths.size >= max && !this.#paths.has(path)) {
+      return this.#warnOnce(`this client has written ${max} files, the maximum; further queries are not cached`);
+    }
+    this.#paths.add(path);
+    this.#pending.set(path, { savedMs: this.#options.clock.wallMs(), value });
+    if (!this.#isWriting) void this.#writePending();
+  }
+
+  async #writePending(): Promise<void> {
+    this.#isWriting = true;
+    while (this.#pending.size > 0) {
+      const batch = [...this.#pending];
+      this.#pending.clear();
+      for (const [path, content] of batch) {
+        await this.#write(path, content).catch(({ code }: NodeJS.ErrnoException) =>
+          this.#warnOnce(`${code}; check its permissions and free space`),
+        );
+      }
+      await pause(this.#options.clock, clientLimits.cacheWriteIntervalMs, this.#closed.signal);
+    }
+    this.#isWriting = false;
+  }
+
+  async #write(path: string, content: Content<unknown>): Promise<void> {
+    await mkdir(this.#directory, { recursive: true, mode: 0o700 });
+    const file = await NewFile.open(path, `${path}.${this.#options.random.below('cache-file', 2 ** 32)}.tmp`);
+    try {
+      await file.write(Buffer.from(JSON.stringify({ sha256: digest(content), content })));
+      await file.finish(true);
+    } finally {
+      await file.discard();
+    }
+  }
+
+  #warnOnce(problem: string): void {
+    if (problem !== this.#lastProblem) this.#options.warn(`cannot write to the cache ${this.#directory}: ${problem}`);
+    this.#lastProblem = problem;
+  }
+}
+
+function digest(value: unknown): string {
+  return hash('sha256', JSON.stringify(value));
+}

@@ -1,0 +1,103 @@
+import type { Clock, Timer } from '../../base/clock.ts';
+import { priorities } from '../../base/instances/routing.ts';
+import { addressKeyOf } from '../../base/instances/shared-addresses.ts';
+import { clientLimits } from '../limits.ts';
+import type { InstanceFilter } from '../types.ts';
+import type { RoutedEndpoint, RoutingAnswer } from './routing-answer.ts';
+
+/**
+ * After a change of the cluster id, keeps the targets that the new cluster does not know: a restored or empty cluster
+ * knows less than its callers. Each keeps its share, and the new answer divides the rest.
+ * @internal
+ */
+export class KeptTargets {
+  readonly #clock: Clock;
+  readonly #onExpired: () => void;
+  /** Tags and metadata may name a role, such as primary, which two instances must not have at once. */
+  readonly #selectsRole: boolean;
+  #last: RoutingAnswer | undefined;
+  #kept: readonly RoutedEndpoint[] = [];
+  /** The sum of the shares of priority 0 before the change. */
+  #total = 0;
+  #timer: Timer | undefined;
+
+  constructor(clock: Clock, filter: InstanceFilter | undefined, onExpired: () => void) {
+    this.#clock = clock;
+    this.#onExpired = onExpired;
+    this.#selectsRole = [filter, ...(filter?.except ?? [])].some(
+      (each) => each?.tags?.length || each?.metadata?.length,
+    );
+  }
+
+  get size(): number {
+    return this.#kept.length;
+  }
+
+  /** Takes the next answer. */
+  update(answer: RoutingAnswer): void {
+    if (this.#last?.failsOpen && this.#last.clusterId !== answer.clusterId) this.#keep(this.targets());
+    this.#last = answer;
+    if (!answer.failsOpen || (this.#selectsRole && answer.targets.length > 0)) this.#kept = [];
+    if (this.#kept.length === 0) return;
+    const addresses = new Set(answer.targets.map(addressKeyOf));
+    const ids = new Set(answer.targets.map(({ id }) => id));
+    const isDrained = (id: string): boolean => answer.excluded.some((line) => line.startsWith(`${id}: drain`));
+    this.#kept = this.#kept
+      .filter((target) => !addresses.has(addressKeyOf(target)) && !isDrained(target.id))
+      // A backup may have the same id at a former address.
+      .map((target) =>
+        ids.has(target.id) ? { ...target, id: `${target.id}@${target.address}:${target.port}` } : target,
+      );
+  }
+
+  /** The targets of the last answer, and the kept ones in groups of their own. */
+  targets(): readonly RoutedEndpoint[] {
+    const fresh = this.#last?.targets ?? [];
+    if (this.#kept.length === 0) return fresh;
+    const scale = (this.#total - calledShare(this.#kept)) / calledShare(fresh);
+    const groups = fresh.reduce((count, { group }) => Math.max(count, group + 1), 0);
+    const scaled = fresh.map((target) => {
+      if (scale <= 0) return { ...target, priority: Math.max(target.priority, priorities.lastResort) };
+      return target.priority === priorities.called ? { ...target, share: target.share * scale } : target;
+    });
+    return [...scaled, ...this.#kept.map((target) => ({ ...target, group: groups + target.group }))];
+  }
+
+  /** Sends the retry after a target of the new answer to a kept one, since a backup may list many dead instances. */
+  exceptions(tried: ReadonlySet<string> | undefined): ReadonlySet<string> | undefined {
+    if (tried === undefined || !this.#kept.some(({ id, priority }) => priority === priorities.called && !tried.has(id)))
+      return tried;
+    const fresh = this.#last?.targets.map(({ id }) => id) ?? [];
+    return fresh.some((id) => tried.has(id)) ? new Set([...tried, ...fresh]) : tried;
+  }
+
+  /** Returns whether the target was kept until now. */
+  drop(id: string): boolean {
+    const { size } = this;
+    this.#kept = this.#kept.filter((target) => target.id !== id);
+    return this.size < size;
+  }
+
+  close(): void {
+    this.#timer?.cancel();
+  }
+
+  #keep(targets: readonly RoutedEndpoint[]): void {
+    // A second new cluster does not extend the time.
+    if (this.#kept.length === 0) {
+      const expire = (): void => {
+        if (this.#kept.length === 0) return;
+        this.#kept = [];
+        this.#onExpired();
+      };
+      this.#timer?.cancel();
+      this.#timer = this.#clock.setTimer(clientLimits.keptTargetsMs, expire, { unref: true });
+    }
+    this.#kept = targets;
+    this.#total = calledShare(targets);
+  }
+}
+
+function calledShare(targets: readonly RoutedEndpoint[]): number {
+  return targets.reduce((sum, { priority, share }) => (priority === priorities.called ? sum + share : sum), 0);
+}

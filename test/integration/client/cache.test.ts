@@ -1,0 +1,124 @@
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { RollcallClient } from '../../../src/client/client.ts';
+import type { ClientOptions } from '../../../src/client/client-options.ts';
+import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
+import { until } from '../../kit/doubles/fake-member.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
+
+let registry: TestRegistry;
+let directory: string;
+let warnings: string[];
+let clock: ManualClock;
+const clients: RollcallClient[] = [];
+const settings = { prefix: 'web/', parse: (values: Readonly<Record<string, string>>) => values };
+const files = (): string[] => readdirSync(directory).map((name) => join(directory, name));
+
+function open(options: ClientOptions = {}): RollcallClient {
+  const onWarning = (message: string): void => void warnings.push(message);
+  const client = new RollcallClient({
+    servers: registry.address,
+    cacheDirectory: directory,
+    onWarning,
+    clock,
+    ...options,
+  });
+  clients.push(client);
+  return client;
+}
+
+/** Advances the clients' clock until the condition holds. */
+function advanceUntil(holds: () => boolean): Promise<unknown> {
+  const step = (): boolean => {
+    clock.advance(200);
+    return holds();
+  };
+  return vi.waitUntil(step, { interval: 10, timeout: 20_000 });
+}
+
+async function settled<Result>(promise: Promise<Result>): Promise<Result> {
+  let isSettled = false;
+  void Promise.allSettled([promise]).then(() => (isSettled = true));
+  await advanceUntil(() => isSettled);
+  return promise;
+}
+
+beforeEach(async () => {
+  registry = await startRegistry();
+  directory = mkdtempSync(join(tmpdir(), 'rollcall-cache-'));
+  warnings = [];
+  clock = new ManualClock();
+  const client = open({ clock: undefined });
+  const instance = { service: 'web', id: 'web-1', endpoints: [{ address: '127.0.0.1', port: 8080 }] };
+  await client.register({ instance, lifetime: { persistent: true } });
+  await client.config.put('web/greeting', 'grüß dich');
+  await client.config.put('web/password', 'hunter2', { secret: true });
+  await Promise.all([client.resolver('web').ready(), client.config.view(settings)]);
+  client.close();
+  await until(() => files().filter((path) => path.endsWith('.json')).length === 2, 'the cache files');
+});
+
+afterEach(async () => {
+  for (const client of clients.splice(0)) client.close();
+  await registry.stop();
+  rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
+});
+
+it('writes private files without secrets', () => {
+  for (const path of files()) {
+    expect(statSync(path).mode & 0o777).toBe(0o600);
+    expect(readFileSync(path, 'utf8')).not.toMatch(new RegExp(`hunter2|${btoa('hunter2')}`));
+  }
+});
+
+it('starts from the cache without any member, and catches up later', async () => {
+  const admin = open({ clock: undefined });
+  await admin.deregister({ service: 'web', id: 'web-1' });
+  await admin.config.delete('web/greeting');
+  registry.disconnect();
+  const client = open();
+  const web = client.resolver('web');
+  const watch = client.config.watch({ prefix: 'web/', allowStale: true });
+  const [view, first] = await settled(Promise.all([client.config.view(settings), watch.next(), web.ready()]));
+  expect([web.pick().id, view.get()]).toEqual(['web-1', { greeting: 'grüß dich' }]);
+  expect(first.value).toMatchObject({ provisional: 'cache' });
+  expect(warnings).toContainEqual(expect.stringContaining('without the secrets web/password'));
+  registry.reconnect();
+  await advanceUntil(() => web.endpoints.length === 0 && 'password' in view.get());
+  const changed = [
+    { key: 'web/greeting', deleted: true },
+    { key: 'web/password', text: 'hunter2' },
+  ];
+  expect((await settled(watch.next())).value).toMatchObject({ changed });
+});
+
+it('waits for a member if the settings need a secret', async () => {
+  registry.disconnect();
+  const parse = ({ password }: Readonly<Record<string, string>>): string => password ?? expect.fail('no password');
+  const opening = open().config.view({ prefix: 'web/', parse });
+  await advanceUntil(() => warnings.length > 0);
+  registry.reconnect();
+  expect((await settled(opening)).get()).toBe('hunter2');
+});
+
+it('ignores corrupt files with a warning, and those of other queries', async () => {
+  registry.disconnect();
+  const staging = open({ startTimeoutMs: 5_000, namespace: 'staging' });
+  await expect(settled(staging.resolver('web').ready())).rejects.toMatchObject({ reason: 'TIMEOUT' });
+  for (const path of files()) {
+    const text = readFileSync(path, 'utf8');
+    writeFileSync(path, text.includes('web-1') ? text.replace('web-1', 'web-2') : text.slice(0, 100));
+  }
+  const client = open({ startTimeoutMs: 5_000 });
+  await expect(settled(client.resolver('web').ready())).rejects.toMatchObject({ reason: 'TIMEOUT' });
+  await expect(settled(client.config.view(settings))).rejects.toMatchObject({ reason: 'TIMEOUT' });
+  expect(warnings).toEqual(files().map((path) => expect.stringContaining(`${path}, which is corrupt`)));
+});
+
+it('works with a warning if the cache cannot be written', async () => {
+  const web = open({ cacheDirectory: files()[0] }).resolver('web');
+  await until(() => warnings.length > 0, 'the warning');
+  expect([web.pick().id, warnings]).toEqual(['web-1', [expect.stringContaining('cannot write to the cache')]]);
+});
