@@ -37,6 +37,9 @@ listen:
   # Further host names by which clients call listen.web, such as ["registry.example.com"]. The member knows those in
   # initialMembers and in its certificate. Default: []
   webNames: []
+  # Load balancers in front of listen.web, such as ["10.0.0.10"]. Consul's API takes the caller's node from their
+  # X-Forwarded-For. Default: []
+  trustedProxies: []
   # DNS over UDP and TCP, such as 127.0.0.1:7453: see dns below. Empty: none. Default: ""
   dns: ""
   # What speaks HTTP/2 on listen.client: rollcall, or grpc-js, the slower server of version 0.1. Write grpc-js only if a

@@ -87,6 +87,7 @@ export const configSchema = z.strictObject({
       max: webNamesMax,
       tooMany: `has more than ${webNamesMax} names; clients can use the address of a member`,
     }).default([]),
+    trustedProxies: networks().default([]),
     dns: optionalListenAddress().default(''),
     wire: choice(wireNames).default('rollcall'),
   }),

@@ -37,6 +37,7 @@ export interface MemberConfig {
     readonly web: HostPort | '';
     /** Additional host names that clients may use for the web port. */
     readonly webNames: readonly string[];
+    readonly trustedProxies: CheckedConfig['listen']['trustedProxies'];
     /** '': do not listen. */
     readonly dns: HostPort | '';
     readonly wire: CheckedConfig['listen']['wire'];

@@ -1,5 +1,7 @@
 import type { Clock } from '../base/clock.ts';
 import { SystemRandom } from '../base/system-random.ts';
+import type { ResolveDns } from '../frontends/consul/nodes/agent-dns.ts';
+import { readQuery } from '../frontends/dns/query.ts';
 import { DnsResponder } from '../frontends/dns/responder.ts';
 import { DnsServer } from '../frontends/dns/dns-server.ts';
 import { ResolverCacheTracker } from '../frontends/dns/resolver-cache-tracker.ts';
@@ -8,13 +10,19 @@ import type { MemberConfig } from './config.ts';
 import type { Member } from './member.ts';
 import type { MeshTelemetry } from './telemetry/mesh-telemetry.ts';
 
-/** The port `listen.dns`. */
-export function dnsServer(
+export interface MemberDns {
+  /** The port `listen.dns`. */
+  readonly server: DnsServer;
+  /** For the queries that agents send to `listen.web`. */
+  readonly resolve: ResolveDns;
+}
+
+export function memberDns(
   { clusters: view, hosts, omitted, onError, quotas, replica, traffic }: Member,
   { dns }: Pick<MemberConfig, 'dns'>,
   clock: Clock,
   telemetry: Pick<MeshTelemetry, 'queried' | 'unresolved'>,
-): DnsServer {
+): MemberDns {
   const given = new ResolverCacheTracker(() => replica.state, clock, dns.ttlSeconds * 1_000);
   traffic.addWatchers(given);
   const answerer = new DnsResponder({
@@ -32,5 +40,13 @@ export function dnsServer(
       telemetry.unresolved(...omission);
     },
   });
-  return new DnsServer({ ...dns, answerer, clock, onError, onQuery: telemetry.queried, quotas });
+  return {
+    server: new DnsServer({ ...dns, answerer, clock, onError, onQuery: telemetry.queried, quotas }),
+    resolve: async (bytes, { ednsBytes, ...source }) => {
+      const query = readQuery(bytes);
+      const result = query && (await answerer.answer({ ...query, ednsBytes }, source));
+      if (result !== undefined) telemetry.queried(result.code, source.address);
+      return result;
+    },
+  };
 }

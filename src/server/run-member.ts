@@ -30,7 +30,7 @@ import { BackupDirectory } from './backup-directory.ts';
 import type { MemberConfig } from './config.ts';
 import { formatHostPort, type HostPort } from '../daemon/config/config-fields.ts';
 import { checkAccess } from './directory-owner.ts';
-import { dnsServer } from './dns-listener.ts';
+import { type MemberDns, memberDns } from './dns-listener.ts';
 import { openJwtVerifier } from './jwt-keys.ts';
 import { openCertificates } from './certificates.ts';
 import { Member, type MemberTls } from './member.ts';
@@ -120,7 +120,7 @@ class MemberRun {
   #http: HttpServer | undefined;
   #httpAddress: Promise<string> | undefined;
   readonly #web: HttpServer[] = [];
-  #dns: DnsServer | undefined;
+  #dns: MemberDns | undefined;
   /** Addresses of the HTTP and DNS servers. */
   readonly #httpListeners: HostPort[] = [];
   #tls: MemberTls | undefined;
@@ -345,9 +345,11 @@ class MemberRun {
 
   async #startDns(member: Member): Promise<string | undefined> {
     const { dns } = this.#config.listen;
-    if (dns === '') return undefined;
-    this.#dns = dnsServer(member, this.#config, this.#clock, this.#mesh);
-    return this.#listen(this.#dns, dns);
+    return dns === '' ? undefined : this.#listen(this.#dnsOf(member).server, dns);
+  }
+
+  #dnsOf(member: Member): MemberDns {
+    return (this.#dns ??= memberDns(member, this.#config, this.#clock, this.#mesh));
   }
 
   #startWeb(member: Member, at: HostPort): Promise<string> {
@@ -357,6 +359,8 @@ class MemberRun {
       jwt: this.#jwt,
       version: this.#options.version,
       clusterName: this.#config.clusterName,
+      trustedProxies: this.#config.listen.trustedProxies,
+      resolveDns: (query, source) => this.#dnsOf(member).resolve(query, source),
       isOwnName: ownNames(this.#config, this.#tls?.source),
     });
     this.#web.push(server);
@@ -453,7 +457,7 @@ class MemberRun {
     await member?.stop(this.#config.stopGraceMs);
     await this.#backups?.stop();
     await this.#listening;
-    this.#dns?.stop();
+    this.#dns?.server.stop();
     await Promise.all([this.#http?.stop(logGraceMs), ...this.#web.map((server) => server.stop(logGraceMs))]);
     await Promise.all([this.#audit.close(logGraceMs), this.#spans?.close(logGraceMs)]);
     this.#log.logger.info('stopped');

@@ -24,7 +24,7 @@ import { documentPath, type Route } from '../daemon/http/routes.ts';
 import { serviceMetricsRoutes } from '../frontends/http/service-metrics.ts';
 import type { Member } from './member.ts';
 
-export interface WebServerOptions {
+export interface WebServerOptions extends Required<Pick<ConsulOptions, 'resolveDns' | 'trustedProxies'>> {
   readonly member: Pick<
     Member,
     | 'access'
@@ -95,6 +95,8 @@ export function webServer(options: WebServerOptions): HttpServer {
         replica,
         traffic,
         noteLookup: traffic.noteLookup,
+        resolveDns: options.resolveDns,
+        trustedProxies: options.trustedProxies,
         view,
         version,
         writes,

@@ -1,4 +1,8 @@
-import { isLoopback } from '../../base/net/loopback.ts';
+import { agentPaths } from './agent-protocol.ts';
+import { agentDnsResponse, type ResolveDns } from './nodes/agent-dns.ts';
+import type { AgentSync } from './nodes/agent-sync.ts';
+import { selfOf, serfMembersOf } from './nodes/agent-views.ts';
+import type { AgentCaller, CallerNodes } from './nodes/caller-nodes.ts';
 import {
   type ConsulResponse,
   type PathHandler,
@@ -13,14 +17,18 @@ import { filterFor } from './filter.ts';
 import { LazyJson } from './responses/lazy-json.ts';
 import type { Members } from './members.ts';
 import { BadRequest, type Parameters } from './parameters.ts';
-import type { Registered } from './registrations/registered.ts';
-import type { AgentCaller, Registrations } from './registrations/registrations.ts';
+import type { Registered, RegisteredInstances } from './registrations/registered.ts';
+import type { Registrations } from './registrations/registrations.ts';
 import type { ServiceReads } from './service-reads.ts';
 import { isOfService, sample, type Service, type ServiceEntry, worstOf } from './shapes.ts';
 import type { Status } from './registrations/consul-fields.ts';
 
 export interface AgentParts {
   readonly members: Members;
+  readonly nodes: CallerNodes;
+  readonly sync: AgentSync;
+  readonly resolveDns: ResolveDns | undefined;
+  readonly registered: RegisteredInstances;
   readonly registrations: Registrations;
   readonly services: ServiceReads;
 }
@@ -34,10 +42,7 @@ const wordStatuses: ReadonlyMap<string, Status> = new Map([
 /** Load balancers use these HTTP statuses. */
 const statusCodes = { passing: 200, warning: 429, critical: 503 } as const;
 
-/**
- * Serves `agent/`. Rollcall has no agents: a caller on a member's machine belongs to that member's node, and any other
- * caller to a node named after its address.
- */
+/** Serves `agent/`, for the caller's node. */
 export class Agent implements PathHandler {
   readonly #parts: AgentParts;
 
@@ -46,11 +51,13 @@ export class Agent implements PathHandler {
   }
 
   async answer(asked: ConsulRequest, path: string): Promise<ConsulResponse | undefined> {
-    const { members } = this.#parts;
+    const { members, registered } = this.#parts;
+    await registered.whole(asked.signal);
+    if (path === agentPaths.sync || path === agentPaths.dns) return this.#forAgent(asked, path);
     const [area = '', kind = '', ...rest] = path.split('/');
     const id = rest.join('/');
-    if (path === 'self') return this.#read(asked, () => members.self(asked));
-    if (path === 'members') return this.#read(asked, () => members.agents(asked));
+    if (path === 'self') return this.#read(asked, () => selfOf(asked, this.#agentOf(asked), members, registered));
+    if (path === 'members') return this.#read(asked, () => serfMembersOf(asked, members, registered));
     if (path === 'services') return this.#services(asked);
     if (path === 'checks') return this.#checks(asked);
     if (path === 'service/register') return this.#register(asked);
@@ -63,6 +70,15 @@ export class Agent implements PathHandler {
     }
     if (area === 'check' && id !== '') return this.#changeCheck(asked, kind, id);
     return undefined;
+  }
+
+  async #forAgent(request: ConsulRequest, path: string): Promise<ConsulResponse | undefined> {
+    const { resolveDns, sync } = this.#parts;
+    requireMethod('PUT', request);
+    const by = this.#agentOf(request);
+    if (path === agentPaths.sync) return { body: await sync.sync(request, by) };
+    sync.authorize(by);
+    return resolveDns && { body: await agentDnsResponse(request, by.address, resolveDns) };
   }
 
   async #read(asked: ConsulRequest, read: () => unknown): Promise<ConsulResponse> {
@@ -185,11 +201,8 @@ export class Agent implements PathHandler {
     );
   }
 
-  #agentOf({ caller, namespace, request, signal }: ConsulRequest): AgentCaller {
-    const address = (request.socket.remoteAddress ?? '').replace(/^::ffff:(?=\d)/, '');
-    const member = isLoopback(address) || address === '' ? this.#parts.members.own() : undefined;
-    const node = member === undefined ? { name: address, address } : { name: member.Node, address: member.Address };
-    return { caller, namespace, node, address, signal };
+  #agentOf(request: ConsulRequest): AgentCaller {
+    return this.#parts.nodes.of(request);
   }
 }
 

@@ -7,7 +7,12 @@ import { checkCredential } from '../../registry/auth/current-credential.ts';
 import { RollcallError } from '../../base/errors.ts';
 import { quotaKeyOf } from '../../base/limits/shared-quota.ts';
 import { type Page, textType } from '../../daemon/http/routes.ts';
+import type { Network } from '../../daemon/net/targets.ts';
 import { Agent } from './agent.ts';
+import { agentHeaders, leaseNotHeld } from './agent-protocol.ts';
+import type { ResolveDns } from './nodes/agent-dns.ts';
+import { AgentSync } from './nodes/agent-sync.ts';
+import { CallerNodes, LeaseNotHeld } from './nodes/caller-nodes.ts';
 import {
   type ConsulResponse,
   type PathHandler,
@@ -21,7 +26,7 @@ import {
   unsupported,
   WrongMethod,
 } from './request.ts';
-import { TooLarge } from './body.ts';
+import { bodyOf, TooLarge } from './body.ts';
 import { CatalogPaths } from './catalog-paths.ts';
 import { CatalogWrites } from './registrations/catalog-writes.ts';
 import { consulToken } from './consul-token.ts';
@@ -48,6 +53,10 @@ export interface ConsulOptions
     Pick<KeysOptions, 'keys'> {
   /** Defaults to the value in `consulResponseLimits`. */
   readonly retainedBytesMax?: number;
+  /** Callers whose `X-Forwarded-For` is used. */
+  readonly trustedProxies?: readonly Network[];
+  /** Serves the DNS queries of agents. */
+  readonly resolveDns?: ResolveDns;
   readonly replica: KeysOptions['replica'];
   /** @param token If undefined, the `Authorization` header is used. */
   readonly callerOf: (request: IncomingMessage, token: string | undefined) => Promise<Caller>;
@@ -82,12 +91,16 @@ export class ConsulFrontEnd {
       waiting,
       writes: new CatalogWrites(members, writer),
     });
+    const { resolveDns, trustedProxies = [] } = options;
+    const nodes = new CallerNodes(members, registered, trustedProxies);
+    const nodeOf = (request: ConsulRequest): string => nodes.of(request).node.name;
+    const sync = new AgentSync(options, writer);
     this.#areas = new Map<string, PathHandler>([
-      ['agent', new Agent({ members, registrations, services })],
+      ['agent', new Agent({ members, nodes, registered, registrations, resolveDns, services, sync })],
       ['catalog', catalog],
       ['health', { answer: (asked, path) => healthResponse(asked, path, services, catalog) }],
       ['kv', new KeyPaths(options, waiting, changes)],
-      ['session', new SessionPaths({ ...options, changes, members, writer }, waiting)],
+      ['session', new SessionPaths({ ...options, changes, members, nodeOf, writer }, waiting)],
       ['status', members],
       ['txn', new Transactions(options, waiting)],
     ]);
@@ -150,6 +163,8 @@ export class ConsulFrontEnd {
 
   async #page(asked: ConsulRequest): Promise<Page> {
     const { caller, parameters, request } = asked;
+    // An agent may repeat a write until it has sent the body, even an empty one.
+    if (request.method === 'DELETE' && request.headers[agentHeaders.node] !== undefined) await bodyOf(request, 0);
     const [area = '', ...rest] = parameters.path.split('/');
     const answer = await this.#areas.get(area)?.answer(asked, decodeURIComponent(rest.join('/')));
     if (answer === undefined && !this.#areas.has(area) && !otherAreas.has(area)) {
@@ -222,15 +237,26 @@ const statuses: Readonly<Partial<Record<RollcallError['code'], number>>> = {
   INVALID_ARGUMENT: 400,
 };
 
+/** Consul's clients recognize these errors by their first words. */
+const keywords: Readonly<Partial<Record<RollcallError['reason'], string>>> = {
+  NO_LEADER: 'No cluster leader',
+  UNAUTHENTICATED: 'ACL not found',
+  PERMISSION_DENIED: 'Permission denied',
+};
+
 /** Consul's clients expect plain text, and retry after a 500. Returns undefined for an internal error. */
 function errorPage(error: unknown): Page | undefined {
   const page = (status: number, text: string): Page => ({ status, contentType: textType, body: text });
   if (error instanceof BadRequest || error instanceof URIError) return page(400, error.message);
   if (error instanceof NotFound) return page(404, error.message);
   if (error instanceof WrongMethod) return { ...page(405, error.message), headers: { Allow: error.allowed } };
+  if (error instanceof LeaseNotHeld) return page(leaseNotHeld, error.message);
   if (error instanceof ServerError) return page(500, error.message);
   if (error instanceof TooLarge) return page(413, error.message);
   if (error instanceof Unsupported) return page(501, error.message);
   if (!(error instanceof RollcallError)) return undefined;
-  return page(statuses[error.code] ?? 500, error.message);
+  const { code, message, reason } = error;
+  const words = keywords[reason] ?? '';
+  const text = message.startsWith(words) ? message : `${words}: ${message}`;
+  return { headers: { [agentHeaders.reason]: reason }, ...page(statuses[code] ?? 500, text) };
 }

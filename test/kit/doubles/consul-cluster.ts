@@ -16,7 +16,8 @@ import {
 } from '../../../src/core/state-machine/tables/access-table.ts';
 import { MemoryCluster } from './memory-cluster.ts';
 
-export interface ConsulClusterOptions extends Pick<ConsulOptions, 'retainedBytesMax' | 'waitingMax'> {
+export interface ConsulClusterOptions
+  extends Pick<ConsulOptions, 'retainedBytesMax' | 'trustedProxies' | 'waitingMax'> {
   readonly level?: number;
   /** Time that passes for the front end whenever it reads the clock, so that its time slices end. */
   readonly msPerStep?: number;
@@ -28,6 +29,7 @@ export interface RequestOptions {
   /** The name of a token; '' for none. Default: an administrator. */
   readonly as?: string;
   readonly from?: string;
+  readonly headers?: Readonly<Record<string, string>>;
   readonly socket?: FakeSocket;
 }
 
@@ -80,7 +82,7 @@ export class ConsulCluster extends MemoryCluster {
     const request = {
       method,
       url: `/v1/${path}`,
-      headers: { 'x-consul-token': as },
+      headers: { 'x-consul-token': as, ...options.headers },
       socket: Object.assign(socket, { remoteAddress: from }),
       iterator: () => [Buffer.from(typeof body === 'string' ? body : (JSON.stringify(body) ?? ''))],
     };

@@ -23,6 +23,7 @@ describe('cluster-configs/joining/d.yaml', () => {
         http: { host: '127.0.0.1', port: 7_442 },
         web: '',
         webNames: [],
+        trustedProxies: [],
         dns: '',
         wire: 'rollcall',
       },

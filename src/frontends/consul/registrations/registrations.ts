@@ -4,24 +4,28 @@ import type { TrafficApi } from '../../../registry/api/traffic/traffic-types.ts'
 import { RollcallError } from '../../../base/errors.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import type { HealthReport } from '../../../registry/health/types.ts';
-import { NotFound } from '../request.ts';
+import { must } from '../../../base/assert.ts';
+import { isWorthWriting } from '../nodes/agent-reports.ts';
+import { type AgentCaller, isHeldBy, LeaseNotHeld } from '../nodes/caller-nodes.ts';
+import { registrationFor, unknownId } from '../nodes/id-lookup.ts';
 import type { Fields } from '../body.ts';
 import { BadRequest } from '../parameters.ts';
 import type { Registered, RegisteredInstances } from './registered.ts';
 import { mayChange, type RegistrationDraft } from './registration-draft.ts';
-import { maintenanceOfNode, putChecks, putNode, putService, removeCheck, reportStatus } from './registration-edits.ts';
-import type { RegistrationWriter, RegistrationWriterOptions, WriteContext } from './registration-writer.ts';
-import type { Status, StoredNode } from './consul-fields.ts';
+import {
+  maintenanceOfNode,
+  moveToNode,
+  putChecks,
+  putNode,
+  putService,
+  removeCheck,
+  reportStatus,
+} from './registration-edits.ts';
+import type { RegistrationWriter, RegistrationWriterOptions } from './registration-writer.ts';
+import type { Status } from './consul-fields.ts';
 
 export interface RegistrationsOptions extends RegistrationWriterOptions {
   readonly traffic: Pick<TrafficApi, 'reportHealth'>;
-}
-
-/** A caller of `agent/`. */
-export interface AgentCaller extends WriteContext {
-  readonly node: StoredNode;
-  /** The address that it calls from. */
-  readonly address: string;
 }
 
 /**
@@ -40,41 +44,54 @@ export class Registrations {
   }
 
   register(fields: Fields, replacesChecks: boolean, by: AgentCaller): Promise<void> {
-    const definition = { fields, namespace: by.namespace, node: by.node, isOfAgent: true, replacesChecks };
-    return this.#writer.write(by, (draft) => putService(draft, definition));
+    const { isDirect, namespace, node } = by;
+    const agentRuns = by.agentKey !== undefined;
+    return this.#write(by, (draft) => {
+      const name = putService(draft, { fields, namespace, node, isOfAgent: true, replacesChecks, agentRuns, isDirect });
+      if (agentRuns) takeIds(draft, name);
+    });
   }
 
   deregister(id: string, by: AgentCaller): Promise<void> {
-    return this.#writer.write(by, (draft) => draft.remove(this.#withId(draft, id, by)));
+    return this.#write(by, (draft) => draft.remove(this.#withId(draft, id, by)));
   }
 
   registerCheck(fields: Fields, by: AgentCaller): Promise<void> {
     const id = fields.text('ServiceID');
-    return this.#writer.write(by, (draft) => {
+    return this.#write(by, (draft) => {
       const name = id === '' ? putNode(draft, by.node) : this.#withId(draft, id, by);
-      if (!draft.mayChange(name) && !this.#isReadable(name, by)) throw unknown('service', id);
-      const [check] = putChecks(draft, name, [fields]);
+      if (!draft.mayChange(name) && !this.#isReadable(name, by)) throw unknownId('service', id);
+      const agentRuns = by.agentKey !== undefined;
+      // An agent reports only on its own node.
+      if (agentRuns && draft.get(name)?.written.node.name !== by.node.name) moveToNode(draft, name, by.node);
+      const [check] = putChecks(draft, name, [fields], agentRuns);
+      if (agentRuns) takeIds(draft, name);
       if (check?.written.type === '') throw new BadRequest('Invalid check: TTL must be > 0 or Interval must be > 0');
     });
   }
 
   deregisterCheck(id: string, by: AgentCaller): Promise<void> {
-    return this.#writer.write(by, (draft) => removeCheck(draft, this.#withCheck(draft, id, by), id));
+    return this.#write(by, (draft) => removeCheck(draft, this.#withCheck(draft, id, by), id));
   }
 
   /** Records the status that the owner reports for a check, and restarts its TTL. */
   async setStatus(checkId: string, status: Status, output: string, by: AgentCaller): Promise<void> {
     const { clock } = this.#options;
     let report: HealthReport | undefined;
-    await this.#writer.write(by, (draft) => {
-      report = reportStatus(draft, this.#withCheck(draft, checkId, by), checkId, status, output, clock.wallMs());
+    await this.#write(by, (draft) => {
+      const name = this.#withCheck(draft, checkId, by, true);
+      const instance = draft.get(name);
+      const check = instance?.written.checks.find(({ id }) => id === checkId);
+      const keepsOutput =
+        instance && check?.byAgent && !isWorthWriting(instance, check, { status, output }, clock.wallMs());
+      report = reportStatus(draft, name, checkId, status, keepsOutput ? (check.output ?? '') : output, clock.wallMs());
     });
     if (report !== undefined) await this.#restartTtl(report, by);
   }
 
   /** @param reason Undefined ends the maintenance. */
   setMaintenance(id: string, reason: string | undefined, by: AgentCaller): Promise<void> {
-    return this.#writer.write(by, (draft) => {
+    return this.#write(by, (draft) => {
       const name = this.#withId(draft, id, by);
       draft.edit(name, ({ checks, written }) => ({ checks, written: { ...written, maintenance: reason } }));
     });
@@ -91,12 +108,12 @@ export class Registrations {
       for (const name of others) if (!draft.isFull) markNodeMaintenance(draft, name, wanted);
       hasMore = draft.isFull;
     };
-    await this.#writer.write(by, (draft) => {
+    await this.#write(by, (draft) => {
       markNodeMaintenance(draft, putNode(draft, by.node), reason);
       spread(draft);
     });
     // A registration may have overtaken that command, and a large node needs several.
-    do await this.#writer.write(by, spread);
+    do await this.#write(by, spread);
     while (hasMore);
   }
 
@@ -116,7 +133,16 @@ export class Registrations {
     if (find().length === 0) await this.#writer.caughtUp(by.signal);
     const all = find();
     const own = all.filter(({ name }) => this.#isOwn(name, by));
-    return meant(own.length > 0 ? own : all, 'service', id, by);
+    return registrationFor({ kind: 'service', id, isLenient: true }, own.length > 0 ? own : all, by, this.#registered);
+  }
+
+  #write(by: AgentCaller, edit: (draft: RegistrationDraft) => void): Promise<void> {
+    return this.#writer.write(by, (draft) => {
+      if (by.agentKey !== undefined && !isHeldBy(draft.recordOf(by.node.name), by)) {
+        throw new LeaseNotHeld(`The agent does not hold the lease of node ${by.node.name}; see its log`);
+      }
+      edit(draft);
+    });
   }
 
   async #restartTtl(report: HealthReport, { caller }: AgentCaller): Promise<void> {
@@ -139,11 +165,13 @@ export class Registrations {
   }
 
   #withId(draft: RegistrationDraft, id: string, by: AgentCaller): InstanceName {
-    return meant(draft.preferChangeable(this.#registered.withId(by.namespace, id)), 'service', id, by);
+    const matches = draft.preferChangeable(this.#registered.withId(by.namespace, id));
+    return registrationFor({ kind: 'service', id }, matches, by, this.#registered);
   }
 
-  #withCheck(draft: RegistrationDraft, id: string, by: AgentCaller): InstanceName {
-    return meant(draft.preferChangeable(this.#registered.withCheck(by.namespace, id)), 'check', id, by);
+  #withCheck(draft: RegistrationDraft, id: string, by: AgentCaller, isLenient = false): InstanceName {
+    const matches = draft.preferChangeable(this.#registered.withCheck(by.namespace, id));
+    return registrationFor({ kind: 'check', id, isLenient }, matches, by, this.#registered);
   }
 }
 
@@ -151,21 +179,14 @@ function markNodeMaintenance(draft: RegistrationDraft, name: InstanceName, reaso
   draft.edit(name, ({ checks, written }) => ({ checks, written: { ...written, nodeMaintenance: reason } }));
 }
 
-/** The match on the caller's machine, or else the only match. */
-function meant(matches: readonly Registered[], kind: 'service' | 'check', id: string, by: AgentCaller): InstanceName {
-  // The record of a node has the node's name as its id, which a service may have too.
-  const services = matches.filter(({ record }) => kind === 'check' || record === undefined);
-  const all = services.length > 0 ? services : matches;
-  const own = all.filter(({ address, node }) => node === by.node.name || address === by.address);
-  const [found, other] = own.length > 0 ? own : all;
-  if (found === undefined) throw unknown(kind, id);
-  if (other === undefined) return found.name;
-  throw new BadRequest(
-    `Several machines have registered ${kind} ID ${JSON.stringify(id)}, and the caller's address does not identify ` +
-      'one of them: nothing was changed. Give each a unique id',
-  );
-}
-
-function unknown(kind: 'service' | 'check', id: string): NotFound {
-  return new NotFound(`Unknown ${kind} ID ${JSON.stringify(id)}: nothing is registered with it`);
+/** An agent knows a registration only by its id. Taking an id thus removes its former user, which needs permission. */
+function takeIds(draft: RegistrationDraft, name: InstanceName): void {
+  const { namespace, registered } = draft.options;
+  const { checks, id, isNode, node } = must(draft.get(name), 'a registration').written;
+  const checkIds = new Set(checks.map((check) => check.id));
+  for (const other of registered.onNode(namespace, node.name)) {
+    if (other.name.service === name.service && other.name.id === name.id) continue;
+    if (other.id === id && other.record === undefined && !isNode) draft.remove(other.name);
+    for (const checkId of other.checkIds) if (checkIds.has(checkId)) removeCheck(draft, other.name, checkId);
+  }
 }

@@ -1,0 +1,74 @@
+import { createHash } from 'node:crypto';
+import type { InstanceName } from '../../../core/state-machine/types.ts';
+import { nodeLimits } from '../agent-protocol.ts';
+import type { Fields } from '../body.ts';
+import { BadRequest } from '../parameters.ts';
+import { checkedStatus } from '../registrations/check-definition.ts';
+import type { Status, StoredCheck } from '../registrations/consul-fields.ts';
+import type { DraftInstance, RegistrationDraft } from '../registrations/registration-draft.ts';
+import { removeCheck, reportStatus } from '../registrations/registration-edits.ts';
+
+interface CheckResult {
+  readonly status: Status;
+  readonly output: string;
+}
+
+/** A parsed `SyncRequest`. */
+export interface NodeReport {
+  readonly services: ReadonlySet<string>;
+  /** Undefined keeps the stored result. */
+  readonly checks: ReadonlyMap<string, CheckResult | undefined>;
+}
+
+/** An output that changes with every run is written only this often, since each write wakes the watchers. */
+const outputEveryMs = { ttl: 60_000, probe: 300_000 };
+const notRun: CheckResult = { status: 'critical', output: 'The check has not run since the agent returned' };
+
+/** @param isAlive Whether the node's lease was live. Otherwise the stored results are out of date. */
+export function parseReport(fields: Fields, isAlive: boolean): NodeReport {
+  const services = fields.texts('Services');
+  if (services.length > nodeLimits.servicesMax) {
+    throw new BadRequest(`A node can have at most ${nodeLimits.servicesMax} services`);
+  }
+  const checks = fields.parts('Checks').map((each): readonly [string, CheckResult | undefined] => {
+    if (!each.has('Status')) return [each.text('ID'), isAlive ? undefined : notRun];
+    return [each.text('ID'), { status: checkedStatus(each.text('Status')), output: each.text('Output') }];
+  });
+  return { services: new Set(services), checks: new Map(checks) };
+}
+
+/** Removes what the agent has registered but no longer lists, and records the results of its checks. */
+export function applyReport(draft: RegistrationDraft, name: InstanceName, report: NodeReport, nowMs: number): void {
+  const instance = draft.get(name);
+  if (instance === undefined) return;
+  const { agentRuns, checks, id, isNode } = instance.written;
+  if (agentRuns && !isNode && !report.services.has(id)) return draft.remove(name);
+  for (const check of checks.filter(({ byAgent }) => byAgent)) {
+    const result = report.checks.get(check.id);
+    if (!report.checks.has(check.id)) removeCheck(draft, name, check.id);
+    else if (result !== undefined && isWorthWriting(instance, check, result, nowMs)) {
+      reportStatus(draft, name, check.id, result.status, result.output, nowMs);
+    }
+  }
+}
+
+export function isWorthWriting(
+  { meta }: DraftInstance,
+  check: StoredCheck,
+  result: CheckResult,
+  nowMs: number,
+): boolean {
+  const { output = '', status, type } = check;
+  const isDue =
+    output === '' || nowMs - Number(meta?.modifyTimeMs ?? 0) >= outputEveryMs[type === 'ttl' ? type : 'probe'];
+  return status !== result.status || (isDue && output !== result.output);
+}
+
+/** Covers the node's address too, so that an agent with a new one registers its services again. */
+export function digestOf({ spec, written }: DraftInstance, nodeAddress: string): string {
+  const tags = written.override ? [] : (written.tags ?? spec.tags);
+  const meta = Object.entries({ ...spec.metadata, ...written.meta }).sort(([a], [b]) => (a < b ? -1 : 1));
+  const endpoints = spec.endpoints?.map(({ address, port }) => [address, port]);
+  const parts = [nodeAddress, spec.service, endpoints, tags, meta, spec.weight, written.warningWeight, written.tagged];
+  return createHash('sha256').update(JSON.stringify(parts)).digest('base64url').slice(0, 16);
+}
