@@ -22,6 +22,8 @@ const recordMsMax = 60_000;
 const programs = {
   'cli/main': 'src/cli/main.ts',
   'cli/member': 'src/cli/main.ts',
+  'cli/agent': 'src/cli/main.ts',
+  'cli/hcl': 'js-hcl-parser',
   'server/consensus-worker': 'src/server/consensus-worker.ts',
   'server/reader-worker': 'src/server/reader-worker.ts',
   'base/system-program': 'src/base/system-program.ts',
@@ -37,6 +39,11 @@ const withoutMember: Plugin = {
     const late = new RegExp(`/(?:server/(?:${server})|gateway/\\w[\\w-]*|${others})\\.ts$`);
     build.onResolve({ filter: late }, ({ path }) => ({ path: path.replace(/\.ts$/, '.js'), external: true }));
   },
+};
+
+const withoutAgent: Plugin = {
+  name: 'without-agent',
+  setup: (build) => build.onResolve({ filter: /\/run-agent\.ts$/ }, ({ path }) => ({ path, external: true })),
 };
 
 interface BundleOptions {
@@ -97,12 +104,18 @@ async function bundle(): Promise<readonly Metafile[]> {
   });
   return [
     // Commands are short-lived, so bundle size affects their latency. Only `client.fetch` needs undici.
-    await bundleOf(['cli/main'], { plugins: [withoutMember, lateModules], installed: ['undici'], minify: 'all' }),
+    await bundleOf(['cli/main'], {
+      plugins: [withoutMember, withoutAgent, lateModules],
+      installed: ['undici'],
+      minify: 'all',
+    }),
     // V8 keeps the source of a program in memory.
     await bundleOf(['cli/member', 'server/consensus-worker', 'server/reader-worker'], {
-      plugins: [lateModules],
+      plugins: [withoutAgent, lateModules],
       minify: 'spaces',
     }),
+    await bundleOf(['cli/agent'], { plugins: [withoutMember, lateModules], installed: ['undici'], minify: 'spaces' }),
+    await bundleOf(['cli/hcl'], { minify: 'spaces', isProgram: false }),
     await bundleOf(['base/system-program'], { isProgram: false }),
     // A test process has already loaded grpc-js through the client library.
     await bundleOf(['testkit/library'], { installed: ['@grpc/grpc-js', 'level'], isProgram: false }),

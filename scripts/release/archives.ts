@@ -58,7 +58,7 @@ getent passwd rollcall >/dev/null ||
 [ ! -d /run/systemd/system ] || systemctl daemon-reload || true
 `;
 const beforeRemoval = `#!/bin/sh
-[ "$1" != remove ] || [ ! -d /run/systemd/system ] || systemctl disable --now rollcall || true
+[ "$1" != remove ] || [ ! -d /run/systemd/system ] || systemctl disable --now rollcall rollcall-agent || true
 `;
 
 export function makeDebianPackage(given: Publishable): void {
@@ -66,7 +66,9 @@ export function makeDebianPackage(given: Publishable): void {
   const stage = stageIn(work);
   copy(executable, join(stage, 'usr/bin/rollcall'));
   copy(documents, join(stage, 'usr/share/doc/rollcall'));
-  copy(join(documents, 'cluster-configs/rollcall.service'), join(stage, 'lib/systemd/system/rollcall.service'));
+  for (const unit of ['rollcall.service', 'rollcall-agent.service']) {
+    copy(join(documents, 'cluster-configs', unit), join(stage, 'lib/systemd/system', unit));
+  }
   const fields = {
     Package: 'rollcall',
     // With a tilde, a development build comes before its release.

@@ -1,7 +1,10 @@
 // The launcher reads this file before it loads a bundle, so it must import nothing.
 
-/** Both bundles define all commands. Only `member` has the member, gateway, sync and certificates, and loads slower. */
-type Bundle = 'main' | 'member';
+/**
+ * Each bundle defines all commands. Only `agent` has the agent. Only `member` has the member, gateway, sync and
+ * certificates, and loads slower.
+ */
+type Bundle = 'main' | 'member' | 'agent';
 
 export interface CommandRow<Name extends string = CommandName> {
   readonly name: Name;
@@ -38,6 +41,7 @@ const rows = [
   { name: 'history', group: 'Read', bundle: 'main' },
   { name: 'config', group: 'Configure', bundle: 'main' },
   { name: 'lock', group: 'Configure', bundle: 'main', siblings: ['locks'] },
+  { name: 'agent', group: 'Move', bundle: 'agent' },
   { name: 'sync', group: 'Move', bundle: 'member' },
   { name: 'import', group: 'Move', bundle: 'member' },
   { name: 'export', group: 'Move', bundle: 'member' },

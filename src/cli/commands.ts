@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { addAgentCommand } from './serve/agent-command.ts';
 import { addApplyCommand } from './registry/apply-command.ts';
 import { addCheckCommand } from './registry/check-command.ts';
 import { addClusterCommand } from './cluster/cluster-command.ts';
@@ -70,6 +71,7 @@ const definitions: Readonly<Record<CommandName, AddCommand>> = {
   history: addHistoryCommand,
   config: (program, io, _done, started) => addConfigCommand(program, io, started),
   lock: addLockCommands,
+  agent: addAgentCommand,
   sync: addSyncCommand,
   import: addImportCommand,
   export: addExportCommand,

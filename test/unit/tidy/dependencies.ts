@@ -20,6 +20,7 @@ const loadedByName: ReadonlySet<string> = new Set([
   '@biomejs/biome',
   '@types/node',
   '@types/node-zookeeper-client',
+  'js-hcl-parser',
   'knip',
   'oxlint',
   'oxlint-tsgolint',

@@ -1,0 +1,62 @@
+import { readdir, readFile, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { FileError, textOf } from '../../base/text/file-text.ts';
+import { messageOf } from '../log.ts';
+import { hclToJson } from './hcl.ts';
+
+export interface ConfigFile {
+  readonly file: string;
+  readonly content: unknown;
+}
+
+export function fileError(file: string, text: string, line = 0): FileError {
+  return new FileError([{ file, line, field: '', text }]);
+}
+
+/** @throws FileError */
+export async function readText(file: string): Promise<string> {
+  return textOf(await readable(file, readFile(file)), file);
+}
+
+/**
+ * Parses the `.json` and `.hcl` files of each directory in alphabetical order, as Consul does.
+ *
+ * @throws FileError
+ */
+export async function readConfigFiles(directories: readonly string[]): Promise<readonly ConfigFile[]> {
+  const texts: { readonly file: string; readonly text: string }[] = [];
+  for (const directory of directories) {
+    const names = await readable(directory, readdir(directory));
+    for (const name of names.filter((each) => /\.(?:json|hcl)$/.test(each)).sort()) {
+      const file = join(directory, name);
+      if ((await readable(file, stat(file))).isFile()) texts.push({ file, text: await readText(file) });
+    }
+  }
+  const hcl = texts.filter(({ file }) => file.endsWith('.hcl'));
+  const converted = await hclToJson(hcl.map(({ text }) => text));
+  return texts.map((each) => {
+    const json = converted[hcl.indexOf(each)];
+    if (json?.startsWith('{') === false) {
+      const [, line = 0, message = json] = /At (\d+):\d+: (.*)/s.exec(json) ?? [];
+      throw fileError(each.file, `invalid HCL: ${message}`, Number(line));
+    }
+    return { file: each.file, content: parsed(each.file, json ?? each.text) };
+  });
+}
+
+function parsed(file: string, text: string): unknown {
+  try {
+    return text.trim() === '' ? {} : JSON.parse(text);
+  } catch (error) {
+    // Other messages quote the file, which may hold tokens.
+    const [, message = 'unexpected token or end', at] = /^(.*) JSON at position (\d+)/.exec(messageOf(error)) ?? [];
+    const line = at === undefined ? 0 : text.slice(0, Number(at)).split('\n').length;
+    throw fileError(file, `invalid JSON: ${message.replace(/ (?:in|after)$/, '')}`, line);
+  }
+}
+
+function readable<T>(path: string, reading: Promise<T>): Promise<T> {
+  return reading.catch((error: unknown) => {
+    throw fileError(path, `cannot be read: ${messageOf(error)}`);
+  });
+}

@@ -1,0 +1,129 @@
+import { Fields } from '../../frontends/consul/body.ts';
+import { BadRequest } from '../../frontends/consul/parameters.ts';
+import { isScript } from '../checks/check-plan.ts';
+import { type Body, type Definitions, parseCheck, parseService, type Source } from '../node/definitions.ts';
+import { type ConfigFile, fileError } from './config-files.ts';
+import { knownKeysOf } from './known-keys.ts';
+
+/** What the agent takes from Consul's configuration. Texts are empty if they are not set. */
+export interface ConsulConfig extends Definitions {
+  readonly meta: Readonly<Record<string, string>>;
+  readonly defaultToken: string;
+  readonly agentToken: string;
+  /** Read only at the start. */
+  readonly startup: {
+    readonly name: string;
+    readonly address: string;
+    readonly dataDirectory: string;
+    readonly http: Listener;
+    readonly dns: Listener;
+  };
+}
+
+export interface Listener {
+  readonly hosts: readonly string[];
+  /** Negative: off. */
+  readonly port: number;
+}
+
+/**
+ * Merges the files. The last value of a setting wins.
+ *
+ * @throws FileError
+ */
+export function consulConfigOf(
+  files: readonly ConfigFile[],
+  enablesScripts: boolean,
+  warn: (message: string) => void,
+): ConsulConfig {
+  const known = files.map(({ content, file }) => {
+    const ignored = new Set<string>();
+    const body = inFile(file, () => knownKeysOf(content, (path) => ignored.add(path)));
+    if (ignored.size > 0) warn(`${file}: ignored keys: ${[...ignored].join(', ')}`);
+    return { file, body };
+  });
+  const all = <T>(read: (body: Body) => T): T[] => known.map(({ body, file }) => inFile(file, () => read(body)));
+  const setting = <T>(path: string, fallback: T): T =>
+    all((body) => valueAt(body, path, fallback)).findLast((value) => value !== undefined) ?? fallback;
+  const listener = (name: string, port: number): Listener => ({
+    hosts: (setting<string>(`addresses.${name}`, '') || setting('client_addr', '127.0.0.1')).trim().split(/\s+/),
+    port: setting(`ports.${name}`, port),
+  });
+  const enablesAll = setting<boolean>('enable_script_checks', false);
+  if (enablesAll) warn('enable_script_checks: scripts run only from files, never from requests');
+  const runsScripts = enablesScripts || enablesAll || setting<boolean>('enable_local_script_checks', false);
+  const defaultToken = setting<string>('acl.tokens.default', '');
+  const token = setting<string>('acl.tokens.config_file_service_registration', '') || defaultToken;
+  const definitions = all((body) => definitionsIn(body, token, runsScripts)).flat();
+  return {
+    services: lastOfEachId(
+      definitions.flatMap(({ services }) => services),
+      'service',
+      warn,
+    ),
+    checks: lastOfEachId(
+      definitions.flatMap(({ checks }) => checks),
+      'check',
+      warn,
+    ),
+    meta: Object.fromEntries(all((body) => Object.entries(new Fields(body, '').pairs('node_meta'))).flat()),
+    defaultToken,
+    agentToken: setting('acl.tokens.agent', defaultToken),
+    startup: {
+      name: setting('node_name', ''),
+      address:
+        setting<string>('advertise_addr', '') || setting('bind_addr', '').replace(/^(?:0\.0\.0\.0|\[?::\]?)$/, ''),
+      dataDirectory: setting('data_dir', ''),
+      http: listener('http', 8_500),
+      dns: listener('dns', 8_600),
+    },
+  };
+}
+
+function valueAt<T>(body: Body, path: string, example: T): T | undefined {
+  const value = path.split('.').reduce<unknown>((parent, key) => (parent as Body | undefined)?.[key], body);
+  if (value === undefined || typeof value === typeof example) return value as T | undefined;
+  throw new BadRequest(`${path} must be a ${typeof example}`);
+}
+
+function definitionsIn(body: Body, token: string, runsScripts: boolean): readonly Definitions[] {
+  const read = (kind: string, parse: (each: Body, source: Source) => Definitions): readonly Definitions[] =>
+    ([body[kind] ?? [], body[`${kind}s`] ?? []].flat() as Body[]).map((each) => {
+      try {
+        const parsed = parse(each, {
+          token: new Fields(each, '').text('token') || token || undefined,
+          isFromFile: true,
+        });
+        if (runsScripts || !parsed.checks.some((check) => isScript(new Fields(check.body, '')))) return parsed;
+        throw new BadRequest('Scripts are disabled on this agent; set enable_local_script_checks to true');
+      } catch (error) {
+        if (!(error instanceof BadRequest)) throw error;
+        throw new BadRequest(`${kind} ${JSON.stringify(each['id'] ?? each['name'] ?? '')}: ${error.message}`);
+      }
+    });
+  return [
+    ...read('service', parseService),
+    ...read('check', (each, source) => ({ services: [], checks: [parseCheck({ name: each['id'], ...each }, source)] })),
+  ];
+}
+
+function lastOfEachId<T extends { readonly id: string }>(
+  definitions: readonly T[],
+  kind: string,
+  warn: (message: string) => void,
+): readonly T[] {
+  const byId = new Map<string, T>();
+  for (const each of definitions) {
+    if (byId.has(each.id)) warn(`${kind} ${JSON.stringify(each.id)} is defined twice; the last definition is used`);
+    byId.set(each.id, each);
+  }
+  return [...byId.values()];
+}
+
+function inFile<T>(file: string, read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    throw error instanceof BadRequest ? fileError(file, error.message.replace('Request decode failed: ', '')) : error;
+  }
+}

@@ -1,0 +1,107 @@
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
+import { isIP } from 'node:net';
+import { FileError } from '../base/text/file-text.ts';
+import { type Page, textType } from '../daemon/http/routes.ts';
+import { bodyOf, TooLarge } from '../frontends/consul/body.ts';
+import { consulToken } from '../frontends/consul/consul-token.ts';
+import { BadRequest, Parameters } from '../frontends/consul/parameters.ts';
+import { ServerError } from '../frontends/consul/request.ts';
+import { agentLimits } from './limits.ts';
+import type { Forwarder } from './members/forwarder.ts';
+import type { MemberResponse } from './members/transport.ts';
+import { type NodeWrites, ok } from './node/node-writes.ts';
+
+export interface HttpApiOptions {
+  readonly forwarder: Forwarder;
+  readonly writes: NodeWrites;
+  readonly defaultToken: () => string;
+  /** Resolves after the first attempt to register the node. */
+  readonly started: () => Promise<void>;
+  readonly reload: () => Promise<void>;
+  readonly leave: (token: string) => Promise<MemberResponse>;
+}
+
+const returnedHeaders = /^(?:x-consul-.*|x-rollcall-cluster|x-cache|age|allow|retry-after)$/;
+
+/** Consul's HTTP API as the programs of the node see it. */
+export class HttpApi {
+  readonly #options: HttpApiOptions;
+
+  constructor(options: HttpApiOptions) {
+    this.#options = options;
+  }
+
+  async answer(request: IncomingMessage): Promise<Page> {
+    if (isFromWebsite(request.headers)) return textPage(403, 'Requests from websites are not allowed');
+    const closed = new AbortController();
+    const onClose = (): void => closed.abort();
+    request.socket.once('close', onClose);
+    try {
+      return pageOf(await this.#respond(request, closed.signal));
+    } catch (error) {
+      if (error instanceof BadRequest || error instanceof URIError) return textPage(400, error.message);
+      if (error instanceof TooLarge) return { ...textPage(413, error.message), headers: { Connection: 'close' } };
+      if (error instanceof ServerError || error instanceof FileError) return textPage(500, error.message);
+      if (request.socket.destroyed) return textPage(500, '');
+      throw error;
+    } finally {
+      request.socket.off('close', onClose);
+    }
+  }
+
+  async #respond(incoming: IncomingMessage, signal: AbortSignal): Promise<MemberResponse> {
+    const { defaultToken, forwarder, leave, reload, started, writes } = this.#options;
+    const { headers, method = 'GET', url = '' } = incoming;
+    const parameters = new Parameters(incoming);
+    const [, bearer] = /^bearer +(\S+)/i.exec(headers.authorization ?? '') ?? [];
+    const token = (consulToken(incoming) ?? bearer ?? defaultToken()).trim();
+    if (/[^ -~]/.test(token)) throw new BadRequest('Invalid token: it must be printable ASCII');
+    const local = parameters.path.startsWith('agent/') ? decodeURIComponent(parameters.path.slice(6)) : undefined;
+    if (local?.startsWith('rollcall/') === true) throw new BadRequest('This path is only for agents');
+    if (local !== undefined && !['', 'default'].includes(parameters.text('ns'))) {
+      throw new BadRequest('Invalid ns: an agent registers only in the namespace "default"; call a member instead');
+    }
+    const query = new URL(url, 'http://agent').searchParams;
+    for (const name of ['token', 'wait']) query.delete(name);
+    const path = `${parameters.path}?${query.toString()}`;
+    const { definitionBytesMax, requestBytesMax } = agentLimits;
+    const body = await bodyOf(incoming, local?.endsWith('/register') === true ? definitionBytesMax : requestBytesMax);
+    if (local !== undefined || parameters.path === 'session/create') await started();
+    if (method === 'GET' || method === 'HEAD')
+      return forwarder.forward({ method: 'GET', path, token }, parameters, signal);
+    const request = { method, path, token, ...(method === 'DELETE' ? {} : { body }) };
+    if (method !== 'PUT' || local === undefined) return forwarder.forward(request, parameters, signal);
+    if (local === 'reload') return reload().then(() => ok);
+    if (local === 'leave') return leave(token);
+    return writes.handle(local, request, parameters) ?? forwarder.forward(request, parameters, signal);
+  }
+}
+
+/** The agent has no pages. A site can call its address, or point its own host name at it (DNS rebinding). */
+function isFromWebsite(headers: IncomingHttpHeaders): boolean {
+  if (headers.origin !== undefined || (headers['sec-fetch-site'] ?? 'none') !== 'none') return true;
+  const host = (headers.host ?? '').replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1');
+  // Over plain HTTP, this is all that distinguishes a browser from a program.
+  const isBrowser = headers['accept-language'] !== undefined && headers['sec-fetch-mode'] === undefined;
+  return isBrowser && host !== 'localhost' && isIP(host) === 0;
+}
+
+function textPage(status: number, body: string): Page {
+  return { status, contentType: textType, body };
+}
+
+function pageOf({ body, headers: all, rest, status }: MemberResponse): Page {
+  const returned = Object.entries(all).filter(([name]) => returnedHeaders.test(name));
+  // Scripts search for `X-Consul-Index` in this case.
+  const capitalized = (name: string): string => name.replace(/\b[a-z]/g, (letter) => letter.toUpperCase());
+  const headers = Object.fromEntries(returned.map(([name, value]) => [capitalized(name), String(value)]));
+  const page = { status, contentType: all['content-type'] ?? textType, headers, body };
+  return rest === undefined ? page : { ...page, body: streamed(body, rest), onClosed: () => rest.destroy() };
+}
+
+/** Only JSON is this large. */
+async function* streamed(start: Buffer, rest: AsyncIterable<Buffer>): AsyncGenerator<string, void, undefined> {
+  const decoder = new TextDecoder();
+  yield decoder.decode(start, { stream: true });
+  for await (const chunk of rest) yield decoder.decode(chunk, { stream: true });
+}

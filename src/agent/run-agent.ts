@@ -1,0 +1,123 @@
+import { randomInt } from 'node:crypto';
+import { isIPv6 } from 'node:net';
+import { isDeepStrictEqual } from 'node:util';
+import type { Clock } from '../base/clock.ts';
+import { SystemClock } from '../base/system-clock.ts';
+import { letPoolRest } from '../base/system-pool.ts';
+import { httpLimits, HttpServer } from '../daemon/http/http-server.ts';
+import type { Route } from '../daemon/http/routes.ts';
+import { parseNetwork } from '../daemon/net/targets.ts';
+import { openLog } from '../daemon/telemetry/logger.ts';
+import { agentHeaders } from '../frontends/consul/agent-protocol.ts';
+import { DnsServer } from '../frontends/dns/dns-server.ts';
+import type { Listener } from './config/consul-config.ts';
+import { readConsulData } from './config/consul-data.ts';
+import { type AgentFlags, readSettings, type Settings, startupOf } from './config/settings.ts';
+import { agentLimits } from './limits.ts';
+import { LocalAgent } from './local-agent.ts';
+import { type AgentLog, messageOf } from './log.ts';
+import { HttpTransport } from './members/transport.ts';
+import { StateFile } from './node/state-file.ts';
+
+/** Subscribes to the signals of the process. */
+type OnSignal = (listener: (signal: string) => void) => unknown;
+
+const stopGraceMs = 1_000;
+
+/** Runs an agent until it is stopped by a signal or leaves. Rejects if it cannot start. */
+export async function runAgent(flags: AgentFlags, onSignal: OnSignal): Promise<void> {
+  letPoolRest();
+  const clock = new SystemClock();
+  const output = openLog({ level: 'info', format: 'auto', memberId: 'agent', clock });
+  const log: AgentLog = output.logger;
+  const servers: (HttpServer | DnsServer)[] = [];
+  const listen = async ({ hosts, port }: Listener, create: () => HttpServer | DnsServer): Promise<string> => {
+    const addresses: string[] = [];
+    for (const host of port < 0 ? [] : hosts) {
+      const server = create();
+      servers.push(server);
+      addresses.push(`${isIPv6(host) ? `[${host}]` : host}:${await server.start(host, port)}`);
+    }
+    return addresses.join(' ');
+  };
+  let stop = (): void => undefined;
+  const stopped = new Promise<void>((resolve) => (stop = resolve));
+  let running: LocalAgent | undefined;
+  onSignal((signal) => {
+    if (signal === 'SIGHUP') running?.reload().catch((error: unknown) => log.warn(`reload: ${messageOf(error)}`));
+    else if (!signal.startsWith('SIGUSR')) stop();
+  });
+  try {
+    const { agent, startup } = await createAgent(flags, clock, log, stop);
+    const dns = await listen(startup.dns, () => dnsServer(agent, clock, log));
+    const http = await listen(startup.http, () => httpServer(agent, clock, log));
+    running = agent;
+    output.logger.info({ node: startup.name, address: startup.address, http, dns }, 'listening');
+    await Promise.race([stopped, agent.start().then(() => stopped)]);
+  } finally {
+    await Promise.all(servers.map(async (server) => server.stop(stopGraceMs)));
+    await running?.stop();
+    await output.close(stopGraceMs);
+  }
+}
+
+async function createAgent(
+  flags: AgentFlags,
+  clock: Clock,
+  log: AgentLog,
+  onLeft: () => void,
+): Promise<{ readonly agent: LocalAgent; readonly startup: Settings['startup'] }> {
+  const config = await readSettings(flags, log);
+  let { credentials } = config;
+  const startup = await startupOf(flags, config);
+  const { address, dataDirectory, name } = startup;
+  const file = await StateFile.open(flags.dataDir);
+  const imports = file.saved === undefined && dataDirectory !== '';
+  const headers = { [agentHeaders.node]: name, [agentHeaders.address]: address, [agentHeaders.key]: file.key };
+  // Agents with the same list spread over the members.
+  const first = randomInt(flags.members.length);
+  const agent = new LocalAgent({
+    clock,
+    log,
+    name,
+    config,
+    onLeft,
+    members: [...flags.members.slice(first), ...flags.members.slice(0, first)],
+    transport: new HttpTransport(headers, () => credentials),
+    saved: imports ? await readConsulData(dataDirectory, config.defaultToken, log) : file.saved,
+    save: (state) => file.save(state),
+    readConfig: async () => {
+      const changed = await readSettings(flags, log);
+      if (!isDeepStrictEqual(changed.startup, config.startup)) log.warn('a new name, address or port needs a restart');
+      ({ credentials } = changed);
+      return changed;
+    },
+  });
+  return { agent, startup };
+}
+
+function httpServer(agent: LocalAgent, clock: Clock, log: AgentLog): HttpServer {
+  const route: Route = {
+    path: '/v1/',
+    text: "Consul's HTTP API",
+    isPrefix: true,
+    methods: ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'],
+    answer: (request) => agent.http.answer(request),
+  };
+  // Consul keeps idle connections open, and not every client retries when one is closed.
+  const reuse = { requestsPerConnectionMax: 0, keepAliveTimeoutMs: 600_000 };
+  const limits = { ...httpLimits, ...reuse, connectionsMax: agentLimits.connectionsMax };
+  return new HttpServer({ routes: [route], clock, limits, onError: (error) => log.error(error) });
+}
+
+function dnsServer(agent: LocalAgent, clock: Clock, log: AgentLog): DnsServer {
+  return new DnsServer({
+    answerer: agent.dns,
+    clock,
+    // As in Consul, the listen address decides who can query.
+    networks: ['0.0.0.0/0', '::/0'].flatMap((text) => parseNetwork(text) ?? []),
+    queriesPerSecondMax: agentLimits.dnsQueriesPerSecondMax,
+    onQuery: () => undefined,
+    onError: (error) => log.error(error),
+  });
+}
