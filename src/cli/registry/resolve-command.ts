@@ -14,8 +14,8 @@ import { isOutOfRanges } from './version-text.ts';
 
 const examples = `
 With --shares, each line is HOST:PORT PRIORITY SHARE. Priority 0 gets the calls,
-and the others are standbys. SHARE is in millionths of the calls of its priority,
-and includes routes and weights.
+and the others are standbys. SHARE is in millionths of the calls of its
+priority, and includes routes and weights.
 
 Examples:
   rollcall resolve web

@@ -29,6 +29,7 @@ async function build(command: string, cwd: string, context: TestContext): Promis
   // A test fetches nothing.
   const maven = new TerminalCommand(`${command} --offline`, cwd, process.env);
   onTestFinished(() => maven.end());
+  await vi.waitUntil(() => !maven.isRunning, patiently);
   const exitCode = await maven.exitCode();
   if (/release version|in offline mode/.test(maven.output)) context.skip(needs);
   expect({ exitCode, output: maven.output }).toMatchObject({ exitCode: 0 });

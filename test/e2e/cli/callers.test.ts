@@ -1,0 +1,64 @@
+// What `drain`, `route`, `resolve` and `map` report about the callers of a service.
+import { Resolver } from 'node:dns/promises';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { devDocument, startDev } from '../../kit/support/cli/rollcall-process.ts';
+import { cli } from '../../kit/support/cli/run-cli.ts';
+
+let dev: Awaited<ReturnType<typeof startDev>>;
+
+beforeAll(async () => {
+  dev = await startDev();
+});
+afterAll(() => dev.process.kill());
+
+const run = (...args: readonly string[]) => cli(...args, '--server', dev.address);
+
+async function registerVersions(service: string): Promise<void> {
+  for (const n of [1, 2, 3]) {
+    const instance = ['--id', `i${n}`, '--version-label', `v${n}`, '--endpoint', `main=http://127.0.0.1:${n}`];
+    expect(await run('register', service, '--persistent', ...instance)).toMatchObject({ exitCode: 0 });
+  }
+}
+
+it('drain and route name the callers that have no watch', async () => {
+  await registerVersions('web');
+  const drain = ['drain', 'web', '--id', 'i1', '--wait', '50s'];
+  // The command's own Resolve does not count.
+  expect((await run(...drain)).stderr).toMatch(/web has no watchers, so no caller has acknowledged it\n$/);
+
+  const { dns, web } = JSON.parse(devDocument.exec(dev.process.stdout)?.[0] ?? '') as { dns: string; web: string };
+  const resolver = new Resolver();
+  resolver.setServers([dns]);
+  await resolver.resolve4('web.service.consul');
+  await (await fetch(`http://${web}/v1/health/service/web?passing`)).text();
+  await run('resolve', 'web');
+
+  const named = async (...args: readonly string[]) =>
+    (await run(...args)).stderr.match(/(?<= at 127\.0\.0\.1, through )[^,]+/g)?.sort();
+  expect(await named(...drain)).toEqual(["Consul's API", 'DNS', 'Resolve']);
+  expect(await named('route', 'web', 'v2=10')).toEqual(["Consul's API", 'DNS']);
+});
+
+it('resolve --shares applies the route', async () => {
+  await registerVersions('stock');
+  await run('route', 'stock', 'v2=10', 'v3=0');
+  const lines = (await run('resolve', 'stock', '--shares')).stdout.trimEnd().split('\n');
+  expect(lines.sort()).toEqual(['127.0.0.1:1 0 900000', '127.0.0.1:2 0 100000', '127.0.0.1:3 2 1000000']);
+});
+
+it('map has a row for each version', async () => {
+  await registerVersions('pay');
+  const client = new RollcallClient({ servers: dev.address, serviceName: 'shop' });
+  onTestFinished(() => client.close());
+  const resolver = client.resolver('pay');
+  await resolver.ready();
+  await vi.waitFor(
+    async () => {
+      for (let i = 0; i < 30; i++) resolver.pick().done();
+      const { stdout } = await run('map', 'pay');
+      expect(stdout.match(/(?<=^shop +)\S+/gm)?.sort()).toEqual(['pay', 'pay@v1', 'pay@v2', 'pay@v3']);
+    },
+    { timeout: 50_000, interval: 500 },
+  );
+});
