@@ -70,7 +70,8 @@ it('a member that is cut from the leader sends DNS callers on, unless no peer ha
   await expect.poll(outcome).toBe('127.0.0.1');
   // A busy machine may elect another leader, so the cut follows it.
   const outcomeWhileCut = async (): Promise<string> => {
-    const leader = await members.cluster.leader(stepMs);
+    const [leader] = [...(await members.cluster.statuses())].find(([id, status]) => status?.leaderId === id) ?? [];
+    if (leader === undefined) return 'no leader';
     follower = must(
       members.all.find(({ id }) => id !== leader),
       'follower',
