@@ -86,7 +86,7 @@ export async function runSuite(options: SuiteOptions): Promise<boolean> {
   const passed = results.filter((result) => result.passed).length;
   const table = resultTable(
     results,
-    kinds.map(({ name }) => name),
+    kinds.map(({ name }) => name).filter((name) => results.some(({ verdicts }) => name in verdicts)),
   );
   print(`\n${table}\n\n${passed} of ${results.length} scenarios passed`);
   if (options.json !== undefined) writeFileSync(options.json, `${JSON.stringify(results, undefined, 2)}\n`);

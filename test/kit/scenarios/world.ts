@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { sleep } from '../processes/process-cluster.ts';
 import { type Caller, type CallerKind, isSelected, type Target } from './callers/caller.ts';
 import { Arrivals } from './rig/arrivals.ts';
 import { dnsTtlSeconds, type Members } from './rig/members.ts';
@@ -68,8 +69,9 @@ export class World {
     const run = async (participant: Participant): Promise<void> => {
       const { kind, verdict } = participant;
       const isLimit = isSelected(kind, this.setup.limits[feature] ?? []);
-      // An expected failure is not worth a long wait.
-      const timeoutMs = isLimit ? Math.min(patienceMs, 2_000 * dnsTtlSeconds) : patienceMs;
+      // An expected failure gets one attempt, after caches have expired.
+      if (isLimit && patienceMs > 0) await sleep(1_500 * dnsTtlSeconds);
+      const timeoutMs = isLimit ? 0 : patienceMs;
       const failure = await eventually(() => check(participant), timeoutMs).then(
         () => null,
         (error) => `${this.step}: ${messageOf(error)}`,

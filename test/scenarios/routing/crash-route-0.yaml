@@ -13,4 +13,5 @@ steps:
   - await: { to: { old-a: some, old-b+old-c+canary: any }, count: 10 }
   - crash: old-a
   # One call may already be on the broken connection.
-  - calls: { feature: crashes, to: { old-b+old-c: 100 }, failed: 1, count: 100 }
+  - calls: { feature: crashes, to: { old-b+old-c: 100 }, failed: 1, count: 20 }
+  - calls: { feature: crashes, to: { old-b+old-c: 100 }, count: 100, parallel: 10 }

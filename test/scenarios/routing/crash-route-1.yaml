@@ -14,4 +14,5 @@ steps:
   - await: { to: { old-a: some, old-b+old-c+canary: any }, count: 10 }
   - crash: old-a
   # One call may already be on the broken connection.
-  - calls: { feature: crashes, to: { old-b+old-c: 99, canary: 1 }, failed: 1, count: 300 }
+  - calls: { feature: crashes, to: { old-b+old-c+canary: 100 }, failed: 1, count: 20 }
+  - calls: { feature: crashes, to: { old-b+old-c: 99, canary: 1 }, count: 300, parallel: 10 }

@@ -11,5 +11,5 @@ steps:
   - await: { to: { new1: some, new2: some, old: any }, count: 10 }
   - crash: new1
   # One call may already be on the broken connection.
-  - calls: { feature: crashes, to: new2, failed: 1, count: 100 }
-  - calls: { feature: crashes, to: new2, parallel: 20 }
+  - calls: { feature: crashes, to: new2, failed: 1, count: 20 }
+  - calls: { feature: crashes, to: new2, count: 100, parallel: 10 }

@@ -9,4 +9,4 @@ steps:
   - rollcall: route web v2=10
   - backends: { canary: { version: v2 } }
   - await: { feature: host names, to: [named, canary], count: 10, pauseMs: 20 }
-  - await: { feature: routes, to: { named: 90, canary: 10 }, count: 150 }
+  - await: { feature: routes, to: { named: 90, canary: 10 }, count: 150, parallel: 10 }

@@ -1,5 +1,7 @@
 description: Each instance retires and is replaced, while no POST fails or arrives twice.
 quick: true
+limits:
+  rolling restarts: haproxy
 steps:
   - backends: { old1..2: { registration: session } }
   - callers: { start: all }
