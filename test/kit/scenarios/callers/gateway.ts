@@ -16,7 +16,7 @@ export const gateway: CallerKind = {
     const configuration = {
       anonymous: true,
       listen: local(port),
-      registry: { servers: members.addresses('callers') },
+      registry: { servers: members.addresses('callers'), cacheDirectory: 'cache' },
       services: { [service]: { namespace, zone } },
     };
     const file = workspace.write('gateway.yaml', stringify(configuration));

@@ -32,7 +32,8 @@ export class Members {
 
   private constructor(directory: string, all: readonly Member[]) {
     this.all = all;
-    this.cluster = new ProcessCluster({ directory, members: all });
+    // Detached like the callers: Linux shares processor time by session, so the callers would starve the members.
+    this.cluster = new ProcessCluster({ directory, members: all, detached: true });
   }
 
   static async plan(directory: string, count: number, settings: Readonly<Record<string, object>>): Promise<Members> {

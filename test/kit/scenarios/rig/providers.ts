@@ -61,7 +61,11 @@ export class Providers {
   constructor(members: Members, arrivals: Arrivals) {
     this.#members = members;
     this.#arrivals = arrivals;
-    this.#client = new RollcallClient({ servers: members.addresses('providers'), callTimeoutMs: patienceMs });
+    this.#client = new RollcallClient({
+      servers: members.addresses('providers'),
+      callTimeoutMs: patienceMs,
+      attemptTimeoutMs: 15_000,
+    });
   }
 
   get(name: string): Provider {
@@ -85,7 +89,7 @@ export class Providers {
       instanceOf(`${name}-${i + 1}`, this.#newAddress(port), port, spec),
     );
     while (copies.length > 0) {
-      await this.#client.batchRegister({ instances: copies.splice(0, 500), lifetime: { persistent: true } });
+      await this.#client.batchRegister({ instances: copies.splice(0, 250), lifetime: { persistent: true } });
     }
   }
 

@@ -34,7 +34,10 @@ export const backendSteps = {
   retire: forEach(async (provider) => {
     const { backend, spec } = provider;
     const session = must(provider.session, `the session of ${backend.name}`);
-    await session.retire({ namespace: spec.namespace, service: spec.service, id: backend.name }, { drainTimeoutMs: patienceMs });
+    await session.retire(
+      { namespace: spec.namespace, service: spec.service, id: backend.name },
+      { drainTimeoutMs: patienceMs },
+    );
     backend.close();
     await session.close();
   }),

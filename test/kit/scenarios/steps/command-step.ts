@@ -21,7 +21,7 @@ async function run({ members, setup }: World, { args, exit, output, via }: z.inf
   const servers = via === undefined ? members.cluster.clientAddresses : members.addresses(via);
   const child = spawn(process.execPath, [launcher, ...args], {
     cwd: setup.directory,
-    env: { ...process.env, ROLLCALL_SERVER: servers.join() },
+    env: { ...process.env, ROLLCALL_SERVER: servers.join(), ROLLCALL_TIMEOUT: `${patienceMs}ms` },
     stdio: ['ignore', 'pipe', 'pipe'],
     timeout: 2 * patienceMs,
   });
