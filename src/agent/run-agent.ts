@@ -9,7 +9,9 @@ import type { Route } from '../daemon/http/routes.ts';
 import { parseNetwork } from '../daemon/net/targets.ts';
 import { openLog } from '../daemon/telemetry/logger.ts';
 import { agentHeaders } from '../frontends/consul/agent-protocol.ts';
+import { BadRequest } from '../frontends/consul/parameters.ts';
 import { DnsServer } from '../frontends/dns/dns-server.ts';
+import { fileError } from './config/config-files.ts';
 import type { Listener } from './config/consul-config.ts';
 import { readConsulData } from './config/consul-data.ts';
 import { type AgentFlags, readSettings, type Settings, startupOf } from './config/settings.ts';
@@ -54,6 +56,8 @@ export async function runAgent(flags: AgentFlags, onSignal: OnSignal): Promise<v
     running = agent;
     output.logger.info({ node: startup.name, address: startup.address, http, dns }, 'listening');
     await Promise.race([stopped, agent.start().then(() => stopped)]);
+  } catch (error) {
+    throw error instanceof BadRequest ? fileError('the definitions', error.message) : error;
   } finally {
     await Promise.all(servers.map(async (server) => server.stop(stopGraceMs)));
     await running?.stop();

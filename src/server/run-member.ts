@@ -25,6 +25,7 @@ import { MemberMetrics } from './telemetry/metrics.ts';
 import { countReplicaEvent } from './telemetry/replica-metrics.ts';
 import { isTracingEnabled } from '../daemon/telemetry/tracing-environment.ts';
 import type { SpanExport } from '../daemon/telemetry/span-export.ts';
+import { AgentDrain } from './agent-drain.ts';
 import { Audit } from './audit.ts';
 import { BackupDirectory } from './backup-directory.ts';
 import type { MemberConfig } from './config.ts';
@@ -120,6 +121,7 @@ class MemberRun {
   #http: HttpServer | undefined;
   #httpAddress: Promise<string> | undefined;
   readonly #web: HttpServer[] = [];
+  readonly #agents = new AgentDrain();
   #dns: MemberDns | undefined;
   /** Addresses of the HTTP and DNS servers. */
   readonly #httpListeners: HostPort[] = [];
@@ -361,6 +363,7 @@ class MemberRun {
       clusterName: this.#config.clusterName,
       trustedProxies: this.#config.listen.trustedProxies,
       resolveDns: (query, source) => this.#dnsOf(member).resolve(query, source),
+      agents: this.#agents,
       isOwnName: ownNames(this.#config, this.#tls?.source),
     });
     this.#web.push(server);
@@ -454,6 +457,7 @@ class MemberRun {
   async #stop(): Promise<void> {
     // If opening failed, that error has already ended the run.
     const member = await this.#opening;
+    await this.#agents.drain(this.#clock, this.#config.stopGraceMs / 2);
     await member?.stop(this.#config.stopGraceMs);
     await this.#backups?.stop();
     await this.#listening;

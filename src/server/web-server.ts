@@ -22,6 +22,7 @@ import { problemPage } from '../frontends/http/problems.ts';
 import { prometheusTargetsRoute } from '../frontends/http/prometheus-targets.ts';
 import { documentPath, type Route } from '../daemon/http/routes.ts';
 import { serviceMetricsRoutes } from '../frontends/http/service-metrics.ts';
+import type { AgentDrain } from './agent-drain.ts';
 import type { Member } from './member.ts';
 
 export interface WebServerOptions extends Required<Pick<ConsulOptions, 'resolveDns' | 'trustedProxies'>> {
@@ -41,6 +42,7 @@ export interface WebServerOptions extends Required<Pick<ConsulOptions, 'resolveD
   >;
   /** The Rollcall version. */
   readonly version: string;
+  readonly agents: AgentDrain;
   readonly clusterName: string;
   readonly clock: Clock;
   /** Undefined: no TLS. */
@@ -84,7 +86,7 @@ export function webServer(options: WebServerOptions): HttpServer {
       ...serviceMetricsRoutes({ counts, traffic, credentials, clock }),
       prometheusTargetsRoute(calls),
       ...jsonRoutes({ ...calls, ...streams, files: fileDescriptors }),
-      consulRoute({
+      consulRoute(options.agents, {
         access,
         clock,
         clusters,
@@ -135,7 +137,7 @@ function localCalls({ clock, member }: WebServerOptions, credentials: Credential
 }
 
 /** The Consul API is loaded on its first request. */
-function consulRoute(options: ConsulOptions): Route {
+function consulRoute(agents: AgentDrain, options: ConsulOptions): Route {
   let loaded: Promise<ConsulFrontEnd> | undefined;
   return {
     path: '/v1/',
@@ -147,7 +149,8 @@ function consulRoute(options: ConsulOptions): Route {
       loaded ??= import('../frontends/consul/consul-front-end.ts').then(
         ({ ConsulFrontEnd }) => new ConsulFrontEnd(options),
       );
-      return (await loaded).answer(request);
+      const front = await loaded;
+      return agents.serve(request, () => front.answer(request));
     },
   };
 }

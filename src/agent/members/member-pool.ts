@@ -52,6 +52,8 @@ export class MemberPool {
   readonly #clock: Clock;
   readonly #calls = new Set<Call>();
   readonly #nextPingMs = new Map<URL, number>();
+  /** When each member last served a request while it had a leader. */
+  readonly #servedMs = new Map<URL, number>();
   #current = 0;
   /** When a member was last known to have a leader. */
   #leaderSeenMs = -Infinity;
@@ -125,7 +127,10 @@ export class MemberPool {
       const onSent = isAtMostOnce ? (): void => void (call.mayRepeat = false) : undefined;
       const response = await this.#transport.send(member, { signal, onSent, ...request });
       const reason = response.headers[agentHeaders.reason];
-      if (response.headers['x-consul-knownleader'] === 'true') this.#isDown = false;
+      if (response.headers['x-consul-knownleader'] === 'true') {
+        this.#isDown = false;
+        this.#servedMs.set(member, this.#clock.monotonicMs());
+      }
       if (notApplied.has(reason)) call.mayRepeat = true;
       else if (reason !== 'OUTCOME_UNKNOWN') return response;
       this.#leave(member);
@@ -170,7 +175,9 @@ export class MemberPool {
     const isAlive = response !== undefined && response.status < 500;
     const ageMs = isAlive ? Number(response.headers['x-consul-lastcontact'] ?? 0) : Infinity;
     this.#leaderSeenMs = Math.max(this.#leaderSeenMs, startMs - ageMs);
-    if (ageMs <= ageMsMax) return;
+    // Repeating the requests of a member that is only slow would add to an overload.
+    const isSlow = response === undefined && (this.#servedMs.get(member) ?? 0) > startMs + pingTimeoutMs / 2;
+    if (ageMs <= ageMsMax || isSlow) return;
     this.#leave(member);
     for (const call of this.#calls) {
       if (call.member === member && call.mayRepeat) call.abort.abort(isAlive ? 'it has no leader' : 'no response');

@@ -69,7 +69,7 @@ export class HttpTransport implements Transport {
       if (onSent === undefined) request.end(body);
       else request.once('continue', onSent).once('continue', () => request.end(body));
     });
-    const { headers, statusCode: status = 500 } = response;
+    const { headers, socket, statusCode: status = 500 } = response;
     const chunks: Buffer[] = [];
     let bytes = 0;
     for await (const chunk of response.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
@@ -78,7 +78,7 @@ export class HttpTransport implements Transport {
       if (bytes > agentLimits.bufferedBytesMax) return { status, headers, body: Buffer.concat(chunks), rest: response };
     }
     // A member that rejects a body stops reading it, so the connection cannot serve another request.
-    if (!request.writableFinished) request.destroy();
+    if (status === 413 || !request.writableEnded) socket.destroy();
     return { status, headers, body: Buffer.concat(chunks) };
   }
 

@@ -35,6 +35,7 @@ export class NodeSync {
   #queue: Promise<unknown> = Promise.resolve();
   #queuedSync: Promise<void> | undefined;
   #timer: Timer | undefined;
+  #soon: Timer | undefined;
   #reportedMs = -Infinity;
   #problems: readonly string[] = [];
   #isStopped = false;
@@ -43,7 +44,7 @@ export class NodeSync {
     this.#options = options;
     this.state = new LocalState(options.saved, options.clock, (id, { status }) => {
       options.log.info(`check ${JSON.stringify(id)} is ${status}`);
-      void this.sync();
+      this.#syncSoon();
     });
     this.registrar = new Registrar(this.state, (request) => this.send(request));
   }
@@ -58,7 +59,7 @@ export class NodeSync {
     return this.#enqueue(async () => {
       if (this.#isStopped) throw new ServerError('The agent is stopping');
       const result = await change();
-      void this.sync();
+      this.#syncSoon();
       await this.#options.save(this.state.saved());
       return result;
     });
@@ -80,6 +81,8 @@ export class NodeSync {
     return (this.#queuedSync ??= this.#enqueue(async () => {
       const { clock, log, save } = this.#options;
       this.#queuedSync = undefined;
+      this.#soon?.cancel();
+      this.#soon = undefined;
       if (this.#isStopped) return;
       const problems: string[] = [];
       let nextMs = syncEveryMs;
@@ -103,9 +106,16 @@ export class NodeSync {
     this.#isStopped = true;
     return this.#enqueue(() => {
       this.#timer?.cancel();
+      this.#soon?.cancel();
       this.state.stop();
       return this.#options.save(this.state.saved()).catch((error: unknown) => this.#options.log.warn(messageOf(error)));
     });
+  }
+
+  /** A sync covers the whole node, so a larger node collects its changes for longer: up to half a second. */
+  #syncSoon(): void {
+    const { checks, services } = this.state;
+    this.#soon ??= this.#options.clock.setTimer((checks.size + services.size) / 4, () => void this.sync());
   }
 
   #enqueue<T>(task: () => Promise<T>): Promise<T> {

@@ -5,12 +5,12 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { readText } from '../../kit/project/project.ts';
 
-it('systemd accepts every line of cluster-configs/rollcall.service', (context) => {
+it.for(['rollcall.service', 'rollcall-agent.service'])('systemd accepts every line of %s', (unit, context) => {
   if (spawnSync('systemd-analyze', ['--version']).status !== 0) context.skip('needs systemd-analyze, of systemd');
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-unit-'));
   try {
-    const file = join(directory, 'rollcall.service');
-    const text = readText('cluster-configs/rollcall.service');
+    const file = join(directory, unit);
+    const text = readText(`cluster-configs/${unit}`);
     expect(text).toContain('ExecStart=rollcall ');
     // It looks whether the program is there.
     writeFileSync(file, text.replace('ExecStart=rollcall', `ExecStart=${process.execPath}`));

@@ -155,6 +155,14 @@ describe('the executable', () => {
     await vi.waitFor(() => expect(collector.spans).toMatchObject([{ name: 'POST /health/*' }]), soon);
   });
 
+  it('runs an agent that reads HCL', async () => {
+    writeFileSync(join(directory, 'agent.hcl'), 'node_name = "from-hcl"');
+    const [port] = await freePorts(1);
+    const listeners = ['--members', `127.0.0.1:${port}`, '--http', '127.0.0.1:0', '--dns', 'off'];
+    const agent = start(['agent', '--config-dir', '.', '--data-dir', 'agent', ...listeners]);
+    await vi.waitFor(() => expect(agent.output).toContain('"node":"from-hcl"'), soon);
+  });
+
   it('loads LevelDB from another folder if it cannot use the temporary one', async () => {
     const member = start(['dev', '--port', '0', '--data', 'data'], { TMPDIR: join(directory, 'missing') });
     await vi.waitFor(() => expect(member.output).toContain('Press Ctrl-C'), soon);
