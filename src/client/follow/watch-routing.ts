@@ -44,11 +44,7 @@ export class WatchRouting {
       onFailed,
       onInterrupted,
     });
-    this.set.ready().then(
-      // A service without instances has no first change.
-      () => this.set.instances.size === 0 && onChange(),
-      () => undefined,
-    );
+    this.set.onClusterChange = onChange;
   }
 
   /** No answer is complete until the first instances of the fallback have arrived. */

@@ -17,6 +17,11 @@ type SetListener = {
  * it in one step. While no member can be reached, the set stays the same and `ageMs` grows.
  */
 export class WatchedSet {
+  /**
+   * Called instead of `onChange` if the first batch of a cluster changes nothing.
+   * @internal
+   */
+  onClusterChange: (() => void) | undefined;
   readonly #watch: Watch;
   readonly #listener: SetListener;
   readonly #clock: Clock;
@@ -97,7 +102,8 @@ export class WatchedSet {
 
   #take(batch: WatchBatch): void {
     const { clusterId } = batch.header;
-    const changes = applyToSet(this.#set, batch, clusterId !== this.#clusterId);
+    const isNewCluster = this.#asOfMs === undefined || clusterId !== this.#clusterId;
+    const changes = applyToSet(this.#set, batch, isNewCluster);
     this.#clusterId = clusterId;
     this.#revision = batch.to;
     this.#asOfMs = this.#clock.monotonicMs() - batch.header.ageMs;
@@ -105,6 +111,7 @@ export class WatchedSet {
     this.#settle?.resolve();
     this.#settle = undefined;
     if (changes.length > 0) this.#listener.onChange?.(changes);
+    else if (isNewCluster) this.onClusterChange?.();
   }
 }
 

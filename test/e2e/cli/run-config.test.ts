@@ -1,9 +1,10 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { afterAll, afterEach, describe, expect, inject, it } from 'vitest';
+import { afterAll, afterEach, describe, expect, inject, it, onTestFinished } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { writeSettings } from '../../../src/cli/run/run-settings.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
+import { startRegistry } from '../../../src/testkit/index.ts';
 import { until } from '../../kit/doubles/fake-member.ts';
 import { RollcallProcess, Scratch } from '../../kit/support/cli/rollcall-process.ts';
 
@@ -39,9 +40,9 @@ function runScript(service: string, args: readonly string[], code = server): Rol
   return runCommand(service, args, ['/bin/sh', '-c', '"$0" -e "$1"; true', process.execPath, code]);
 }
 
-function runCommand(service: string, args: readonly string[], command: readonly string[]): RollcallProcess {
+function runCommand(service: string, args: readonly string[], command: readonly string[], more = {}): RollcallProcess {
   const endpoint = ['--port-env', 'PORT', '--endpoint', 'main=http://127.0.0.1:{port}', '--drain-timeout', '100ms'];
-  const environment = { ROLLCALL_SERVER: address, NOTES: scratch.file(service) };
+  const environment = { ROLLCALL_SERVER: address, NOTES: scratch.file(service), ...more };
   const each = new RollcallProcess(['run', service, ...endpoint, ...args, '--', ...command], environment);
   started.push(each);
   return each;
@@ -66,6 +67,29 @@ describe('rollcall run --with-config', () => {
     await until(() => scratch.read(service) === 'one two ', 'the second start');
     await becomesCallable(service);
     expect(each.stderr).not.toContain('EADDRINUSE');
+  });
+
+  it('starts from the cache while no member responds, but not without its secrets', async () => {
+    const registry = await startRegistry();
+    const cacheDirectory = scratch.file('cache');
+    const own = new RollcallClient({ servers: registry.address, cacheDirectory });
+    onTestFinished(() => registry.stop());
+    for (const service of ['plain', 'secret']) {
+      await own.config.put(`${service}/greeting`, 'one', { secret: service === 'secret' });
+      await own.config.view({ prefix: `${service}/`, parse: String });
+    }
+    own.close();
+    const files = () => (existsSync(cacheDirectory) ? readdirSync(cacheDirectory) : []);
+    await until(() => files().filter((name) => name.endsWith('.json')).length === 2, 'the cache files');
+    registry.disconnect();
+    const [, secret] = ['plain', 'secret'].map((service) => {
+      const environment = { ROLLCALL_SERVER: registry.address, ROLLCALL_CACHE: cacheDirectory };
+      return runCommand(service, ['--with-config', service], [process.execPath, '-e', server], environment);
+    });
+    await until(() => scratch.read('plain') === 'one ', 'the start from the cache');
+    await secret?.says('without the secrets secret/greeting');
+    registry.reconnect();
+    await until(() => scratch.read('secret') === 'one ', 'the start with the secret');
   });
 
   it('signals the server that a script has started, not the script', async () => {

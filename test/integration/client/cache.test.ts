@@ -2,7 +2,10 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { SeededRandom } from '../../../src/base/random.ts';
+import { CacheFiles } from '../../../src/client/cache-files.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
+import { clientLimits } from '../../../src/client/limits.ts';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
 import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
 import { until } from '../../kit/doubles/fake-member.ts';
@@ -121,4 +124,15 @@ it('works with a warning if the cache cannot be written', async () => {
   const web = open({ cacheDirectory: files()[0] }).resolver('web');
   await until(() => warnings.length > 0, 'the warning');
   expect([web.pick().id, warnings]).toEqual(['web-1', [expect.stringContaining('cannot write to the cache')]]);
+});
+
+it('warns once about queries beyond the limit of files', () => {
+  const warn = (message: string): void => void warnings.push(message);
+  // The clock stands still, so only the first file is written.
+  const cache = new CacheFiles({ directory, servers: [], clock, random: new SeededRandom(1), warn });
+  for (let i = 0; i < clientLimits.cacheFilesMax; i++) cache.file('instances', { i }).write(i);
+  cache.file('instances', { i: 0 }).write('again');
+  expect(warnings).toEqual([]);
+  for (const i of [-1, -2]) cache.file('instances', { i }).write(i);
+  expect(warnings).toEqual([expect.stringContaining('1000 files, the maximum')]);
 });

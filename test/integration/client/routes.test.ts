@@ -122,6 +122,24 @@ it('rollcall:/// applies a new route without losing calls', async () => {
   expect(failed).toBe(0);
 });
 
+it("rollcall:/// prefers the client's zone", async () => {
+  const greeters = await Promise.all(['a', 'b'].map((id) => Greeter.start(id, {})));
+  await add(
+    'zoned',
+    greeters.map(({ id, port }) => ({ port, zone: id })),
+  );
+  const zoned = new RollcallClient({ servers: registry.address, zone: 'a' });
+  register(grpc, zoned);
+  const caller = new GreeterClient('rollcall:///zoned', {});
+  onTestFinished(() => {
+    caller.close();
+    zoned.close();
+    for (const greeter of greeters) greeter.kill();
+  });
+  await vi.waitFor(async () => expect(await caller.hello()).toBe('a'), 20_000);
+  for (let i = 0; i < 50; i++) expect(await caller.hello()).toBe('a');
+});
+
 const run = (...args: readonly string[]) => cli(...args, '--server', registry.address);
 
 it("rollcall route shows each version's share, and watchers that may ignore routes", async () => {
