@@ -22,7 +22,9 @@ async function startMembers(count: number): Promise<Members> {
   await once(nameServer.bind(0, '127.0.0.1'), 'listening');
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-names-'));
   const dns = { nameServers: [local(nameServer.address().port)] };
-  const members = await Members.plan(directory, count, { dns, checks: { enabled: false } });
+  // The relays stall on a busy machine, which must not cause an election every few seconds.
+  const raft = { electionTicksMin: 50, electionTicksMax: 100 };
+  const members = await Members.plan(directory, count, { dns, raft, checks: { enabled: false } });
   onTestFinished(async () => {
     nameServer.close();
     await members.close();
