@@ -89,10 +89,8 @@ export interface MemberServices {
 export function composeServices(options: MemberServicesOptions): MemberServices {
   const { replica, clock, random, limits, onFatal } = options;
   const hub = watchHubOf(options);
-  const admission = new Admission({
-    callsMax: limits.callsInFlightMax,
-    callsPerIdentityMax: limits.callsPerIdentityMax,
-  });
+  const { callsInFlightMax: callsMax, callsPerIdentityMax, watchesPerConnectionMax } = limits;
+  const admission = new Admission({ callsMax, callsPerIdentityMax });
   const quotas = new Quotas();
   quotas.add('calls', admission);
   const access = accessOf(options);
@@ -100,7 +98,6 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
   const state = (): MemberReplica['state'] => replica.state;
   const callers = new LocalCallers({ state, clock, access, quotas, sessions: () => sessions.holders() });
   callers.addFollowers(() => hub.followers());
-  const { watchesPerConnectionMax } = limits;
   const view = new ServiceView({ replica });
   const { clusterName = 'dc1', remotes = noRemotes } = options;
   const clusters = new ClusterView({ view, remotes, replica, clock, clusterName, access });
@@ -115,19 +112,13 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
     onRenewal: (caller, leaseId) => callers.renewed(caller, leaseId),
   });
   const cluster = new ReplicaClusterApi({
-    replica,
+    ...options,
     hub,
     access,
     follows: () => traffic.follows.size,
     sessionStreams: () => sessions.streams,
     checkLimitations: (isVisible) => checkLimitationsIn(replica, isVisible),
-    omittedInstances: options.omittedInstances,
     certificateExpiresMs: options.tls?.expiresMs,
-    clock,
-    version: options.version,
-    peerAddress: options.peerAddress,
-    clientAddress: options.clientAddress,
-    configuredClientAddresses: options.configuredClientAddresses,
   });
   const { listeners = () => [], probe } = options.health ?? {};
   const writes = new RetriedWrites({ access, admission, clock, random, replica });

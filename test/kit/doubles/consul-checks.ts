@@ -12,7 +12,7 @@ export async function put(
   options?: RequestOptions,
 ): Promise<string> {
   const response = await cluster.call(`PUT ${path}`, body, options);
-  expect(response.status, response.text).toBe(200);
+  expect(`${response.status} ${response.text}`).toMatch(/^200 /);
   return response.text;
 }
 

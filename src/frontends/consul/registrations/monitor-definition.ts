@@ -20,7 +20,7 @@ export function monitorDefinition(check: Fields): Pick<StoredCheck, 'definition'
   ].filter(([, value]) => value !== '');
   const hasSecrets = fields.entries('Header').length > 0 || credentials.test(fields.text('HTTP'));
   return {
-    ...(entries.length > 0 && { definition: Object.fromEntries(entries) }),
+    ...(entries.length > 0 && { definition: Object.fromEntries<string | true>(entries) }),
     ...(hasSecrets && {
       limitation: 'Headers and credentials in Definition are dropped, since every reader would see them',
     }),
