@@ -98,6 +98,7 @@ describe('a service registered through the Consul API', () => {
     await expect.poll(() => callable('app'), { timeout: 20_000 }).toEqual(['app@127.0.0.1 127.0.0.1:9']);
     expect([...seen]).toEqual([`HEAD localhost:${port} 1 /health?a=b`]);
     expect(await statusesOf('health/service/app')).toEqual(['serfHealth passing', 'service:app passing']);
+    expect(await put('agent/service/deregister/app')).toEqual(done);
     server.close();
   });
 
@@ -120,8 +121,8 @@ describe('a service registered through the Consul API', () => {
       expect.arrayContaining(['web@10.0.0.1 10.0.0.1:80', 'web@10.0.0.2 10.0.0.2:80']),
     );
     expect(await put('agent/service/deregister/web')).toMatchObject({
-      status: 400,
-      body: containing('Several machines'),
+      status: 404,
+      body: containing('Unknown service ID'),
     });
     await put('agent/service/register', { ...web, name: 'site', address: '127.0.0.1' });
     await put('agent/service/register', { ...web, name: 'shop', address: '127.0.0.1' });
