@@ -51,8 +51,8 @@ export const apiLimits = {
   checkCountMax: checkLimits.countMax,
   checkRemoveAfterMsMin: 60_000,
   checkRemoveAfterMsMax: 31_536_000_000,
-  /** The data that the Consul API adds to a registration. */
-  consulBytesMax: 32 * 1024,
+  /** The data that the Consul API adds to a registration. Consul's largest `Meta` must fit. */
+  consulBytesMax: 40 * 1024,
 
   ttlMsMin: 1_000,
   ttlMsMax: 86_400_000,

@@ -218,7 +218,10 @@ function serviceOf({ Node: node, Service: service }: ServiceEntry): AgentService
 /** The reason for the maintenance, or undefined if the request ends it. */
 function maintenanceIn(parameters: Parameters): string | undefined {
   if (!parameters.has('enable')) throw new BadRequest('Missing value for enable');
-  const reason = parameters.text('reason') || 'Maintenance mode is on: nobody gave a reason';
+  const subject = parameters.path === 'agent/maintenance' ? 'node' : 'service';
+  const reason =
+    parameters.text('reason') ||
+    `Maintenance mode is enabled for this ${subject}, but no reason was provided. This is a default message.`;
   return parameters.flag('enable') ? reason : undefined;
 }
 

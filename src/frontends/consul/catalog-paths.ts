@@ -1,5 +1,5 @@
 import { nodeService } from '../../base/instances/placed-id.ts';
-import { type ConsulResponse, type PathHandler, type ConsulRequest, requireMethod } from './request.ts';
+import { type ConsulResponse, type PathHandler, type ConsulRequest, missingName, requireMethod } from './request.ts';
 import type { CatalogWrites } from './registrations/catalog-writes.ts';
 import { filterFor } from './filter.ts';
 import { chained, firstOccurrence, LazyJson } from './responses/lazy-json.ts';
@@ -31,6 +31,7 @@ export class CatalogPaths implements PathHandler {
     const [kind = '', ...rest] = path.split('/');
     const name = rest.join('/');
     const read = this.#readOf(name === '' ? kind : `${kind}/`);
+    if (name === '' && this.#readOf(`${kind}/`) !== undefined) throw missingName(kind);
     if (read === undefined) return undefined;
     requireMethod('GET', asked);
     return read(asked, name);
@@ -98,14 +99,17 @@ export class CatalogPaths implements PathHandler {
     const filter = filterFor(asked.parameters, sample.Node);
     const nodeOf = (name: string): Node | undefined =>
       ofMembers.get(name) ?? [...services.own(firsts.get(name) ?? [], asked.caller)][0]?.Node;
-    return LazyJson.array([...new Set([...ofMembers.keys(), ...firsts.keys()])].sort(), (name) =>
+    const names = [...ofMembers.keys(), ...firsts.keys()].sort();
+    return LazyJson.array(new Set([services.nearNode(asked), ...names]), (name) =>
       [nodeOf(name)].filter((node) => node !== undefined && hasMeta(node) && filter(node)),
     );
   }
 
   /** The node itself comes first, if it has a record. */
-  #entriesOn(asked: ConsulRequest, node: string): Iterable<ServiceEntry> {
+  #entriesOn(asked: ConsulRequest, given: string): Iterable<ServiceEntry> {
     const { members, registered, services } = this.#parts;
+    const isExact = registered.onNode(asked.namespace, given).length > 0;
+    const node = isExact ? given : (registered.nodeNamed(asked.namespace, given)?.name ?? given);
     const names = registered.onNode(asked.namespace, node).map(({ name }) => name);
     const records = names.filter(({ service }) => service === nodeService);
     const others = names.filter(({ service }) => service !== nodeService);

@@ -20,6 +20,7 @@ import {
   checkDatacenter,
   ServerError,
   isRead,
+  missingName,
   requireMethod,
   NotFound,
   Unsupported,
@@ -48,7 +49,7 @@ import { BlockingQueries, type BlockingQueriesOptions } from './blocking-queries
 export interface ConsulOptions
   extends Omit<MembersOptions, 'registered'>,
     RegistrationsOptions,
-    Omit<ServiceReadsOptions, 'members' | 'registered'>,
+    Omit<ServiceReadsOptions, 'members' | 'nodeOf' | 'registered'>,
     BlockingQueriesOptions,
     Pick<KeysOptions, 'keys'> {
   /** Defaults to the value in `consulResponseLimits`. */
@@ -83,7 +84,10 @@ export class ConsulFrontEnd {
     const registrations = new Registrations(options, writer);
     const { registered } = writer;
     const members = new Members({ ...options, registered });
-    const services = new ServiceReads({ ...options, members, registered }, waiting);
+    const { resolveDns, trustedProxies = [] } = options;
+    const nodes = new CallerNodes(members, registered, trustedProxies);
+    const nodeOf = (request: ConsulRequest): string => nodes.of(request).node.name;
+    const services = new ServiceReads({ ...options, members, nodeOf, registered }, waiting);
     const catalog = new CatalogPaths({
       members,
       registered,
@@ -91,9 +95,6 @@ export class ConsulFrontEnd {
       waiting,
       writes: new CatalogWrites(members, writer),
     });
-    const { resolveDns, trustedProxies = [] } = options;
-    const nodes = new CallerNodes(members, registered, trustedProxies);
-    const nodeOf = (request: ConsulRequest): string => nodes.of(request).node.name;
     const sync = new AgentSync(options, writer);
     this.#areas = new Map<string, PathHandler>([
       ['agent', new Agent({ members, nodes, registered, registrations, resolveDns, services, sync })],
@@ -167,8 +168,8 @@ export class ConsulFrontEnd {
     if (request.method === 'DELETE' && request.headers[agentHeaders.node] !== undefined) await bodyOf(request, 0);
     const [area = '', ...rest] = parameters.path.split('/');
     const answer = await this.#areas.get(area)?.answer(asked, decodeURIComponent(rest.join('/')));
-    if (answer === undefined && !this.#areas.has(area) && !otherAreas.has(area)) {
-      throw new NotFound(`Consul has no path /v1/${parameters.path}`);
+    if (answer === undefined && !otherAreas.has(area) && !otherPaths.test(parameters.path)) {
+      throw new NotFound(`Invalid URL path: Consul has no /v1/${parameters.path}`);
     }
     if (answer === undefined) throw unsupported(`${request.method} /v1/${parameters.path}`);
     const authorize = (): void => checkCredential(this.#options.access, caller);
@@ -210,24 +211,21 @@ const otherAreas: ReadonlySet<string> = new Set([
   'query',
   'snapshot',
 ]);
+const otherPaths =
+  /^(?:agent\/(?:connect|force-leave|host|join|leave|metrics|monitor|reload|token|version)|catalog\/gateway-services)\b/;
 
 /** Serves `health/`. */
 async function healthResponse(asked: ConsulRequest, path: string, services: ServiceReads, catalog: CatalogPaths) {
-  const [kind, name] = partsOf(path);
-  if (kind === undefined) throw new BadRequest('Missing name: it is the last part of the path');
+  const [, kind, name = ''] = /^(service|state|checks|node|connect|ingress)(?:\/(.*))?$/s.exec(path) ?? [];
+  if (kind === undefined) return undefined;
+  if (name === '') throw missingName(kind);
   requireMethod('GET', asked);
   if (kind === 'service') return services.instances(asked, name, (entry) => entry);
   if (kind === 'state') return services.checks(asked, name);
   if (kind === 'checks')
     return services.instances(asked, name, ({ Checks: checks }) => checks.filter((check) => check.ServiceID !== ''));
   if (kind === 'node') return catalog.checksOnNode(asked, name);
-  return kind === 'connect' || kind === 'ingress' ? catalog.none(asked) : undefined;
-}
-
-/** Splits `KIND/NAME`, where the name may contain slashes. The kind is undefined if the name is missing. */
-function partsOf(path: string): readonly [kind: string | undefined, name: string] {
-  const at = path.indexOf('/');
-  return at < 0 || at === path.length - 1 ? [undefined, ''] : [path.slice(0, at), path.slice(at + 1)];
+  return catalog.none(asked);
 }
 
 const statuses: Readonly<Partial<Record<RollcallError['code'], number>>> = {

@@ -73,7 +73,7 @@ export class Parameters {
   flag(name: string): boolean {
     const value = this.#query.get(name);
     if (value === null || falseWords.has(value)) return false;
-    if (!trueWords.has(value)) throw new BadRequest(`Invalid value for ?${name}`);
+    if (!trueWords.has(value)) throw new BadRequest(`Invalid value for ${name === 'enable' ? '' : '?'}${name}`);
     return true;
   }
 

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import type { Caller } from '../../registry/api/types.ts';
-import type { Parameters } from './parameters.ts';
+import { BadRequest, type Parameters } from './parameters.ts';
 import type { ResponseWork } from './responses/response-work.ts';
 
 /** One request, with its caller. */
@@ -58,12 +58,18 @@ export function unsupported(what: string): Unsupported {
   return new Unsupported(`Rollcall does not answer ${what}; docs/consul.md lists what works`);
 }
 
+/** @param kind The path segment before the missing name. */
+export function missingName(kind: string): BadRequest {
+  const noun = kind === 'state' ? 'check state' : kind.startsWith('node') ? 'node name' : 'service name';
+  return new BadRequest(`Missing ${noun}: it is the last part of the path`);
+}
+
 /** The path does not support the request's HTTP method. */
 export class WrongMethod extends Error {
   readonly allowed: string;
 
-  constructor(allowed: string) {
-    super(`Method not allowed: use ${allowed}`);
+  constructor({ method }: IncomingMessage, allowed: string) {
+    super(`method ${method} not allowed: use ${allowed}`);
     this.allowed = allowed;
   }
 }
@@ -71,7 +77,7 @@ export class WrongMethod extends Error {
 /** @throws WrongMethod */
 export function requireMethod(method: 'GET' | 'PUT', { request }: ConsulRequest): void {
   const isAllowed = request.method === method || (method === 'GET' && request.method === 'HEAD');
-  if (!isAllowed) throw new WrongMethod(method);
+  if (!isAllowed) throw new WrongMethod(request, method);
 }
 
 /** @throws Failed unless the name is empty or this cluster's. */

@@ -22,7 +22,8 @@ import type { Subject } from './blocking.ts';
 import { filterFor } from './filter.ts';
 import { chained, firstOccurrence, LazyJson, mapped } from './responses/lazy-json.ts';
 import type { Members } from './members.ts';
-import { BadRequest, type Parameters } from './parameters.ts';
+import { nearestFirst } from './near.ts';
+import type { Parameters } from './parameters.ts';
 import { type ListedInstance, passingEntries } from './passing.ts';
 import type { RegisteredInstances } from './registrations/registered.ts';
 import { remoteEntries } from './remote-reads.ts';
@@ -39,6 +40,8 @@ export interface ServiceReadsOptions {
   readonly counts: Pick<ServiceCounts, 'follow'>;
   readonly datacenter: string;
   readonly members: Members;
+  /** The caller's node. */
+  readonly nodeOf: (request: ConsulRequest) => string;
   /** Default: callers are not recorded. */
   readonly noteLookup?: NoteLookup;
   readonly registered: RegisteredInstances;
@@ -47,7 +50,6 @@ export interface ServiceReadsOptions {
 }
 
 const pageSize = 100;
-const checkStatuses: ReadonlySet<string> = new Set(['any', 'passing', 'warning', 'critical']);
 
 /** Services, their instances and their checks, as `catalog/` and `health/` show them. */
 export class ServiceReads {
@@ -107,14 +109,15 @@ export class ServiceReads {
 
   /** The checks of all services, with one status or `any`. */
   async checks(asked: ConsulRequest, status: string): Promise<ConsulResponse> {
-    if (!checkStatuses.has(status)) throw new BadRequest(`Invalid state ${JSON.stringify(status)}`);
+    const isOnNode = nodeTest(asked.parameters);
     const filter = filterFor(asked.parameters, sample.Checks[0]);
     const index = await this.#waiting.until(asked, this.allServices(asked));
     await this.#options.registered.whole(asked.signal);
     // Each service repeats the checks of its node.
     const isNew = firstOccurrence();
-    const body = LazyJson.array(this.#allEntries(asked), (entry) =>
-      (entry?.Checks ?? [])
+    const entries = nearestFirst(this.nearNode(asked), () => this.#allEntries(asked));
+    const body = LazyJson.array(entries, (entry) =>
+      (entry !== undefined && isOnNode(entry.Node) ? entry.Checks : [])
         .filter((check) => check.ServiceID !== '' || isNew(JSON.stringify([check.Node, check.CheckID, check.Status])))
         .filter((check) => (status === 'any' || check.Status === status) && filter(check)),
     );
@@ -168,11 +171,19 @@ export class ServiceReads {
     await registered.whole(asked.signal);
     const own = question.service === 'consul' ? members.entries(asked) : [];
     const { set } = view.read(question);
-    const entries = select(set, () => this.#list(question, passing ? set.failedOpen : undefined));
-    const body = LazyJson.array(chained(own, entries), render);
+    const near = this.nearNode(asked);
+    const list = (): Iterable<ListedInstance> => this.#list(question, passing ? set.failedOpen : undefined);
+    const entries = nearestFirst(near, () => chained(own, select(set, list)));
+    const body = LazyJson.array(entries, render);
     if (own.length > 0 || parameters.has('pretty')) return { index, body };
-    const key = `${namespace} ${parameters.question}`;
+    const key = `${namespace} ${parameters.question} ${near}`;
     return { index, body: this.#shared.of(key, view.read(question), asked.work, (work) => body.chunks(work, false)) };
+  }
+
+  /** The node that `?near` names, or ''. */
+  nearNode(request: ConsulRequest): string {
+    const name = request.parameters.text('near');
+    return name === '_agent' ? this.#options.nodeOf(request) : name;
   }
 
   authorizeList(caller: Caller): void {

@@ -15,7 +15,6 @@ export const wanted: readonly Wanted[] = [
   { at: /\.ModifyIndex$/, reason: 'checks and nodes belong to an instance, and have its index' },
   { at: /\[serfHealth\]\.Output$/, reason: 'members connect to the port of an instance instead' },
   { call: /[?&]raw/, at: /^headers\.content-type$/, reason: 'a setting may hold any bytes' },
-  { at: /^status 400 for (?:409|500)$/, reason: 'clients try again after a 500, and the request would still be wrong' },
   { call: / txn$/, at: /\.What$/, reason: 'each server has words of its own for mistakes' },
   {
     call: / txn$/,
@@ -30,8 +29,6 @@ export const wanted: readonly Wanted[] = [
     at: /^status 501 for /,
     reason: 'there is no such thing in Rollcall, and a program is to notice it',
   },
-  { at: /^status 501 for 40[045]$/, reason: 'the call is wrong either way' },
-  { call: / health\/state\/bad/, at: /^status 400 for 200$/, reason: 'nobody learns of a mistake by an empty list' },
   { call: / agent\/health\/service\/id\/nothing/, at: /^(?:headers|body)/, reason: 'the status says all of it' },
   { at: /\b(?:late|mem)\]?\.(?:Interval|Timeout)$/, reason: 'an empty text is no time, as is 0s' },
   {

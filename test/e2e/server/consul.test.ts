@@ -147,7 +147,7 @@ describe('the Consul API', () => {
   it('reports unsupported and invalid requests', async () => {
     const put = await fetch(`${url}/v1/acl/token`, { method: 'PUT', body: '{}' });
     expect([put.status, await put.text()]).toEqual([501, expect.stringContaining('does not answer PUT')]);
-    expect(await get('session/nothing')).toMatchObject({ status: 501 });
+    expect(await get('session/nothing')).toMatchObject({ status: 404 });
     expect(await get('kv/')).toMatchObject({ status: 400, body: 'Missing key name' });
     expect(await get('health/service/web?dc=dc9')).toMatchObject({ status: 500, body: 'No path to datacenter' });
     expect(await get('health/service/web?passing=maybe')).toMatchObject({ status: 400 });

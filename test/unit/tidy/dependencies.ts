@@ -47,6 +47,7 @@ const bundled: ReadonlySet<string> = new Set([
   'pino-pretty',
   'preact',
   'prom-client',
+  're2js',
   'reflect-metadata',
   'yaml',
   'zod',

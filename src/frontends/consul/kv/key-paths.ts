@@ -67,7 +67,7 @@ export class KeyPaths implements PathHandler {
     checkName(key, isPrefix);
     if (request.method === 'PUT') return { body: await this.#put(name, asked) };
     if (request.method === 'DELETE') return { body: await this.#delete(name, asked) };
-    if (!isRead(asked)) throw new WrongMethod('GET, PUT, DELETE');
+    if (!isRead(asked)) throw new WrongMethod(request, 'GET, PUT, DELETE');
     return isPrefix ? this.#list(key, asked) : this.#get(key, asked);
   }
 

@@ -9,7 +9,14 @@ import {
   keySessionsScope,
   type OpenedKeySession,
 } from '../../../core/state-machine/tables/key-sessions.ts';
-import { type ConsulResponse, type PathHandler, type ConsulRequest, ServerError, requireMethod } from '../request.ts';
+import {
+  type ConsulResponse,
+  type PathHandler,
+  type ConsulRequest,
+  NotFound,
+  ServerError,
+  requireMethod,
+} from '../request.ts';
 import { bodyOf, Fields } from '../body.ts';
 import { parseJson } from '../json-text.ts';
 import type { KeyChanges } from './key-changes.ts';
@@ -89,7 +96,8 @@ export class SessionPaths implements PathHandler {
       return { body: true };
     }
     const session = leaseId === undefined ? undefined : await keys.renewSession(leaseId, asked.caller);
-    return session === undefined ? { status: 404, body: '' } : { body: [this.#shown(session)] };
+    if (session === undefined) throw new NotFound(`Session id '${id}' not found`);
+    return { body: [this.#shown(session)] };
   }
 
   async #read(asked: ConsulRequest, call: 'info' | 'list' | 'node', name: string): Promise<ConsulResponse> {
@@ -125,7 +133,7 @@ export class SessionPaths implements PathHandler {
     const fields = new Fields(body.length === 0 ? {} : (parseJson(body) ?? {}), '');
     const behavior = fields.text('Behavior');
     if (!['', 'release', 'delete'].includes(behavior)) {
-      throw new BadRequest(`Invalid Behavior "${behavior}": choose release or delete`);
+      throw new ServerError(`Invalid Behavior setting '${behavior}': choose release or delete`);
     }
     const checks = ['NodeChecks', 'Checks'].filter((name) => fields.isGiven(name));
     const about: About = {
@@ -227,8 +235,10 @@ function ttlMsOf(ttl: string): number {
   const ms = ttl === '' ? 0 : durationMs(ttl);
   const { ttlMsMax, ttlMsMin } = bounds;
   if (ms === 0) return 0;
-  if (ms === undefined || ms < ttlMsMin || ms > ttlMsMax) {
-    throw new BadRequest(`Invalid TTL "${ttl}": must be between 10s and 24h, such as 15s`);
+  if (ms === undefined) throw new ServerError(`Session TTL '${ttl}' invalid: invalid duration; write one like 15s`);
+  if (ms < ttlMsMin || ms > ttlMsMax) {
+    // Patroni parses the minimum from this message.
+    throw new ServerError(`Invalid Session TTL '${Math.round(ms * nanosecondsPerMs)}', must be between [10s=24h0m0s]`);
   }
   return Math.ceil(ms);
 }

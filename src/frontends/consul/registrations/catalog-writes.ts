@@ -1,10 +1,9 @@
 import { serviceTarget } from '../../../registry/api/allowed-commands.ts';
 import { printedName } from '../../../registry/api/rejection.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
-import { type ConsulResponse, type ConsulRequest, checkDatacenter, requireMethod } from '../request.ts';
+import { type ConsulResponse, type ConsulRequest, checkDatacenter, requireMethod, ServerError } from '../request.ts';
 import { type Fields, fieldsOf } from '../body.ts';
 import type { Members } from '../members.ts';
-import { BadRequest } from '../parameters.ts';
 import type { Registered } from './registered.ts';
 import type { RegistrationDraft } from './registration-draft.ts';
 import { putChecks, putNode, putService, removeCheck } from './registration-edits.ts';
@@ -28,6 +27,7 @@ export class CatalogWrites {
     const { namespace } = asked;
     const checks = checksByService(fields);
     const service = fields.part('Service');
+    if (service?.has('Service') === false && !service.has('Name')) throw new ServerError('Must provide service name');
     await this.#writer.write(asked, (draft) => {
       const own = this.#nodeIn(fields, namespace);
       const node = { name: own.name, address: own.address };
@@ -38,7 +38,7 @@ export class CatalogWrites {
       if (!fields.flag('SkipNodeUpdate') || needsRecord) putNode(draft, own);
       for (const [id, definitions] of checks) {
         const [found] = onNode(draft, node.name, id);
-        if (found === undefined) throw new BadRequest(`Invalid check: no service ${id} on the node`);
+        if (found === undefined) throw new ServerError(`Missing service registration for ServiceID "${id}"`);
         putChecks(draft, found.name, definitions);
       }
     });
@@ -89,7 +89,7 @@ export class CatalogWrites {
       const own = known || address || (fields.part('Service')?.text('Address') ?? '');
       if (own !== '') return { name, address: own };
     }
-    if (address === '') throw new BadRequest('Must provide address');
+    if (address === '') throw new ServerError('Must provide address if SkipNodeUpdate is not set');
     const [id, meta, tagged] = [fields.text('ID'), fields.pairs('NodeMeta'), fields.pairs('TaggedAddresses')];
     return {
       name,
@@ -105,7 +105,7 @@ async function requestFields(asked: ConsulRequest): Promise<Fields> {
   requireMethod('PUT', asked);
   const fields = await fieldsOf(asked.request, bodyBytesMax);
   checkDatacenter(fields.text('Datacenter'), asked.datacenter);
-  if (fields.text('Node') === '') throw new BadRequest('Must provide node');
+  if (fields.text('Node') === '') throw new ServerError('Must provide node');
   return fields;
 }
 

@@ -41,7 +41,9 @@ const statuses: readonly string[] = ['passing', 'warning', 'critical'] satisfies
 /** @throws BadRequest for an invalid status. */
 export function checkedStatus(text: string): Status {
   if (!statuses.includes(text)) {
-    throw new BadRequest(`Invalid check status ${JSON.stringify(text)}: use "passing", "warning" or "critical"`);
+    throw new BadRequest(
+      `Invalid check status: '${text}'. Status for checks must be 'passing', 'warning' or 'critical'`,
+    );
   }
   return text as Status;
 }

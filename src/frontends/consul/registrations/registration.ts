@@ -78,8 +78,7 @@ export function specOf(definition: Definition, context: DefinitionContext): Spec
     .filter((tag) => tag !== '' && Buffer.byteLength(tag) <= apiLimits.tagBytesMax)
     .slice(0, apiLimits.tagsMax);
   const [metadata, meta] = isSeparate ? splitMeta(fields.pairs('Meta')) : [fields.pairs('Meta')];
-  const weights = fields.part('Weights');
-  const warningWeight = weights?.whole('Warning') ?? 1;
+  const { warningWeight = 1, ...weight } = weightsIn(fields);
   const tagged = taggedOf(fields);
   const written = {
     id,
@@ -112,9 +111,19 @@ export function specOf(definition: Definition, context: DefinitionContext): Spec
     metadata: { ...metadata },
     ...versionAndLocality(metadata),
     ...(former && { status: former.spec.status ?? null, consul: former.spec.consul ?? null }),
-    ...(weights === undefined ? {} : { weight: Math.min(weights.whole('Passing') * weightOfOne, apiLimits.weightMax) }),
+    ...weight,
   };
   return withChecks(spec, { written, checks: continued(checks, former, replacesChecks) });
+}
+
+function weightsIn(fields: Fields): { readonly weight?: number; readonly warningWeight?: number } {
+  const weights = fields.part('Weights');
+  if (weights === undefined) return {};
+  if (fields.entries('Weights').some(([, value]) => typeof value === 'number' && value < 0)) {
+    throw new BadRequest('Invalid Weights: Passing must be greater than 0, and Warning at least 0');
+  }
+  const weight = Math.min(weights.whole('Passing') * weightOfOne, apiLimits.weightMax);
+  return { weight, warningWeight: weights.whole('Warning') };
 }
 
 function separateFields(definition: Definition, former: Partial<ConsulFields> = {}): Partial<ConsulFields> {

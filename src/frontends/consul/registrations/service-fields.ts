@@ -43,11 +43,14 @@ export function hostIn(address: string): string {
 
 /** Splits off the longest values until the rest fits the native limit. */
 export function splitMeta(meta: Meta): readonly [native: Meta, excess: Meta | undefined] {
-  const { metadataBytesMax, metadataPairsMax } = apiLimits;
+  const { metadataBytesMax, metadataKeyBytesMax, metadataPairsMax } = apiLimits;
   const bytesOf = (pair: readonly string[]): number => Buffer.byteLength(pair.join(''));
   const pairs = Object.entries(meta);
   if (pairs.length > metadataPairsMax) {
     throw new BadRequest(`Invalid Service Meta: metadata cannot contain more than ${metadataPairsMax} key/value pairs`);
+  }
+  if (pairs.some(([key]) => Buffer.byteLength(key) > metadataKeyBytesMax)) {
+    throw new BadRequest(`Invalid Service Meta: Key is too long (limit: ${metadataKeyBytesMax} characters)`);
   }
   pairs.sort((a, b) => bytesOf(a) - bytesOf(b) || (a[0] < b[0] ? -1 : 1));
   let bytes = 0;
