@@ -64,6 +64,8 @@ export const featureLevels = {
   policies: 8,
   /** Adds the fail-open policy. */
   'fail-open': 9,
+  /** Under `fail-open full`, an expiry copies instances into a table, and members check them for the leader. */
+  'missing-instances': 9,
   /** A write through Consul's API is one command with a request id, and a transaction stops at its first excess. */
   'atomic-consul-writes': 9,
   /** A member without a leader may query its peers for whether they have one. */

@@ -1223,7 +1223,7 @@ export function writeVersionShare(writer: WireWriter, message: VersionShare): vo
   writer.uint(2, message.percent);
 }
 
-const valuesOfFailOpenMode = { unspecified: 0, off: 1, checks: 2 } as const;
+const valuesOfFailOpenMode = { unspecified: 0, off: 1, checks: 2, full: 3 } as const;
 export type FailOpenMode = keyof typeof valuesOfFailOpenMode | number;
 const numberOfFailOpenMode = (value: FailOpenMode): number => (typeof value === 'number' ? value : valuesOfFailOpenMode[value]);
 

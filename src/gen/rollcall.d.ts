@@ -17197,7 +17197,10 @@ export namespace rollcall {
             FAIL_OPEN_MODE_OFF = 1,
 
             /** FAIL_OPEN_MODE_CHECKS value */
-            FAIL_OPEN_MODE_CHECKS = 2
+            FAIL_OPEN_MODE_CHECKS = 2,
+
+            /** FAIL_OPEN_MODE_FULL value */
+            FAIL_OPEN_MODE_FULL = 3
         }
 
         /**

@@ -24583,6 +24583,7 @@ export const rollcall = $root.rollcall = (() => {
             values[valuesById[0] = "FAIL_OPEN_MODE_UNSPECIFIED"] = 0;
             values[valuesById[1] = "FAIL_OPEN_MODE_OFF"] = 1;
             values[valuesById[2] = "FAIL_OPEN_MODE_CHECKS"] = 2;
+            values[valuesById[3] = "FAIL_OPEN_MODE_FULL"] = 3;
             return values;
         });
 

@@ -1,5 +1,5 @@
 import { type Routed, type RoutePart, routeParts } from '../route-parts.ts';
-import { type Addressed, distinctAddresses, replacedIds } from './shared-addresses.ts';
+import { type Addressed, addressKeyOf, distinctAddresses, replacedIds } from './shared-addresses.ts';
 
 /** The fields that decide whether and how often an instance is called. */
 export interface Choosable extends Addressed, Routed {
@@ -13,10 +13,21 @@ export interface Choosable extends Addressed, Routed {
   readonly zone: string;
   /** Cached result of `idHashOf`; saves time if the set is rebuilt after each change. */
   readonly idHash?: number;
+  /** Set if its lease has expired. `failure` is then 0 only while it passes its check. */
+  readonly missing?: { readonly state: MissingState; readonly expiryRevision: number } | undefined;
+  /**
+   * In a restored cluster. `restored`: leased, and known only from the backup. Otherwise it has registered since, with
+   * an id of the backup (`returned`) or another (`new`).
+   */
+  readonly sinceRestore?: 'restored' | 'returned' | 'new' | undefined;
 }
 
+/** The check result of a missing instance, in the order of rollcall.v1.MissingState, from 1. The index is stored. */
+export const missingStates = ['unchecked', 'passing', 'silent'] as const;
+export type MissingState = (typeof missingStates)[number];
+
 /** In the order of rollcall.v1.FailOpenMode, from 1. */
-export const failOpenModes = ['off', 'checks'] as const;
+export const failOpenModes = ['off', 'checks', 'full'] as const;
 export type FailOpenMode = (typeof failOpenModes)[number];
 
 /** The fail-open policy that applies to a service. */
@@ -32,7 +43,7 @@ export const defaultFailOpen: FailOpen = { mode: 'checks', isExplicit: false };
 interface ServiceDecisions {
   /** Ids of instances whose address and port belong to a newer registration. */
   readonly replaced: ReadonlySet<string>;
-  /** Ids of instances that are called although their checks fail. */
+  /** Ids of instances that are called although they are missing or their checks fail. */
   readonly failedOpen: ReadonlySet<string>;
 }
 
@@ -41,12 +52,13 @@ export interface CallableSet<Instance extends Choosable> extends ServiceDecision
   readonly instances: readonly Instance[];
   /** The same instances, one for each address and port, grouped by route. */
   readonly parts: readonly RoutePart<Instance>[];
-  /** The set includes instances with failing checks, because too few healthy ones are left. */
+  /** The set includes failing or missing instances, because too few healthy ones are left. */
   readonly degraded: boolean;
-  /** Includes the instances that are not callable, but not the replaced ones. */
+  /** Includes the instances that are not callable, but no replaced or missing ones. */
   readonly registered: readonly Instance[];
 }
 
+const statusStarting = 1;
 const statusUp = 2;
 
 /** Whether the instance is up, not drained and not failing its check. */
@@ -59,14 +71,21 @@ function isOffered({ status, drained }: Choosable): boolean {
   return (status === 0 || status === statusUp) && !drained;
 }
 
-/** Selects the callable instances from all instances of a service. */
+/** Selects the callable instances from all instances of a service, including the missing ones. */
 export function callableSet<Instance extends Choosable>(
   all: readonly Instance[],
-  failOpen: FailOpen = defaultFailOpen,
+  { isExplicit, mode }: FailOpen = defaultFailOpen,
 ): CallableSet<Instance> {
-  const replaced = replacedIds(all);
-  const offered = all.filter((instance) => isOffered(instance) && !replaced.has(instance.id));
-  return filteredSet({ replaced, failedOpen: new Set(failingOpen(offered, failOpen).map(({ id }) => id)) }, all);
+  const registered = all.filter(({ missing }) => missing === undefined);
+  const replaced = replacedIds(registered);
+  const offered = registered.filter((instance) => isOffered(instance) && !replaced.has(instance.id));
+  const isCovered = ({ source }: Choosable): boolean => mode !== 'off' && (isExplicit || source === undefined);
+  const missing = mode === 'full' && registered.length < all.length ? offeredMissing(all).filter(isCovered) : [];
+  const needed = neededMissing(offered, missing);
+  const failing = failingMajority([...offered, ...needed.filter(isCallable)]).filter(isCovered);
+  const isEmpty = failing.length === 0 && !offered.some(isCallable) && !needed.some(isCallable);
+  const added = isEmpty ? missing : [...failing, ...needed];
+  return filteredSet({ replaced, failedOpen: new Set(added.map(({ id }) => id)) }, all);
 }
 
 /** Narrows the set of a whole service to the instances that match a filter. */
@@ -74,17 +93,61 @@ export function filteredSet<Instance extends Choosable>(
   { failedOpen, replaced }: ServiceDecisions,
   matching: readonly Instance[],
 ): CallableSet<Instance> {
-  const registered = replaced.size === 0 ? matching : matching.filter(({ id }) => !replaced.has(id));
-  const instances = registered.filter((instance) => isCallable(instance) || failedOpen.has(instance.id));
-  const degraded = failedOpen.size > 0 && !instances.every(isCallable);
+  const isRegistered = ({ id, missing }: Instance): boolean => missing === undefined && !replaced.has(id);
+  const registered = matching.filter(isRegistered);
+  const instances = withoutOutdated(
+    matching.filter((instance) => (isRegistered(instance) && isCallable(instance)) || failedOpen.has(instance.id)),
+  );
+  const degraded = failedOpen.size > 0 && instances.some(({ id }) => failedOpen.has(id));
   return { instances, parts: routeParts(distinctAddresses(instances)), degraded, registered, replaced, failedOpen };
 }
 
 /** A check that fails everywhere is probably wrong. The same holds for versions with over half of a route's calls. */
-function failingOpen(offered: readonly Choosable[], { isExplicit, mode }: FailOpen): Choosable[] {
-  if (mode === 'off' || offered.every(isCallable)) return [];
-  const failing = routeParts(offered).filter(({ instances }) => !instances.some(isCallable));
+function failingMajority(offered: readonly Choosable[], works = isCallable): Choosable[] {
+  if (offered.every(works)) return [];
+  const failing = routeParts(offered).filter(({ instances }) => !instances.some(works));
   // A small margin for rounding: exactly half is not more than half.
   if (failing.reduce((sum, { share }) => sum + share, 0) <= 0.5 + 1e-9) return [];
-  return failing.flatMap(({ instances }) => instances).filter(({ source }) => isExplicit || source === undefined);
+  return failing.flatMap(({ instances }) => instances);
+}
+
+/** A registration of the same address decides instead, unless it is the returning process, before its first check. */
+function offeredMissing(all: readonly Choosable[]): Choosable[] {
+  const holders = new Map(all.filter(({ missing }) => !missing).map((each) => [addressKeyOf(each), each]));
+  return all.filter((instance) => {
+    if (instance.missing === undefined || !isOffered(instance)) return false;
+    const holder = holders.get(addressKeyOf(instance));
+    if (holder === undefined) return true;
+    const { drained, incarnation = 0, status } = holder;
+    return status === statusStarting && !drained && incarnation > instance.missing.expiryRevision;
+  });
+}
+
+/** Those that pass, while fewer than half of the service work, or none in versions with over half of the calls. */
+function neededMissing(offered: readonly Choosable[], missing: readonly Choosable[]): Choosable[] {
+  if (missing.length === 0) return [];
+  const all = [...offered, ...missing];
+  const works = (each: Choosable): boolean => each.missing === undefined && isCallable(each);
+  const working = offered.filter(works).length;
+  if (2 * working >= all.length && failingMajority(all, works).length === 0) return [];
+  // Without the unchecked ones, the first instance that passes would get all calls.
+  return missing.filter((each) => isCallable(each) || (working === 0 && each.missing?.state === 'unchecked'));
+}
+
+/**
+ * Restored instances yield to those of their part of the route that have registered since. While only instances of the
+ * backup return, it seems current: the rest then yield at half, so that the first one does not get all calls.
+ */
+function withoutOutdated<Instance extends Choosable>(all: readonly Instance[]): readonly Instance[] {
+  const isRestored = ({ sinceRestore }: Instance): boolean => sinceRestore === 'restored';
+  if (!all.some(isRestored)) return all;
+  return routeParts(all).flatMap(({ instances }) => {
+    const current = instances.filter(
+      (each) => each.sinceRestore && !isRestored(each) && isCallable(each) && each.weight > 0,
+    );
+    const yields =
+      current.some(({ sinceRestore }) => sinceRestore === 'new') ||
+      current.length >= instances.filter(isRestored).length;
+    return yields ? instances.filter((each) => !isRestored(each)) : instances;
+  });
 }

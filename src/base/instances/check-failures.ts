@@ -28,3 +28,9 @@ export function failureText(failure: (typeof checkFailures)[number] | 'unrecogni
   if (failure === undefined || failure === 'unrecognised') return 'for a reason that this version does not know';
   return texts[failure];
 }
+
+/** Whether a rollcall.v1.CheckFailure is only the absence of a response, which a partition causes too. */
+export function isSilence(failure: number): boolean {
+  const name = checkFailures[failure - 1];
+  return name === 'timeout' || name === 'unreachable' || name === 'silent';
+}

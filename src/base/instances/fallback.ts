@@ -21,9 +21,9 @@ export function countCallable({ degraded, instances }: CallableSet<Choosable>): 
 }
 
 /**
- * Sends the share of missing local instances to remote clusters, in order. Priority: callable local instances, callable
- * remote ones, degraded local ones, then degraded or stale remote ones. Healthy clusters that are not needed get a
- * share of 0.
+ * Sends the share of absent local instances to remote clusters, in order. Priority: callable local instances, callable
+ * remote ones, degraded local ones, degraded or stale remote ones, then silent missing ones. Healthy clusters that are
+ * not needed get a share of 0.
  *
  * @param counted The effective number of local instances; see Recovery.
  */
@@ -40,7 +40,8 @@ export function withFallback<Instance extends Choosable>(
     return { place, count };
   });
   const last = places.find(({ set }) => set.instances.length > 0);
-  if (working.length === 0 && (own.instances.length > 0 || last === undefined)) return own;
+  const hasOwn = own.instances.some((each) => each.missing === undefined || isCallable(each));
+  if (working.length === 0 && (hasOwn || last === undefined)) return own;
   const all = atLeast - missing;
   const shares =
     last && working.length === 0

@@ -8,11 +8,14 @@ const help = `
 Modes:
   off     never call a failing instance; use it for a primary
   checks  call failing instances if no other is left; the default
+  full    also call instances whose lease has expired, while they still work
+          and most of the service is gone; recommended for stateless services
 
 Instances registered through Consul's API count as off, unless a policy names
 their service.
 
 Examples:
+  rollcall fail-open web full
   rollcall fail-open db off
   rollcall fail-open '*' off
   rollcall fail-open db --remove

@@ -65,6 +65,7 @@ function matcherExcept(matcher: ViewMatcher, exceptions: readonly ViewMatcher[])
   const keys = sorted(exceptions.map(({ key }) => key));
   return {
     key: JSON.stringify([matcher.key, ...keys]),
+    mayNameRole: [matcher, ...exceptions].some(({ mayNameRole }) => mayNameRole === true),
     matches: (view) => matcher.matches(view) && !exceptions.some((exception) => exception.matches(view)),
   };
 }

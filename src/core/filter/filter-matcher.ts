@@ -55,6 +55,7 @@ const versionsKeptMax = 64;
  */
 export class FilterMatcher implements ViewMatcher {
   readonly key: string;
+  readonly mayNameRole: boolean;
   readonly #filter: CompiledFilter;
   readonly #allTags: number;
   readonly #allConditions: number;
@@ -65,6 +66,7 @@ export class FilterMatcher implements ViewMatcher {
 
   constructor(filter: CompiledFilter) {
     this.key = filter.key;
+    this.mayNameRole = filter.tags.size > 0 || filter.metadata.length > 0;
     this.#filter = filter;
     this.#allTags = 2 ** filter.tags.size - 1;
     this.#allConditions = 2 ** filter.metadata.length - 1;

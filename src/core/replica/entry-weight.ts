@@ -1,5 +1,6 @@
 import type { Registry } from '../state-machine/interfaces.ts';
 import type { Command, CommandBody } from '../state-machine/types.ts';
+import { policyTableName } from '../state-machine/tables/policy-table.ts';
 
 /*
  * Estimates how long a command takes to apply. The leader limits its entries by that, since members answer nobody while
@@ -7,6 +8,8 @@ import type { Command, CommandBody } from '../state-machine/types.ts';
  * of key values takes 10 ms.
  */
 const changeUs = 45;
+/** Adding or dropping a missing instance. */
+const missingUs = 75;
 const keyBytesPerUs = 100;
 /** The most instances that one command changes. */
 const changesMax = 1_000;
@@ -24,7 +27,9 @@ export const commandWeightMax = movedBytesMax / keyBytesPerUs;
  */
 export function weightOf(state: Registry, { body }: Command): number {
   if (body.kind === 'change-table') return state.table(body.table).movedBytes(body.command) / keyBytesPerUs;
-  return changesOf(state, body) * changeUs;
+  const changes = changesOf(state, body);
+  const mayChangeMissing = changes > 0 && state.table(policyTableName).count('fail-open') > 0;
+  return changes * (mayChangeMissing ? changeUs + missingUs : changeUs);
 }
 
 function changesOf(state: Registry, body: CommandBody): number {

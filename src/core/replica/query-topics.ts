@@ -15,6 +15,7 @@ export const peerQueryTopics = [
   'version-map',
   'recent-callers',
   'freshness',
+  'missing',
 ] as const;
 
 export type PeerQueryTopic = (typeof peerQueryTopics)[number];

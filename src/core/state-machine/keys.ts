@@ -35,7 +35,8 @@ export const tableIdLengthMax = 1_024;
 /** Maximum size of any record. */
 export const recordBytesMax = 16 * 1024 * 1024;
 const plainId = /^[!-~]{1,1024}$/;
-const tableRecord = /^i\/([a-z]{1,16})\/([!-.0-~]{0,256})\/([!-~]{1,1024}| [\w-]{1,3072})$/;
+/** The longest scope is a namespace, a separator and a service. */
+const tableRecord = /^i\/([a-z]{1,16})\/([!-.0-~]{0,257})\/([!-~]{1,1024}| [\w-]{1,3072})$/;
 
 export type ParsedKey =
   | { readonly kind: 'meta' }

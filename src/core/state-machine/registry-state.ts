@@ -38,6 +38,7 @@ import { TableStore } from './tables/table-store.ts';
 import { type ApplyOutcome, type ChangeEvent, type CommandResult, stateMachineLimits } from './types.ts';
 import type { Command, StateMachineLimits } from './types.ts';
 import { metaOf } from './codecs/view-codec.ts';
+import { missingTable, missingTableName } from './tables/missing-table.ts';
 
 /**
  * The replicated registry in memory. See `Registry` for the contract.
@@ -74,7 +75,10 @@ export class RegistryState implements Registry {
     this.#levels = levels;
     const arenas = new ArenaTable();
     const leases = new LeaseTable(this.#records, arenas);
-    const ownTables = [accessTable, configTable, drainTable, lockTable, policyTable] as Table<unknown, unknown>[];
+    const ownTables = [accessTable, configTable, drainTable, lockTable, missingTable, policyTable] as Table<
+      unknown,
+      unknown
+    >[];
     this.#tables = new TableStore([...ownTables, ...tables], bounds, this.#records);
     this.#parts = {
       bounds,
@@ -84,6 +88,7 @@ export class RegistryState implements Registry {
       sessions: new SessionTable(bounds, this.#records, leases),
       history: new History(bounds, this.#records),
       drains: this.#tables.of(drainTableName),
+      missing: this.#tables.of(missingTableName),
       policies: this.#tables.of(policyTableName),
     };
     this.#requests = new RequestTable(bounds, this.#records);

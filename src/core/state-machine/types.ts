@@ -463,6 +463,10 @@ export const stateMachineLimits = {
   deletedKeyBytesMax: 32 * 1024 * 1024,
   /** Locks that one command releases for an ended lease: each is up to four changes of one revision. */
   locksReleasedMax: 200,
+  /** Missing instances. Beyond any of these limits, an expired instance is only removed. */
+  missingMax: 20_000,
+  missingPerServiceMax: 5_000,
+  missingBytesMax: 32 * 1024 * 1024,
 } as const satisfies Record<string, number>;
 
 /** Must be equal on all members, or their states diverge. Only tests override them. */

@@ -16,7 +16,7 @@ const scaledWeightMax = 256;
 function passingWeights(whole: CallableSet<Candidate>, matching: ReadonlySet<string>): Map<string, number> {
   const set = filteredSet(
     whole,
-    whole.instances.filter(({ id }) => matching.has(id)),
+    [...whole.registered, ...whole.instances.filter(({ missing }) => missing)].filter(({ id }) => matching.has(id)),
   );
   const called = routingAnswer(set).filter(({ priority }) => priority === priorities.called);
   const isExact = called.every(

@@ -32,6 +32,7 @@ import { type NamedTags, ServiceTags } from './service-tags.ts';
 import { catalogOf, entryOf, isOfService, type Node, sample, type ServiceEntry, type Site } from './shapes.ts';
 import type { BlockingQueries } from './blocking-queries.ts';
 import { type Instance, consulFieldsOf } from './registrations/consul-fields.ts';
+import { missingViewOf } from '../../registry/api/traffic/missing-instances.ts';
 
 export interface ServiceReadsOptions {
   readonly access: Access;
@@ -145,7 +146,7 @@ export class ServiceReads {
     };
     const render = (entry: ServiceEntry | undefined): readonly object[] =>
       entry !== undefined && isWanted(entry) ? [shownAs(entry)].flat().filter(filter) : [];
-    const isFiltered = tags.length > 0 || parameters.has('node-meta') || parameters.has('filter');
+    const isFiltered = tags.length > 0 || parameters.has('node-meta') || parameters.text('filter') !== '';
     const select = (
       set: CallableSet<Candidate>,
       list: () => Iterable<ListedInstance>,
@@ -171,8 +172,11 @@ export class ServiceReads {
     await registered.whole(asked.signal);
     const own = question.service === 'consul' ? members.entries(asked) : [];
     const { set } = view.read(question);
+    // A tag or filter may name a role, which a missing instance may have lost.
+    const missing = passing && set.degraded && !isFiltered ? set.instances.filter((each) => each.missing) : [];
     const near = this.nearNode(asked);
-    const list = (): Iterable<ListedInstance> => this.#list(question, passing ? set.failedOpen : undefined);
+    const list = (): Iterable<ListedInstance> =>
+      chained(this.#list(question, passing ? set.failedOpen : undefined), this.#listMissing(question, missing));
     const entries = nearestFirst(near, () => chained(own, select(set, list)));
     const body = LazyJson.array(entries, render);
     if (own.length > 0 || parameters.has('pretty')) return { index, body };
@@ -235,6 +239,13 @@ export class ServiceReads {
         const id = instance.spec?.id ?? '';
         yield { id, entry: this.#entryOf(instance, failedOpen?.has(id) === true) };
       }
+    }
+  }
+
+  *#listMissing({ namespace, service }: SetQuery, missing: readonly Candidate[]): Generator<ListedInstance> {
+    for (const id of missing.map((each) => each.id).sort()) {
+      const view = missingViewOf(this.#options.replica.state, { namespace, service, id });
+      if (view !== undefined) yield { id, entry: this.#entryOf(rollcall.v1.InstanceView.decode(view), true) };
     }
   }
 

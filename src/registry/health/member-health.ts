@@ -18,6 +18,9 @@ import { type InstanceReader, StateFollower } from './state-follower.ts';
 import { forwardReport } from './forward-report.ts';
 import type { CheckReport, ChecksReport, HealthReport, HealthReports } from './types.ts';
 import { StatusAggregator } from './status-aggregator.ts';
+import { policyTableName } from '../../core/state-machine/tables/policy-table.ts';
+import { MissingKeeper } from './missing/missing-keeper.ts';
+import { MissingProbes, missingRequest, missingResponse } from './missing/missing-probes.ts';
 
 export interface MemberHealthOptions {
   readonly replica: Replica;
@@ -41,6 +44,9 @@ export class MemberHealth implements ChecksReport, HealthReports {
   readonly #drained = new DrainedServices();
   readonly #checker: Checker;
   readonly #contact: LeaderContact;
+  readonly #missing: MissingProbes;
+  /** The members that run checks; empty until a leader has named them. */
+  #checking: readonly string[] = [];
   #verdicts: StatusAggregator | undefined;
   #listeners: readonly Listener[] = [];
 
@@ -61,10 +67,21 @@ export class MemberHealth implements ChecksReport, HealthReports {
       replica,
       listeners: options.listeners,
       checks: probe !== undefined,
-      isNeeded: () => this.#checker.size > 0,
+      // Under a fail-open policy, any instance may need a check at once.
+      isNeeded: () => this.#checker.size > 0 || replica.state.table(policyTableName).count('fail-open') > 0,
       onAnswer: (answer) => this.#hear(answer),
     });
     this.#instances.listen({ added: () => this.#contact.start() });
+    replica.onApplied(() => this.#contact.start());
+    this.#missing = new MissingProbes({
+      clock,
+      probe,
+      state: () => replica.state,
+      isReady: () => this.#checking.length > 0,
+    });
+    replica.onQuestion('missing', async (_from, request) =>
+      missingResponse.encode(this.#missing.poll(missingRequest.decode(request))),
+    );
     new StateFollower({
       replica,
       clock,
@@ -87,6 +104,11 @@ export class MemberHealth implements ChecksReport, HealthReports {
     return [
       this.#verdicts,
       new Removals({ ...parts, instances: this.#instances }),
+      new MissingKeeper({
+        ...parts,
+        replica,
+        members: () => (this.#checking.length > 0 ? this.#checking : members()),
+      }),
       new DrainKeeper({ ...parts, drained: this.#drained }),
       ...(this.#options.tasks ?? []),
       ...(sessionTask === undefined ? [] : [sessionTask(parts)]),
@@ -110,6 +132,7 @@ export class MemberHealth implements ChecksReport, HealthReports {
   stop(): void {
     this.#contact.stop();
     this.#checker.stop();
+    this.#missing.stop();
   }
 
   #hear({ doubts, isNew, listeners, members }: ChecksResponse): void {
@@ -117,6 +140,7 @@ export class MemberHealth implements ChecksReport, HealthReports {
     for (const { key, value } of doubts) this.#checker.setDoubted(key, value === true);
     if (members.length === 0) return;
     this.#listeners = listeners;
+    this.#checking = members;
     this.#checker.setMembers(members);
   }
 

@@ -6,7 +6,7 @@ import type { Clock } from '../../../src/base/clock.ts';
 import { supportedLevels } from '../../../src/base/feature-levels.ts';
 import { hashOfToken } from '../../../src/base/security/token-text.ts';
 import { ConsulFrontEnd, type ConsulOptions } from '../../../src/frontends/consul/consul-front-end.ts';
-import type { ProbeTarget } from '../../../src/registry/health/probe.ts';
+import type { ProbeResult, ProbeTarget } from '../../../src/registry/health/probe.ts';
 import type { Page } from '../../../src/daemon/http/routes.ts';
 import { composeServices, type MemberServices } from '../../../src/server/member-services.ts';
 import {
@@ -55,6 +55,8 @@ export class ConsulCluster extends MemoryCluster {
   readonly closedPorts = new Set<number>();
   /** The result of probes, by port. */
   readonly results = new Map<number, number>();
+  /** Overrides them, for example for one member. */
+  probeResult: (target: ProbeTarget, member: string) => Promise<ProbeResult> | undefined = () => undefined;
   firstLeader = '';
   follower = '';
   readonly #fronts = new Map<string, ConsulFrontEnd>();
@@ -136,9 +138,10 @@ export class ConsulCluster extends MemoryCluster {
   #compose(id: string, { msPerStep = 0, ...limits }: ConsulClusterOptions): MemberServices {
     const replica = this.replica(id);
     const clock = must(this.member(id).clock, 'a clock');
-    const probe = (target: ProbeTarget): Promise<{ failure: number }> => {
+    const probe = (target: ProbeTarget): Promise<ProbeResult> => {
       this.probes.push(target);
-      return Promise.resolve({ failure: this.results.get(target.port) ?? Number(this.closedPorts.has(target.port)) });
+      const failure = this.results.get(target.port) ?? Number(this.closedPorts.has(target.port));
+      return this.probeResult(target, id) ?? Promise.resolve({ failure });
     };
     const services = composeServices({
       version: 'test',

@@ -28,6 +28,8 @@ import type {
   StateMachineLimits,
 } from '../types.ts';
 import { type InstanceMeta, metaOf, storedConditionOf, writeView } from '../codecs/view-codec.ts';
+import type { StoredTable } from '../tables/table-store.ts';
+import { MissingChanges } from './apply-missing.ts';
 
 /** The counters that apply advances. */
 export interface Counters {
@@ -48,6 +50,8 @@ export interface StateParts {
   readonly history: History;
   /** See drain-table.ts. */
   readonly drains: TableReader;
+  /** See missing-table.ts. */
+  readonly missing: StoredTable;
   /** See policy-table.ts. */
   readonly policies: TableReader;
 }
@@ -62,6 +66,7 @@ export class ApplyTurn {
   readonly sessions: SessionTable;
   readonly drains: TableReader;
   readonly policies: TableReader;
+  readonly missing: MissingChanges;
   /** Term of the entry. */
   readonly term: number;
   readonly wallMs: number;
@@ -84,6 +89,7 @@ export class ApplyTurn {
     this.sessions = parts.sessions;
     this.drains = parts.drains;
     this.policies = parts.policies;
+    this.missing = new MissingChanges(parts, this);
     this.#counters = parts.counters;
     this.#history = parts.history;
     this.term = term;
@@ -182,6 +188,7 @@ export class ApplyTurn {
     const view = writer.peek();
     const { kept, before } = this.#history.put(this.revision, name, view, this.catalog.view(name), this.#cause);
     this.#events.push({ kind: 'put', revision: this.revision, name, view: kept, before });
+    this.missing.put(name, kept);
     return this.catalog.put(name, view, kept, this.revision);
   }
 
@@ -200,6 +207,7 @@ export class ApplyTurn {
     const { incarnation, leaseId } = metaOf(view);
     const before = this.#history.delete({ revision: this.revision, name, cause, reason, before: view }, this.#cause);
     this.#events.push({ kind: 'delete', revision: this.revision, name, incarnation, cause, reason, before });
+    if (cause === 'lease-expired') this.missing.expired(name, view);
     // Detach first: a lease looks up its instances in their arenas.
     const isLeaseGone = leaseId !== 0 && this.leases.detach(leaseId, arena, name.id);
     this.catalog.remove(name, this.revision);

@@ -62,6 +62,7 @@ function applyDeregister(turn: ApplyTurn, body: Deregister, reason: string): Com
   const { name, incarnation } = body;
   const view = turn.catalog.view(name);
   if (view === undefined) {
+    turn.missing.deregistered(name, incarnation);
     return { kind: 'deregistered', revision: turn.revision, existed: false };
   }
   const current = metaOf(view);

@@ -36,6 +36,7 @@ const metaField = 2;
 const conditionField = 3;
 const routeField = 4;
 /** Field numbers within the spec. */
+const endpointsField = 4;
 const versionField = 5;
 const localityField = 9;
 const statusField = 10;
@@ -100,6 +101,26 @@ export function versionAndZoneOf(spec: Uint8Array): { readonly version: string; 
     else reader.skip();
   }
   return { version, zone };
+}
+
+/** The address and port of each endpoint that has a port. */
+export function socketsOf(spec: Uint8Array): { readonly address: string; readonly port: number }[] {
+  const sockets = [];
+  for (const reader = new WireReader(spec); reader.next(); ) {
+    if (reader.field === endpointsField) sockets.push(socketOf(reader.message()));
+    else reader.skip();
+  }
+  return sockets.filter(({ port }) => port !== 0);
+}
+
+function socketOf(endpoint: WireReader): { readonly address: string; readonly port: number } {
+  let [address, port] = ['', 0];
+  while (endpoint.next()) {
+    if (endpoint.field === 3) address = endpoint.string();
+    else if (endpoint.field === 4) port = endpoint.uint();
+    else endpoint.skip();
+  }
+  return { address, port };
 }
 
 function zoneOf(locality: WireReader): string {

@@ -10,6 +10,7 @@ import { lockTableName, restoredLock } from '../tables/lock-table.ts';
 import { encodeMeta } from '../codecs/meta-codec.ts';
 import { recordShape } from '../tables/table-store.ts';
 import { withLease } from '../codecs/view-codec.ts';
+import { missingTableName } from '../tables/missing-table.ts';
 
 /** How long restored instances stay callable while their clients reconnect. */
 const ttlMsMin = 600_000;
@@ -42,6 +43,7 @@ export interface StateRecord {
  * - Leases get new ids. Their clients then learn that they are gone, and register again. Until then, or for ten
  *   minutes, the instances stay.
  * - Sessions, results of requests and histories are left out: they belong to clients of the former cluster.
+ * - Missing instances are left out, since their check results are outdated.
  */
 export class RestoredState {
   readonly #from: Pick<Registry, 'lease' | 'nextLeaseId' | 'position'>;
@@ -110,6 +112,7 @@ export class RestoredState {
   ): StateRecord | undefined {
     const key = tableRecordKey(table, scope, id);
     if (table === accessTableName && this.#order.revokesTokens && isTokenScope(scope)) return undefined;
+    if (table === missingTableName) return undefined;
     const restore = restorers[table];
     if (restore === undefined) return { key, value: stored };
     const record = decodeStrictly('record of a table', stored, (reader) => recordShape.read(reader));

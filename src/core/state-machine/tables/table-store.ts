@@ -96,7 +96,7 @@ export class TableStore {
 }
 
 /** One table with its records in memory. */
-class StoredTable implements TableReader {
+export class StoredTable implements TableReader {
   readonly #table: Table<unknown, unknown>;
   readonly #bounds: StateMachineLimits;
   readonly #records: PersistedRecords;
@@ -139,29 +139,8 @@ class StoredTable implements TableReader {
   }
 
   apply(command: Uint8Array, entry: TableEntry): Uint8Array | undefined {
-    const draft: Draft = {
-      revision: entry.revision + 1,
-      before: new Map(),
-      followed: [],
-      changes: 0,
-      isTooLarge: false,
-    };
-    const turn: TableTurn = {
-      bounds: this.#bounds,
-      wallMs: entry.wallMs,
-      term: entry.term,
-      replicatedMs: entry.replicatedMs,
-      author: entry.author,
-      allows: (feature) => entry.allows(feature),
-      isLeaseLive: (leaseId) => entry.isLeaseLive(leaseId),
-      get: (scope, id) => this.get(scope, id),
-      records: (scope, afterId) => this.records(scope, afterId),
-      numbers: (scope, name) => this.numbers(scope, name),
-      count: (scope) => this.count(scope),
-      put: (scope, id, value, cause) => this.#change(draft, { scope, id, value, cause }),
-      remove: (scope, id, cause) => this.#change(draft, { scope, id, value: undefined, cause }),
-    };
-    const result = this.#table.apply(turn, this.#decoded(command));
+    const draft = newDraft(entry.revision + 1);
+    const result = this.#table.apply(this.#turn(draft, entry), this.#decoded(command));
     if (draft.isTooLarge || draft.followed.length > this.#bounds.eventsPerRevisionMax) {
       for (const { id, scope, stored } of draft.before.values()) this.#set(scope, id, stored);
       return undefined;
@@ -171,6 +150,13 @@ class StoredTable implements TableReader {
       this.#keep(draft);
     }
     return encoded(this.#table.results, result);
+  }
+
+  /** Makes a few small changes in the revision that a command on instances has opened. */
+  amend(entry: TableEntry, change: (turn: TableTurn) => void): void {
+    const draft = newDraft(entry.revision);
+    change(this.#turn(draft, entry));
+    this.#keep(draft);
   }
 
   onlyRemoves(command: Uint8Array): boolean {
@@ -241,6 +227,24 @@ class StoredTable implements TableReader {
 
   count(scope: string): number {
     return this.#scopes.get(scope)?.stored.size ?? 0;
+  }
+
+  #turn(draft: Draft, entry: TableEntry): TableTurn {
+    return {
+      bounds: this.#bounds,
+      wallMs: entry.wallMs,
+      term: entry.term,
+      replicatedMs: entry.replicatedMs,
+      author: entry.author,
+      allows: (feature) => entry.allows(feature),
+      isLeaseLive: (leaseId) => entry.isLeaseLive(leaseId),
+      get: (scope, id) => this.get(scope, id),
+      records: (scope, afterId) => this.records(scope, afterId),
+      numbers: (scope, name) => this.numbers(scope, name),
+      count: (scope) => this.count(scope),
+      put: (scope, id, value, cause) => this.#change(draft, { scope, id, value, cause }),
+      remove: (scope, id, cause) => this.#change(draft, { scope, id, value: undefined, cause }),
+    };
   }
 
   #decoded(command: Uint8Array): unknown {
@@ -353,6 +357,10 @@ class StoredTable implements TableReader {
     }
     return low;
   }
+}
+
+function newDraft(revision: number): Draft {
+  return { revision, before: new Map(), followed: [], changes: 0, isTooLarge: false };
 }
 
 function sizeOf(id: string, value: Uint8Array | undefined): number {

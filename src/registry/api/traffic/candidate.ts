@@ -5,6 +5,7 @@ import { sourceFields } from '../../../base/instances/registration-source.ts';
 import { addressKeyOf } from '../../../base/instances/shared-addresses.ts';
 import { WireReader } from '../../../base/encoding/wire-reader.ts';
 import {
+  type InstanceMeta,
   metaOf,
   versionAndZoneOf,
   routeMarkOf,
@@ -40,8 +41,11 @@ const metadataField = 8;
 const copyMark = Buffer.from([0x0a, syncKey.length, ...Buffer.from(syncKey)]);
 const defaultWeight = 100;
 
-/** @returns Undefined if the instance has no such endpoint. */
-export function candidateOf(view: Uint8Array, wanted: WantedEndpoint): Candidate | undefined {
+/**
+ * @param restoredAt The revision at which the cluster was restored, if it was.
+ * @returns Undefined if the instance has no such endpoint.
+ */
+export function candidateOf(view: Uint8Array, wanted: WantedEndpoint, restoredAt?: number): Candidate | undefined {
   const spec = specOf(view);
   const reader = new WireReader(spec);
   let id = '';
@@ -63,7 +67,8 @@ export function candidateOf(view: Uint8Array, wanted: WantedEndpoint): Candidate
   const condition = storedConditionOf(view);
   const failure = condition?.failure ?? 0;
   const drained = condition?.drain !== undefined;
-  const { incarnation, leaseId } = metaOf(view);
+  const meta = metaOf(view);
+  const { incarnation, leaseId } = meta;
   return {
     id,
     idHash: idHashOf(id),
@@ -73,6 +78,7 @@ export function candidateOf(view: Uint8Array, wanted: WantedEndpoint): Candidate
     incarnation,
     failure,
     drained,
+    sinceRestore: restoredAt === undefined ? undefined : sinceRestore(meta, restoredAt),
     route: routeMarkOf(view),
     addressKey: addressKeyOf(endpoint),
     // The view belongs to the state, and is valid only until the next change.
@@ -80,6 +86,11 @@ export function candidateOf(view: Uint8Array, wanted: WantedEndpoint): Candidate
     ...endpoint,
     ...sourceFields({ consul, isCopy: metadata.some(marksCopy), leaseId, weight }),
   };
+}
+
+function sinceRestore(meta: InstanceMeta, restoredAt: number): Candidate['sinceRestore'] {
+  if (meta.incarnation > restoredAt) return meta.createRevision > restoredAt ? 'new' : 'returned';
+  return meta.leaseId === 0 ? undefined : 'restored';
 }
 
 function preferred(

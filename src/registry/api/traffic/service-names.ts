@@ -78,6 +78,7 @@ function isValid({ namespace, service }: ServiceName): boolean {
 function withTag(tag: string): ViewMatcher {
   return {
     key: `tag in any case ${tag}`,
+    mayNameRole: true,
     matches: (view) => {
       for (const reader = new WireReader(specOf(view)); reader.next(); ) {
         if (reader.field !== tagsField) reader.skip();

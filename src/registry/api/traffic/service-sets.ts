@@ -6,6 +6,8 @@ import type { Registry } from '../../../core/state-machine/interfaces.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { type Candidate, candidateOf, type WantedEndpoint } from './candidate.ts';
 import type { ResolveRequest } from './traffic-types.ts';
+import { countMissing, missingTableName } from '../../../core/state-machine/tables/missing-table.ts';
+import { missingCandidates, missingRevision } from './missing-instances.ts';
 
 /** Which instances of a service callers want. */
 export type SetQuery = Pick<ResolveRequest, 'namespace' | 'service' | 'matcher'> & WantedEndpoint;
@@ -14,6 +16,7 @@ export type SetQuery = Pick<ResolveRequest, 'namespace' | 'service' | 'matcher'>
 export interface ServiceSet {
   readonly set: CallableSet<Candidate>;
   readonly registered: number;
+  /** Includes the missing instances that pass and are called. */
   readonly callable: number;
   /** The last change of the service or of a fail-open policy. It is equal on all members, and never decreases. */
   readonly revision: number;
@@ -23,6 +26,9 @@ interface KnownSet extends ServiceSet {
   /** Every change up to this revision is in it. */
   readonly readTo: number;
   readonly byId: Candidates;
+  readonly missing: Candidates;
+  /** Registered and missing instances. */
+  readonly size: number;
 }
 
 const none = callableSet<Candidate>([]);
@@ -54,16 +60,17 @@ export class ServiceSets {
     const known = this.#known.get(key);
     const [summary] = state.services(namespace, service, '', 1).services;
     if (known !== undefined) this.#forget(key, known);
-    const policyRevision = failOpenChangedAt(state.table(policyTableName));
-    if (summary?.service !== service) {
-      return {
-        set: none,
-        registered: 0,
-        callable: 0,
-        revision: Math.max(policyRevision, leftAt(state, namespace, service)),
-      };
+    const policies = state.table(policyTableName);
+    const isFull = failOpenOf(policies, query).mode === 'full';
+    const isEmpty = summary?.service !== service;
+    const revision = Math.max(
+      failOpenChangedAt(policies),
+      isEmpty ? leftAt(state, namespace, service) : summary.modifyRevision,
+      isFull ? missingRevision(state, query) : 0,
+    );
+    if (isEmpty && countMissing(state.table(missingTableName), query) === 0) {
+      return { set: none, registered: 0, callable: 0, revision };
     }
-    const revision = Math.max(policyRevision, summary.modifyRevision);
     const present =
       known !== undefined && revision <= known.readTo ? known : this.#evaluate(state, query, known, revision);
     this.#keep(key, present);
@@ -72,36 +79,43 @@ export class ServiceSets {
 
   #evaluate(state: Registry, query: SetQuery, known: KnownSet | undefined, revision: number): KnownSet {
     const byId = updated(state, query, known) ?? read(state, query);
-    const all = [...byId.values()];
+    const failOpen = failOpenOf(state.table(policyTableName), query);
+    const missing =
+      failOpen.mode === 'full' && query.matcher.mayNameRole !== true
+        ? missingCandidates(state, query, (view) => wantedOf(view, query), known)
+        : new Map<string, Candidate>();
+    const all = [...byId.values(), ...missing.values()];
     const set =
       query.matcher.key === ''
-        ? callableSet(all, failOpenOf(state.table(policyTableName), query))
+        ? callableSet(all, failOpen)
         : filteredSet(this.of(state, { ...query, matcher: matchAll }).set, all);
     return {
       set,
-      registered: all.length,
+      registered: byId.size,
+      size: all.length,
       callable: countCallable(set),
       revision,
       readTo: state.position.revision,
       byId,
+      missing,
     };
   }
 
   #keep(key: string, set: KnownSet): void {
     this.#known.set(key, set);
-    this.#instances += set.registered;
-    for (const [oldest, { registered }] of this.#known) {
+    this.#instances += set.size;
+    for (const [oldest, { size }] of this.#known) {
       const isOver = this.#instances > apiLimits.decodedInstancesMax || this.#known.size > apiLimits.decodedSetsMax;
       // A filtered set needs the set of its whole service after each change, however large they are.
       if (!isOver || this.#known.size <= 2) return;
       this.#known.delete(oldest);
-      this.#instances -= registered;
+      this.#instances -= size;
     }
   }
 
-  #forget(key: string, { registered }: KnownSet): void {
+  #forget(key: string, { size }: KnownSet): void {
     this.#known.delete(key);
-    this.#instances -= registered;
+    this.#instances -= size;
   }
 }
 
@@ -133,7 +147,7 @@ function read(state: Registry, query: SetQuery): Candidates {
   const byId: Candidates = new Map();
   const { views } = state.views(namespace, service, '', Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
   for (const view of views) {
-    const candidate = wantedOf(view, query);
+    const candidate = wantedOf(view, query, state.restored?.revision);
     if (candidate !== undefined) byId.set(candidate.id, candidate);
   }
   return byId;
@@ -147,13 +161,13 @@ function updated(state: Registry, query: SetQuery, known: KnownSet | undefined):
   for (const event of state.changes(query.namespace, query.service, readTo, state.position.revision)) {
     if (++changes > byId.size) return undefined;
     const { id } = event.name;
-    const candidate = event.kind === 'put' ? wantedOf(event.view, query) : undefined;
+    const candidate = event.kind === 'put' ? wantedOf(event.view, query, state.restored?.revision) : undefined;
     if (candidate === undefined) byId.delete(id);
     else byId.set(id, candidate);
   }
   return byId;
 }
 
-function wantedOf(view: Uint8Array, query: SetQuery): Candidate | undefined {
-  return query.matcher.matches(view) ? candidateOf(view, query) : undefined;
+function wantedOf(view: Uint8Array, query: SetQuery, restoredAt?: number): Candidate | undefined {
+  return query.matcher.matches(view) ? candidateOf(view, query, restoredAt) : undefined;
 }

@@ -2,6 +2,12 @@ import type { AppliedTurn, Replica } from '../../../core/replica/types.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import { failOpenChangedAt, policyTableName } from '../../../core/state-machine/tables/policy-table.ts';
 import { type ServiceSet, ServiceSets, type SetQuery } from './service-sets.ts';
+import {
+  countMissing,
+  missingChangedSince,
+  missingTableName,
+} from '../../../core/state-machine/tables/missing-table.ts';
+import { marksChangedAt } from './missing-instances.ts';
 
 export interface ServiceViewOptions {
   readonly replica: Pick<Replica, 'state' | 'onApplied' | 'onReplaced'>;
@@ -16,11 +22,14 @@ export class ServiceView {
   /** By namespace and service. */
   readonly #listeners = new Map<string, Map<string, Listeners>>();
   #policyRevision = 0;
+  /** Listeners know of all changes up to this revision. */
+  #notifiedTo = 0;
 
   constructor({ replica }: ServiceViewOptions) {
     this.#replica = replica;
     replica.onApplied((turn) => this.#applied(turn));
-    replica.onReplaced(() => {
+    replica.onReplaced((revision) => {
+      this.#notifiedTo = revision;
       this.#sets.clear();
       this.#notifyAll();
     });
@@ -48,14 +57,26 @@ export class ServiceView {
 
   /** Hot path: runs for every registration. */
   #applied({ events }: AppliedTurn): void {
+    const { state } = this.#replica;
+    const since = this.#notifiedTo;
+    this.#notifiedTo = state.position.revision;
     const before = this.#policyRevision;
-    this.#policyRevision = failOpenChangedAt(this.#replica.state.table(policyTableName));
+    this.#policyRevision = failOpenChangedAt(state.table(policyTableName));
     if (this.#listeners.size === 0) return;
-    if (this.#policyRevision !== before) return this.#notifyAll();
+    const table = state.table(missingTableName);
+    const missing = missingChangedSince(table, since);
+    if (this.#policyRevision !== before || missing === undefined) return this.#notifyAll();
     const changed = new Set<Listeners>();
-    for (const { name } of events) {
+    const add = (name: ServiceName): void => {
       const listeners = this.#listeners.get(name.namespace)?.get(name.service);
       if (listeners !== undefined) changed.add(listeners);
+    };
+    for (const { name } of events) add(name);
+    missing.forEach(add);
+    for (const [namespace, services] of countMissing(table) > 0 && marksChangedAt(state) > since
+      ? this.#listeners
+      : []) {
+      for (const [service, own] of services) if (countMissing(table, { namespace, service }) > 0) changed.add(own);
     }
     notify(changed);
   }

@@ -125,7 +125,9 @@ export class ReplicatedTrafficApi implements TrafficApi {
       degraded: set.degraded,
       known: set.instances.length > 0 || replica.state.isKnown(namespace, service),
       registered,
-      callable,
+      callable: set.degraded
+        ? callable - set.instances.filter(({ missing }) => missing?.state === 'passing').length
+        : callable,
     };
     if (cluster === undefined) return answer;
     if (clusters.isOwn(cluster)) return { ...answer, place: { cluster, gateway: '', isStale: false } };

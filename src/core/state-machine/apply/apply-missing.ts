@@ -1,0 +1,76 @@
+import { must } from '../../../base/assert.ts';
+import { isSilence } from '../../../base/instances/check-failures.ts';
+import {
+  isCallable,
+  isOffered,
+  metaOf,
+  socketsOf,
+  specOf,
+  specRevisionOf,
+  storedConditionOf,
+} from '../codecs/view-codec.ts';
+import { addMissing, countMissing, dropMissing, findMissing, missingAtAddressOf } from '../tables/missing-table.ts';
+import { failOpenOf } from '../tables/policy-table.ts';
+import type { TableReader } from '../tables/table.ts';
+import type { StoredTable, TableEntry } from '../tables/table-store.ts';
+import type { InstanceName, StateMachineLimits } from '../types.ts';
+
+interface Parts {
+  readonly bounds: StateMachineLimits;
+  readonly missing: StoredTable;
+  readonly policies: TableReader;
+}
+
+/** The effects of one entry's instance changes on the missing instances. Each shares the revision of its cause. */
+export class MissingChanges {
+  readonly #parts: Parts;
+  readonly #entry: TableEntry;
+  /** Keeps the entry short. The leader finds any further reused addresses. */
+  #addressMatchesLeft: number;
+
+  constructor(parts: Parts, entry: TableEntry) {
+    this.#parts = parts;
+    this.#entry = entry;
+    this.#addressMatchesLeft = parts.bounds.eventsPerRevisionMax;
+  }
+
+  /** A check that only got no response does not exclude the instance: a partition can fail it before the lease ends. */
+  expired(name: InstanceName, view: Uint8Array): void {
+    const { bounds, missing, policies } = this.#parts;
+    if (!this.#entry.allows('missing-instances') || countMissing(missing) >= bounds.missingMax) return;
+    if (failOpenOf(policies, name).mode !== 'full') return;
+    if (countMissing(missing, name) >= bounds.missingPerServiceMax) return;
+    if (missing.size.bytes + view.length > bounds.missingBytesMax) return;
+    const failure = storedConditionOf(view)?.failure ?? 0;
+    if (!isOffered(view) || (failure !== 0 && !isSilence(failure)) || socketsOf(specOf(view)).length === 0) return;
+    missing.amend(this.#entry, (turn) => addMissing(turn, name, view, failure === 0 ? 'unchecked' : 'silent'));
+  }
+
+  /** Hot path: runs for every registration. */
+  put(name: InstanceName, view: Uint8Array): void {
+    const { missing } = this.#parts;
+    if (countMissing(missing) === 0) return;
+    if (findMissing(missing, name) !== undefined) this.#drop(name);
+    if (!isCallable(view)) return;
+    const older: InstanceName[] = [];
+    for (const other of missingAtAddressOf(missing, specOf(view))) {
+      if (this.#addressMatchesLeft === 0) break;
+      this.#addressMatchesLeft -= 1;
+      const { incarnation } = must(findMissing(missing, other), 'missing instance of an address');
+      if (incarnation < specRevisionOf(metaOf(view))) older.push(other);
+    }
+    for (const other of older) this.#drop(other);
+  }
+
+  /** An instance that is not registered was deregistered. @param incarnation 0: any. */
+  deregistered(name: InstanceName, incarnation: number): void {
+    const found = findMissing(this.#parts.missing, name);
+    if (found === undefined || (incarnation !== 0 && incarnation !== found.incarnation)) return;
+    this.#entry.changeRecords(1);
+    this.#drop(name);
+  }
+
+  #drop(name: InstanceName): void {
+    this.#parts.missing.amend(this.#entry, (turn) => dropMissing(turn, name));
+  }
+}

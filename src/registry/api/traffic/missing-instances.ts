@@ -1,0 +1,72 @@
+import { WireWriter } from '../../../base/encoding/wire-writer.ts';
+import { checkFailures } from '../../../base/instances/check-failures.ts';
+import { working } from '../../../core/state-machine/codecs/condition-codec.ts';
+import { metaOf, specOf, writeView } from '../../../core/state-machine/codecs/view-codec.ts';
+import type { Registry, ServiceName } from '../../../core/state-machine/interfaces.ts';
+import { drainFor, drainTableName } from '../../../core/state-machine/tables/drain-table.ts';
+import {
+  countMissing,
+  findMissing,
+  lastViewOf,
+  missingChangedAt,
+  missingChangedSince,
+  missingOf,
+  missingTableName,
+} from '../../../core/state-machine/tables/missing-table.ts';
+import { policyTableName, routeMarkFor } from '../../../core/state-machine/tables/policy-table.ts';
+import type { InstanceName } from '../../../core/state-machine/types.ts';
+import type { Candidate } from './candidate.ts';
+
+const writer = new WireWriter();
+const timeout = checkFailures.indexOf('timeout') + 1;
+
+/** The view of a missing instance, with the drain and route that cover it now. Undefined if it is not missing. */
+export function missingViewOf(state: Registry, name: InstanceName): Uint8Array | undefined {
+  const table = state.table(missingTableName);
+  if (findMissing(table, name) === undefined) return undefined;
+  const view = lastViewOf(table, name);
+  const spec = specOf(view);
+  const condition = { drain: drainFor(state.table(drainTableName), name, spec), ...working };
+  writeView(writer.reset(), spec, metaOf(view), condition, routeMarkFor(state.table(policyTableName), name, spec));
+  return writer.finish();
+}
+
+/** The last change of any drain or policy. Missing instances have no stored marks, so it may affect all of them. */
+export function marksChangedAt(state: Registry): number {
+  return Math.max(state.table(drainTableName).lastChangedAt, state.table(policyTableName).lastChangedAt);
+}
+
+/** The last revision that may have affected the missing instances of a service. It never decreases. */
+export function missingRevision(state: Registry, service: ServiceName): number {
+  const table = state.table(missingTableName);
+  return Math.max(missingChangedAt(table, service), countMissing(table, service) > 0 ? marksChangedAt(state) : 0);
+}
+
+/**
+ * The missing instances of a service, by id.
+ *
+ * @param known An earlier result, which is updated in place if possible.
+ */
+export function missingCandidates(
+  state: Registry,
+  service: ServiceName,
+  decode: (view: Uint8Array) => Candidate | undefined,
+  known: { readonly missing: Map<string, Candidate>; readonly readTo: number } | undefined,
+): Map<string, Candidate> {
+  const table = state.table(missingTableName);
+  if (countMissing(table, service) === 0) return new Map();
+  // The history covers all services, so a small service is cheaper to read whole.
+  const isReusable =
+    known && marksChangedAt(state) <= known.readTo && table.lastChangedAt - known.readTo < known.missing.size;
+  const changed = isReusable ? missingChangedSince(table, known.readTo) : undefined;
+  const byId = known && changed ? known.missing : new Map<string, Candidate>();
+  for (const name of changed ?? Array.from(missingOf(table, service), (each) => each.name)) {
+    if (name.namespace !== service.namespace || name.service !== service.service) continue;
+    const missing = findMissing(table, name);
+    const view = missingViewOf(state, name);
+    const candidate = view && decode(view);
+    if (missing === undefined || candidate === undefined) byId.delete(name.id);
+    else byId.set(name.id, { missing, ...candidate, failure: missing.state === 'passing' ? 0 : timeout });
+  }
+  return byId;
+}
