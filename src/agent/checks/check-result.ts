@@ -12,7 +12,7 @@ export type Probe = (signal: AbortSignal) => Promise<CheckResult>;
 
 export function statusOf(text: string): Status {
   if (text === 'passing' || text === 'warning' || text === 'critical') return text;
-  throw new BadRequest(`Invalid check status ${JSON.stringify(text)}: use "passing", "warning" or "critical"`);
+  throw new BadRequest(`Invalid check status: '${text}'. Status for checks must be 'passing', 'warning' or 'critical'`);
 }
 
 /** Also replaces control characters, which take six bytes each in JSON. */
