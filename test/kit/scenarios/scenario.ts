@@ -16,6 +16,7 @@ const stepSchema = z
 const schema = z.strictObject({
   description: z.string(),
   quick: z.boolean().default(false),
+  alone: z.boolean().default(false),
   isolated: z.boolean().default(false),
   members: z.int().min(1).max(5).default(1),
   configuration: z.record(z.string(), z.looseObject({})).default({}),

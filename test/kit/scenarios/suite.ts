@@ -70,18 +70,19 @@ export async function runSuite(options: SuiteOptions): Promise<boolean> {
   if (isIsolated) await serveHostNames();
 
   const results: Result[] = [];
-  const queue = scenarios.entries();
-  const work = async (): Promise<void> => {
-    for (const [index, scenario] of queue) {
+  const work = async (queue: Iterable<Scenario>): Promise<void> => {
+    for (const scenario of queue) {
       const startMs = performance.now();
       const log = (line: string): void =>
         print(`${scenario.name} [${((performance.now() - startMs) / 1_000).toFixed(1)} s] ${line}`);
       const result = await runScenario(scenario, kindsOf(scenario), options.verbose ? log : () => undefined);
       log([result.passed ? 'passed' : 'FAILED', ...findings(result)].join('\n  '));
-      results[index] = result;
+      results[scenarios.indexOf(scenario)] = result;
     }
   };
-  await Promise.all(scenarios.slice(0, options.jobs).map(work));
+  const shared = scenarios.filter(({ alone }) => !alone).values();
+  await Promise.all(scenarios.slice(0, options.jobs).map(() => work(shared)));
+  await work(scenarios.filter(({ alone }) => alone));
 
   const passed = results.filter((result) => result.passed).length;
   const table = resultTable(

@@ -3,8 +3,8 @@ quick: true
 target: { service: pg, tag: primary }
 steps:
   - backends:
-      primary: { service: pg, tags: [primary], check: true }
-      replica: { service: pg, tags: [replica], check: true }
+      primary: { service: pg, tags: [primary], check: true, checkMs: 4000 }
+      replica: { service: pg, tags: [replica], check: true, checkMs: 4000 }
   - callers: { start: all }
   - await: { feature: tags, to: primary }
   - respond: { backends: primary, checks: 503 }

@@ -1,6 +1,7 @@
 description: A service of 5,000 instances (about 3 MB) arrives over a link with a round trip of 80 ms.
 isolated: true
-# With a zone, gRPC callers need not connect to every instance.
+alone: true
+# With a zone, xDS callers need not connect to every instance.
 target: { zone: a }
 steps:
   - backends:
@@ -15,7 +16,10 @@ steps:
       near: { zone: a }
   - link: { from: callers, roundTripMs: 80 }
   - rollcall: { args: discover web, via: callers, output: '(?:^.*\bfar\b.*\n){4999}.*\bnear\b' }
-  - callers: { start: all }
-  - await: { feature: large services, to: { near+far: 100 } }
+  - callers: { start: &first [library-http, gateway, envoy, proxyless, dns, nginx, consul] }
+  - await: { feature: large services, callers: *first, to: { near+far: 100 } }
+  # These may open thousands of connections, which would delay the calls of the others.
+  - callers: { start: library-grpc }
+  - await: { feature: large services, callers: library-grpc, to: { near+far: 100 } }
   - rollcall: drain web --zone b
   - await: { feature: large services, to: near }

@@ -20,6 +20,8 @@ export const providerSchema = z
     registration: z.enum(['persistent', 'session', 'consul', 'none']).default('persistent'),
     ttlMs: z.int().optional(),
     check: z.boolean().default(false),
+    /** The interval and the timeout of the check. */
+    checkMs: z.int().default(1_000),
     deregisterAfter: z.string().optional(),
     hostName: z.boolean().default(false),
     /** Further instances with their own addresses, all served by this backend. */
@@ -143,7 +145,7 @@ function instanceOf(id: string, ip: string, port: number, spec: ProviderSpec): I
   const address = spec.hostName ? hostNameOf(ip) : ip;
   const endpoints = ['http', 'grpc'].map((protocol) => ({ name: protocol, protocol, address, port }));
   const check = spec.check
-    ? ({ kind: 'http', path: checkPath, intervalMs: 1_000, timeoutMs: 1_000 } as const)
+    ? ({ kind: 'http', path: checkPath, intervalMs: spec.checkMs, timeoutMs: spec.checkMs } as const)
     : undefined;
   return { namespace, service, id, endpoints, version, zone, weight, tags, metadata, check };
 }
@@ -152,8 +154,8 @@ function consulServiceOf({ backend: { address: ip, name, port }, spec }: Provide
   const address = spec.hostName ? hostNameOf(ip) : ip;
   const check = {
     HTTP: `http://${address}:${port}${checkPath}`,
-    Interval: '1s',
-    Timeout: '1s',
+    Interval: `${spec.checkMs}ms`,
+    Timeout: `${spec.checkMs}ms`,
     DeregisterCriticalServiceAfter: spec.deregisterAfter,
   };
   return {
