@@ -239,6 +239,8 @@ export type SimEvent =
       readonly data: Uint8Array;
       readonly results: readonly CommandResult[];
       readonly events: readonly ChangeEvent[];
+      /** `key incarnation state` of each missing instance. Default: none. */
+      readonly missing?: readonly string[];
     }
   /** The state came from disk or from a snapshot, as of this index. */
   | {

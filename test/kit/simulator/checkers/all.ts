@@ -27,6 +27,7 @@ import { WrongDirectories } from './wrong-directories.ts';
 import { Values } from './values.ts';
 import { HealthChecks } from './health-checks.ts';
 import { defaultResetLimits, type ResetLimits, Watches } from './watches.ts';
+import { MissingChecker } from './missing.ts';
 
 const noPauses: Pauses = { tickMs: 1, of: () => ({ ms: 0, count: 0 }) };
 
@@ -52,6 +53,7 @@ export function allCheckers(view: RunView, options: CheckerOptions = {}): Observ
   const horizon = new SeenRevisions(view);
   const committed = new CommittedEntries();
   const logs = new RaftLogs(view, committed);
+  const missing = new MissingChecker(view, ledger, bounds);
   return [
     strangers,
     new StateSafety(view, ledger, strangers),
@@ -67,7 +69,8 @@ export function allCheckers(view: RunView, options: CheckerOptions = {}): Observ
     new Sessions(view, ledger),
     new SessionInstanceChecker(view, ledger),
     new Watches(view, ledger, horizon, options.resetBounds ?? defaultResetLimits),
-    new DrainChecker(view, ledger, horizon),
+    missing,
+    new DrainChecker(view, ledger, horizon, missing),
     new SettingCalls(view, ledger, horizon, bounds),
     new Locks(view, ledger),
     new SettingWatches(view, options.versionsAtEnd ?? (() => new Map()), bounds),

@@ -1,7 +1,7 @@
 import { must, unreachable } from '../../../../src/base/assert.ts';
 import { WireReader } from '../../../../src/base/encoding/wire-reader.ts';
 import type { KeyText, SettingsChange } from '../types.ts';
-import { type LoggedLock, readLock, readSettings } from './table-commands.ts';
+import { type LoggedLock, type LoggedMissing, readLock, readMissing, readSettings } from './table-commands.ts';
 
 /** In the order of their numbers in the log. */
 const kinds = [
@@ -68,6 +68,8 @@ export interface LoggedCommand {
   readonly drain?: LoggedDrain;
   readonly settings?: SettingsChange;
   readonly lock?: LoggedLock;
+  readonly missing?: LoggedMissing;
+  readonly setsPolicy?: boolean;
 }
 
 /**
@@ -163,7 +165,12 @@ function readOperation(reader: WireReader): LoggedOperation {
   }
 }
 
-function readChange(table: string, reader: WireReader): Pick<LoggedCommand, 'drain' | 'settings' | 'lock'> {
+function readChange(
+  table: string,
+  reader: WireReader,
+): Pick<LoggedCommand, 'drain' | 'settings' | 'lock' | 'missing' | 'setsPolicy'> {
+  if (table === 'missing') return { missing: readMissing(reader) };
+  if (table === 'policies') return { setsPolicy: true };
   if (table === 'drains') return { drain: readDrain(reader) };
   // The commands of Consul's API begin with an empty namespace.
   if (table === 'config') return reader.sizedString() === '' ? {} : { settings: readSettings(reader) };

@@ -4,6 +4,7 @@ import type { SeenRevisions } from './seen-revisions.ts';
 import { type Change, type DrainChange, type Ledger, servicePath } from './ledger.ts';
 import { callLine } from './call-text.ts';
 import { type LedgerInstance, shown } from './views.ts';
+import type { MissingChecker } from './missing.ts';
 
 type Ok = Extract<Outcome, { kind: 'ok' }>;
 type Asked = Extract<Action, { kind: 'drain' | 'undrain' | 'resolve' }>;
@@ -30,13 +31,15 @@ export class DrainChecker implements Observer {
   readonly #view: RunView;
   readonly #ledger: Ledger;
   readonly #horizon: SeenRevisions;
+  readonly #missing: MissingChecker;
   /** By service and id. */
   readonly #drains = new Map<string, Force[]>();
   #drainsTo = 0;
   #changesTo = 0;
   #waiting: { readonly operation: Operation; readonly outcome: Ok; readonly known: number }[] = [];
 
-  constructor(view: RunView, ledger: Ledger, horizon: SeenRevisions) {
+  constructor(view: RunView, ledger: Ledger, horizon: SeenRevisions, missing: MissingChecker) {
+    this.#missing = missing;
     this.#view = view;
     this.#ledger = ledger;
     this.#horizon = horizon;
@@ -166,9 +169,19 @@ export class DrainChecker implements Observer {
   #checkChoice(operation: Operation, service: string, { revision, ids = [], degraded = false }: Ok): void {
     const instances = [...this.#instances(servicePath(service), revision).values()].filter(({ drained }) => !drained);
     const working = instances.filter(({ failing }) => !failing);
-    const isDegraded = working.length === 0 && instances.length > 0;
+    const missing = this.#missing
+      .at(servicePath(service), revision)
+      .filter(({ key }) => !this.#isDrained(key, revision));
+    const passing = missing.filter(({ state }) => state === 'passing');
+    const unchecked = missing.filter(({ state }) => state === 'unchecked');
+    let called: readonly { readonly key: KeyText }[] = missing;
+    if (2 * working.length >= instances.length + missing.length) called = working;
+    else if (working.length > 0) called = [...working, ...passing];
+    else if (passing.length > 0) called = [...passing, ...unchecked];
+    else if (instances.length > 0) called = [...instances, ...unchecked];
+    const isDegraded = called.length > working.length;
     const text = (list: readonly string[]): string => list.toSorted().join(' ');
-    const expected = text((isDegraded ? instances : working).map(({ key }) => key.slice(key.lastIndexOf('/') + 1)));
+    const expected = text(called.map(({ key }) => key.slice(key.lastIndexOf('/') + 1)));
     if (text(ids) === expected && degraded === isDegraded) return;
     const [answer, meant] = [degraded, isDegraded].map((one) => (one ? 'degraded ' : ''));
     this.#breach(operation, `answered ${answer}"${text(ids)}" at revision ${revision}, meant is ${meant}"${expected}"`);

@@ -107,6 +107,7 @@ export class Ledger {
   /** The results of commands with a request id. */
   readonly #answers = new Map<string, string>();
   #order = 0;
+  #hasPolicy = false;
 
   get index(): number {
     return this.entries.length;
@@ -200,7 +201,9 @@ export class Ledger {
       const isKept = command.settings !== undefined || command.lock !== undefined;
       if (isKept && !this.#isRepeat(command, result))
         this.tableCommands.push({ command, result, term, order: this.#order });
-      if (result.kind === 'table-changed' && result.revision > this.revision) {
+      this.#hasPolicy ||= command.setsPolicy === true;
+      const mayDropMissing = this.#hasPolicy && result.kind === 'deregistered' && !result.existed;
+      if ((result.kind === 'table-changed' || mayDropMissing) && result.revision > this.revision) {
         this.#changesTo.push(this.changes.length);
         if (command.drain !== undefined) this.drains.push({ ...command.drain, revision: result.revision, atMs });
       }

@@ -2,7 +2,7 @@ import { must } from '../../../../src/base/assert.ts';
 import { WireReader } from '../../../../src/base/encoding/wire-reader.ts';
 import type { SettingOperation, SettingsChange } from '../types.ts';
 
-// Independent decoders for src/core/state-machine/tables/config-table.ts and lock-table.ts.
+// Independent decoders for src/core/state-machine/tables/config-table.ts, lock-table.ts and missing-table.ts.
 
 const operationKinds = ['put', 'delete', 'restore'] as const;
 const lockKinds = ['lock', 'unlock', 'release'] as const;
@@ -69,6 +69,23 @@ export function readLock(reader: WireReader): LoggedLock {
 export function readLockResult(bytes: Uint8Array): LockResult {
   const reader = new WireReader(bytes);
   return { outcome: must(lockOutcomes[reader.byte()], 'outcome of a lock'), fence: reader.varint() };
+}
+
+/** The leader's check results for missing instances. */
+export interface LoggedMissing {
+  readonly term: number;
+  readonly updates: readonly { readonly key: string; readonly incarnation: number; readonly state: string }[];
+}
+
+export function readMissing(reader: WireReader): LoggedMissing {
+  return {
+    term: reader.varint(),
+    updates: listIn(reader, () => ({
+      key: `${reader.sizedString()}/${reader.sizedString()}/${reader.sizedString()}`,
+      incarnation: reader.varint(),
+      state: must(['passing', 'silent', 'dropped'][reader.byte()], 'state of a missing instance'),
+    })),
+  };
 }
 
 function listIn<T>(reader: WireReader, read: () => T): T[] {

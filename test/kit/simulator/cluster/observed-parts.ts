@@ -16,6 +16,12 @@ import type { WatchSink } from '../../../../src/core/watch/types.ts';
 import { isMembershipEntry } from '../checkers/membership-entry.ts';
 import type { SimEvent } from '../types.ts';
 import type { CrashPoint } from './crash-points.ts';
+import {
+  allMissing,
+  findMissing,
+  missingKeyOf,
+  missingTableName,
+} from '../../../../src/core/state-machine/tables/missing-table.ts';
 
 /** Receives the events of one member process, and ignores them once it has ended. */
 export interface ProcessTap {
@@ -83,7 +89,12 @@ export class ObservedState extends RegistryState {
     const { revision } = this.position;
     const { index, term, data } = entry;
     const hash = super.stateHash();
-    this.#tap.tell({ kind: 'applied', member, life, index, term, revision, hash, data, results, events });
+    const table = this.table(missingTableName);
+    const missing = Array.from(allMissing(table), (name) => {
+      const { incarnation, state } = must(findMissing(table, name), 'status of a missing instance');
+      return `${missingKeyOf(name)} ${incarnation} ${state}`;
+    });
+    this.#tap.tell({ kind: 'applied', member, life, index, term, revision, hash, data, results, events, missing });
     this.#tap.hit('afterApplyBeforeReply');
     return outcome;
   }

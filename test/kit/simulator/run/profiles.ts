@@ -7,7 +7,17 @@ import { allFaults } from '../faults/all-faults.ts';
 import { consulFaults } from '../faults/consul-faults.ts';
 import type { FaultMix } from '../faults/fault-plan.ts';
 
-export const profileNames = ['mixed', 'soak', 'chaos', 'storage', 'leases', 'watch', 'swarm', 'consul'] as const;
+export const profileNames = [
+  'mixed',
+  'soak',
+  'chaos',
+  'storage',
+  'leases',
+  'watch',
+  'swarm',
+  'consul',
+  'missing',
+] as const;
 
 export type ProfileName = (typeof profileNames)[number];
 
@@ -117,6 +127,14 @@ const shapes: { readonly [Name in ProfileName]: Shape } = {
     work: { ...mixedWork, writes: 8, reads: 1, leases: 1, sessions: 2, watches: 6 },
   },
   swarm: { safetyMs: 90_000, tickMs: dense, actions: 1_150, faults: 30, weights: even, work: mixedWork },
+  missing: {
+    safetyMs: 90_000,
+    tickMs: dense,
+    actions: 600,
+    faults: 20,
+    weights: { process: 3, network: 3, disk: 0.5, directory: 0.5, clock: 1, membership: 0.5 },
+    work: { ...mixedWork, writes: 2, leases: 6 },
+  },
   consul: {
     safetyMs: 90_000,
     tickMs: dense,
@@ -134,6 +152,7 @@ export function planRun(seed: number, profile: ProfileName, random: Random): Run
   const pick = <T>(items: readonly [T, ...T[]]): T => items[below(items.length)] ?? items[0];
   const swarm = profile === 'swarm';
   const consul = profile === 'consul';
+  const missing = profile === 'missing';
   const small = below(2) === 0;
   const names = new Set(allFaults.filter(() => below(3) === 0).map(({ name }) => name));
   const share = (usual: number): number => (swarm ? below(7) : usual);
@@ -146,8 +165,8 @@ export function planRun(seed: number, profile: ProfileName, random: Random): Run
     ids: below(8) === 0 ? ['a', 'b', 'c', 'd', 'e'] : ['a', 'b', 'c'],
     // Derived from the seed, so that it consumes no random draw.
     beginsOlder: seed % 3 === 0,
-    // Consul's API needs level 8.
-    olderLevel: consul ? 8 : 1,
+    // Consul's API needs level 8, and missing instances begin after it.
+    olderLevel: consul || missing ? 8 : 1,
     consulActions: consul ? 900 : 0,
     safetyMs: shape.safetyMs,
     setup: {
@@ -158,7 +177,11 @@ export function planRun(seed: number, profile: ProfileName, random: Random): Run
       newFollowerEntriesMax: [1, 20, 5_000][random.below('new-follower-entries', 3)] ?? 1,
       flushIntervalMs: pick([50, 100, 200, 1_000]),
       watchBacklogBytesMax: pick([2, 8, 64]) * 1024,
-      bounds: { ...bounds, historyRevisionsMax: pick([40, 200, 100_000]) },
+      bounds: {
+        ...bounds,
+        ...(missing && { missingMax: pick([3, 5, 8]), missingPerServiceMax: pick([2, 4]) }),
+        historyRevisionsMax: pick([40, 200, 100_000]),
+      },
       twoThreads: below(6) === 0,
     },
     faults: {

@@ -27,4 +27,5 @@ export const regressionSeeds: readonly SeedRun[] = [
   { seed: 3, profile: 'consul' },
   // A blocking query reaches a member that starts while it is cut off.
   { seed: 5049, profile: 'consul' },
+  { seed: 1, profile: 'missing' },
 ];

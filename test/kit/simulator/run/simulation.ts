@@ -22,6 +22,7 @@ import type { RunPlan } from './profiles.ts';
 import { RunRecorder } from './recorder.ts';
 import { Situations } from './situations.ts';
 import { Trace } from './trace.ts';
+import { setFailOpenFull } from '../operators/fail-open.ts';
 
 export interface Violation {
   readonly checker: string;
@@ -189,6 +190,7 @@ export class Simulation {
     for (const member of this.#cluster.members) this.#cluster.start(member);
     this.#workload.start();
     this.#consul.start();
+    if (plan.profile === 'missing') setFailOpenFull(this.#cluster, this.world);
     await this.#advance(plan.safetyMs);
     await this.#liveness();
     if (this.#breach === undefined) {

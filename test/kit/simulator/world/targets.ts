@@ -3,7 +3,7 @@ import { rollcall } from '../../../../src/gen/rollcall.js';
 import type { Probe, ProbeTarget } from '../../../../src/registry/health/probe.ts';
 import type { KeyText } from '../types.ts';
 
-const { CHECK_FAILURE_TIMEOUT: timeout } = rollcall.v1.CheckFailure;
+const { CHECK_FAILURE_REFUSED: refused, CHECK_FAILURE_TIMEOUT: timeout } = rollcall.v1.CheckFailure;
 /** The response time of a check. */
 const answerMs = 2;
 
@@ -33,8 +33,10 @@ export class Targets {
     return (target, signal) =>
       new Promise((resolve) => {
         const key = keyIn(target);
-        const failure = this.isBroken(key) || (this.#blind.get(member) ?? 0) > 0 ? timeout : 0;
-        const timer = clock.setTimer(failure === 0 ? answerMs : target.timeoutMs, () => {
+        // Only missing instances are checked by TCP. A third of them have really died.
+        const reached = target.kind === 'tcp' && target.port % 3 === 0 ? refused : 0;
+        const failure = this.isBroken(key) || (this.#blind.get(member) ?? 0) > 0 ? timeout : reached;
+        const timer = clock.setTimer(failure === timeout ? target.timeoutMs : answerMs, () => {
           tell(key, failure);
           resolve({ failure });
         });
