@@ -8,9 +8,8 @@ import type { Probe } from './check-result.ts';
 export function scriptProbe(fields: Fields): Probe {
   const [command = '', ...args] = fields.texts(fields.has('Args') ? 'Args' : 'ScriptArgs');
   return async (signal) => {
-    const { ROLLCALL_TOKEN: _, ...env } = process.env;
     // Its own process group lets a timeout end its children too.
-    const child = spawn(command, args, { stdio: ['ignore', 'pipe', 'pipe'], detached: true, env });
+    const child = spawn(command, args, { stdio: ['ignore', 'pipe', 'pipe'], detached: true });
     const closed = once(child, 'close', { signal }) as Promise<[code: number | null]>;
     // A process that could not be started may have no streams.
     const streams = child.pid === undefined ? [] : [child.stdout, child.stderr];

@@ -32,6 +32,6 @@ export async function hclToJson(texts: readonly string[]): Promise<readonly stri
     workerData: { source, texts },
     transferList: [source.buffer],
   });
-  const [results] = (await once(worker, 'message').finally(() => worker.terminate())) as [readonly string[]];
+  const [results] = (await once(worker, 'message').finally(() => void worker.terminate())) as [readonly string[]];
   return results;
 }

@@ -12,7 +12,7 @@ const consulDirectory = '/etc/consul.d';
 const examples = `
 Examples:
   rollcall agent --members 10.0.0.1:7403,10.0.0.2:7403,10.0.0.3:7403
-  rollcall agent --members 127.0.0.1:7403 --data-dir agent-data --config-dir consul.d`;
+  rollcall agent --members 127.0.0.1:7403 --data-dir data --config-dir consul.d`;
 
 interface Options extends Omit<AgentFlags, 'configDir' | 'members'> {
   readonly members: string;

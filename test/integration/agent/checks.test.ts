@@ -35,7 +35,7 @@ it('runs HTTP and TCP checks', async () => {
   const at = `127.0.0.1:${(server.address() as AddressInfo).port}`;
   const paths = { 204: 'passing', 429: 'warning', 302: 'critical', '302/200': 'passing', '302/503': 'critical' };
   for (const [path, status] of Object.entries(paths))
-    expect(await statusOf({ HTTP: `http://${at}/${path}` }), path).toBe(status);
+    expect([path, await statusOf({ HTTP: `http://${at}/${path}` })]).toEqual([path, status]);
   expect(await statusOf({ HTTP: `http://${at}/302/200`, DisableRedirects: true })).toBe('critical');
   expect(await statusOf({ HTTP: `http://${at}/silent`, Timeout: '50ms' })).toBe('critical');
   expect((await run({ HTTP: `http://${at}/endless` })).output).toHaveLength(nodeLimits.outputBytesMax);

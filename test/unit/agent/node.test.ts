@@ -108,7 +108,7 @@ it("uses each caller's own permissions, also for an id that is taken", async () 
     ['agent/leave'],
   ] as const;
   for (const [path, body] of requests) {
-    for (const token of ['db', '']) await expect(one.put(path, body, token), path).rejects.toThrow(/^403/);
+    for (const token of ['db', '']) await expect(one.put(path, body, token)).rejects.toThrow(/^403/);
   }
   expect([await health(), await health('db')]).toEqual([['one:80 passing'], []]);
   const two = Object.assign(new MemoryAgent(cluster, 'two', '10.0.1.2'), { token: 'db' });
