@@ -9,6 +9,13 @@ export interface BundledPackage {
   readonly text: string;
 }
 
+/** Code that a package contains under another licence than its own. */
+const embedded: Readonly<Record<string, string>> = {
+  'js-hcl-parser':
+    "It contains HashiCorp's HCL parser under the Mozilla Public License 2.0 (https://mozilla.org/MPL/2.0/), whose " +
+    'source is at https://github.com/hashicorp/hcl, and parts of Go and GopherJS under their BSD licences.',
+};
+
 /** The packages whose modules are among the inputs of a bundle, by name. */
 export function packagesOf(root: string, inputs: Iterable<string>): readonly BundledPackage[] {
   const folders = new Set<string>();
@@ -32,6 +39,8 @@ export function packageAt(folder: string): BundledPackage {
 
 /** Builds the third-party licence notice for the bundled packages. */
 export function noticeOf(packages: readonly BundledPackage[]): string {
-  const parts = packages.map(({ name, version, licence, text }) => `${name} ${version} (${licence})\n\n${text}`);
+  const parts = packages.map(({ name, version, licence, text }) =>
+    [`${name} ${version} (${licence})`, embedded[name] ?? [], text].flat().join('\n\n'),
+  );
   return ['Rollcall contains these packages.', ...parts].join(`\n\n${'-'.repeat(80)}\n\n`).concat('\n');
 }
