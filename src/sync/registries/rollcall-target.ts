@@ -1,3 +1,4 @@
+import { inspectingCaller } from '../../base/recent-caller.ts';
 import { apiLimits } from '../../base/limits/api-limits.ts';
 import { syncKey } from '../../base/instances/copy-marks.ts';
 import { ClientError, type ClientReason } from '../../client/client-error.ts';
@@ -107,7 +108,13 @@ export class RollcallTarget implements Target {
 
   async hasOthers(service: string, signal: AbortSignal): Promise<boolean> {
     const filter = { callable: true, except: [this.#ownFilter] };
-    const { endpoints } = await this.#client.resolve(service, { namespace: this.#namespace, filter, limit: 1, signal });
+    const { endpoints } = await this.#client.resolve(service, {
+      namespace: this.#namespace,
+      filter,
+      limit: 1,
+      caller: inspectingCaller,
+      signal,
+    });
     return endpoints.length > 0;
   }
 

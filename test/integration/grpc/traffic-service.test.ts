@@ -32,7 +32,7 @@ it('Resolve returns endpoints and counts', async () => {
   const endpoint = { name: 'main', protocol: 'http', address: '10.0.0.1', port: 80 };
   expect(sentFields(answer)).toEqual({
     header: header(),
-    endpoints: [{ id: 'web-1', ...endpoint, weight: 7, zone: 'z1', version: '1.2' }],
+    endpoints: [{ id: 'web-1', ...endpoint, weight: 7, zone: 'z1', version: '1.2', share: 1_000_000 }],
     known: true,
     registered: 2,
     callable: 1,

@@ -64,7 +64,7 @@ rollcall_service_instances{namespace="default",service="a\\"\\\\\\nb"} 0
 rollcall_service_callable_instances{namespace="default",service="web"} 2
 rollcall_service_callable_instances{namespace="default",service="db"} 0
 rollcall_service_callable_instances{namespace="default",service="a\\"\\\\\\nb"} 0
-# HELP rollcall_service_degraded 1 while no instance is callable, so clients get those that only fail a check.
+# HELP rollcall_service_degraded 1 while no instance is callable, and some only fail a check.
 # TYPE rollcall_service_degraded gauge
 rollcall_service_degraded{namespace="default",service="web"} 0
 rollcall_service_degraded{namespace="default",service="db"} 1

@@ -30,7 +30,7 @@ describe('--help', () => {
       expect(help).toMatch(/^Usage: rollcall .+\n(?:.+\n)*\n[A-Z][^]+?\.\n/);
       // Matches a name in its own column, with a description beside it or on the next line.
       const described = [...help.matchAll(/^ {2}(\S.*?)(?: {2,}|\n {10,})\S/gm)].map(([, name = '']) => name);
-      const names = described.flatMap((name) => name.match(/^[a-z]+|(?<!\S)--?[\w-]+/g) ?? []);
+      const names = described.flatMap((name) => name.match(/^[a-z][a-z-]*|(?<!\S)--?[\w-]+/g) ?? []);
       expect(options.length).toBeGreaterThan(0);
       const own = options.flatMap((option) => option.names).filter((name) => !globalOptions.includes(name));
       expect(own.filter((name) => !names.includes(name))).toEqual([]);

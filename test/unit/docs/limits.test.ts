@@ -1,6 +1,7 @@
 // Checks that the values in docs/operating/limits.md match the code.
 import { expect, it } from 'vitest';
 import { responseLimits } from '../../../src/registry/api/response-limits.ts';
+import { followLimits } from '../../../src/registry/api/follow/limits.ts';
 import { featureLevels } from '../../../src/base/feature-levels.ts';
 import { keyBytesMax } from '../../../src/base/key-names.ts';
 import { apiLimits } from '../../../src/base/limits/api-limits.ts';
@@ -130,6 +131,8 @@ const limits: readonly (readonly [string, string])[] = [
     `${count(grpcLimits.idleFramesMax)} at once, ${count(grpcLimits.idleFramesPerSecond)} a second`,
   ],
   ['watches of a connection', count(set('limits.watchesPerConnectionMax'))],
+  ['follows of a connection', count(set('limits.watchesPerConnectionMax'))],
+  ['one answer of `Follow`', bytes(followLimits.answerBytesMax)],
   ['bytes waiting for a slow watcher', bytes(set('limits.watchBacklogBytesMax'))],
   ['bytes waiting for all slow watchers', bytes(watchHubLimits.backlogsBytesMax)],
   ['snapshots on their way to watchers', bytes(watchHubLimits.snapshotBytesMax)],
@@ -143,6 +146,7 @@ const limits: readonly (readonly [string, string])[] = [
   ['health checks at the same time', count(checkerLimits.probesMax)],
   ['log lines waiting for their reader', bytes(logBufferBytesMax)],
 
+  ['follows; each KiB of a filter counts as one more', count(followLimits.followsMax)],
   ['xDS streams', count(xdsLimits.streamsMax)],
   ['resources that xDS clients follow', count(xdsLimits.subscriptionsMax)],
   ['event streams', count(eventStreamLimits.streamsMax)],
