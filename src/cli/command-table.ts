@@ -23,6 +23,7 @@ const rows = [
   { name: 'run', group: 'Register', bundle: 'main' },
   { name: 'register', group: 'Register', bundle: { memberWith: '--dry-run' } },
   { name: 'deregister', group: 'Register', bundle: 'main' },
+  { name: 'undo', group: 'Register', bundle: 'main' },
   { name: 'apply', group: 'Register', bundle: { memberWith: '--dry-run' } },
   { name: 'check', group: 'Register', bundle: 'member' },
   { name: 'resolve', group: 'Call', bundle: 'main' },

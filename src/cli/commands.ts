@@ -19,6 +19,7 @@ import { addRemoteCommand } from './cluster/remote-command.ts';
 import { addGatewayCommand } from './serve/gateway-command.ts';
 import { addHealthCommand } from './cluster/health-command.ts';
 import { addHistoryCommand } from './registry/history-command.ts';
+import { addUndoCommand } from './registry/undo-command.ts';
 import { addCertsCommand, addInitCommand } from './serve/init-command.ts';
 import { addLockCommands } from './run/lock-command.ts';
 import { addLoginCommands } from './access/login-command.ts';
@@ -69,6 +70,7 @@ const definitions: Readonly<Record<CommandName, AddCommand>> = {
   discover: addDiscoverCommand,
   watch: addWatchCommand,
   history: addHistoryCommand,
+  undo: addUndoCommand,
   config: (program, io, _done, started) => addConfigCommand(program, io, started),
   lock: addLockCommands,
   agent: addAgentCommand,

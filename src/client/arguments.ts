@@ -395,5 +395,15 @@ export const checkArguments = {
   createToken: objectOf({ name: text, ttlMs: whole, renew: flag, token: secret, signal }, 'name'),
   tokenId: objectOf({ id: text }, 'id'),
   enforcement: oneOf('off', 'trial', 'on'),
-  history: objectOf({ ...reading, service: text, id: text, limit: whole, beforeRevision: whole }, 'service'),
+  history: objectOf({ ...reading, service: text, id: text, limit: whole, beforeRevision: whole }),
+  restoreInstances: objectOf(
+    {
+      removals: listOf(objectOf({ key: objectOf(key, 'service', 'id'), revision: whole }, 'key', 'revision')),
+      dryRun: flag,
+      reason: text,
+      signal,
+    },
+    'removals',
+  ),
+  statusOf: objectOf({ timeoutMs: whole, withActivity: flag, signal }),
 } as const satisfies Record<string, Check>;

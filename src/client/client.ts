@@ -28,6 +28,8 @@ import {
   checkTimeout,
   checkWithin,
 } from './input-checks.ts';
+import { fromActivity } from './admin/member-activity.ts';
+import { restoreInstances } from './calls/restore.ts';
 import { readHistory } from './calls/history.ts';
 import { KeptResolvers } from './resolve/kept-resolvers.ts';
 import { grantLease, revokeLease } from './leases/lease-grants.ts';
@@ -243,9 +245,14 @@ export class RollcallClient {
     return listNamespaces(this.#send, options);
   }
 
-  /** The last changes of a service: who made them, when, from where and why. */
+  /** The last changes of a service or namespace: who made them, when, from where and why. */
   history(options: HistoryOptions): Promise<History> {
     return readHistory(this.#send, this.#defaults.scoped(options));
+  }
+
+  /** Registers removed persistent instances again, if their id and address are free. Returns a result for each. */
+  restoreInstances(options: types.RestoreOptions): Promise<readonly types.RestoreResult[]> {
+    return restoreInstances(this.#send, options);
   }
 
   /**
@@ -322,16 +329,18 @@ export class RollcallClient {
   /** Like `status`, for a specific member, which need not be in `servers`. Does not retry. */
   async statusOf(
     address: string,
-    options: types.CallOptions & { readonly timeoutMs?: number | undefined } = {},
+    options: types.CallOptions & { readonly timeoutMs?: number | undefined; readonly withActivity?: boolean } = {},
   ): Promise<types.MemberReport> {
-    checkArguments.callOptions('', options);
-    const { timeoutMs = this.#attemptTimeoutMs, signal } = options;
+    checkArguments.statusOf('', options);
+    const { timeoutMs = this.#attemptTimeoutMs, signal, withActivity = false } = options;
     checkTimeout('timeoutMs', timeoutMs);
     const known = this.#pool.byAddress(checkedAddress(address));
     const member = known ?? new PooledMember(address, this.#connect);
     try {
-      const bytes = await this.#calls.once(member, 'status', requestBytes('status', {}), { timeoutMs, signal });
-      return fromStatus(answerIn('status', bytes, address));
+      const request = requestBytes('status', { withActivity });
+      const bytes = await this.#calls.once(member, 'status', request, { timeoutMs, signal });
+      const response = answerIn('status', bytes, address);
+      return { ...fromStatus(response), ...(response.activity && { activity: fromActivity(response.activity) }) };
     } finally {
       if (known === undefined) member.close();
     }

@@ -17,6 +17,7 @@ export const methods = {
   listServices: '/rollcall.v1.Registry/ListServices',
   listNamespaces: '/rollcall.v1.Registry/ListNamespaces',
   listChanges: '/rollcall.v1.Registry/ListChanges',
+  restoreInstances: '/rollcall.v1.Registry/RestoreInstances',
   watch: '/rollcall.v1.Registry/Watch',
   resolve: '/rollcall.v1.Traffic/Resolve',
   follow: '/rollcall.v1.Traffic/Follow',

@@ -18,6 +18,7 @@ export interface CountsMax {
   readonly SessionWrite: { readonly operations: number };
   readonly MetadataCondition: { readonly values: number };
   readonly InstanceFilter: { readonly tags: number; readonly metadata: number; readonly zones: number; readonly regions: number; readonly statuses: number; readonly ids: number; readonly addresses: number; readonly ports: number; readonly protocols: number; readonly except: number };
+  readonly RestoreInstancesRequest: { readonly removals: number };
   readonly FollowOpen: { readonly prefer: number };
   readonly Route: { readonly shares: number };
   readonly ServiceTls: { readonly names: number };
@@ -365,6 +366,21 @@ export function requestTables(max: CountsMax) {
       min_revision: { number: 5, type: 'uint64' },
       page_size: { number: 6, type: 'uint32' },
       before_revision: { number: 7, type: 'uint64' },
+    },
+  } as const;
+  const InstanceRemoval = {
+    name: 'InstanceRemoval',
+    fields: {
+      key: { number: 1, type: 'message', table: InstanceKey },
+      revision: { number: 2, type: 'uint64' },
+    },
+  } as const;
+  const RestoreInstancesRequest = {
+    name: 'RestoreInstancesRequest',
+    fields: {
+      removals: { number: 1, type: 'messages', table: InstanceRemoval, countMax: max.RestoreInstancesRequest.removals },
+      dry_run: { number: 2, type: 'bool' },
+      reason: { number: 3, type: 'string' },
     },
   } as const;
   const WatchCreate = {
@@ -734,6 +750,7 @@ export function requestTables(max: CountsMax) {
   const StatusRequest = {
     name: 'StatusRequest',
     fields: {
+      with_activity: { number: 1, type: 'bool' },
     },
   } as const;
   const ListMembersRequest = {
@@ -893,6 +910,8 @@ export function requestTables(max: CountsMax) {
     ListServicesRequest,
     ListNamespacesRequest,
     ListChangesRequest,
+    InstanceRemoval,
+    RestoreInstancesRequest,
     WatchCreate,
     WatchCancel,
     WatchAck,

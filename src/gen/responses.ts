@@ -157,12 +157,26 @@ export interface ListChangesResponse {
   readonly header: ResponseHeader | undefined;
   readonly changes: readonly Change[];
   readonly nextBeforeRevision: Uint64;
+  readonly compactedRevision: Uint64;
+  readonly oldestTimeMs: number;
 }
 
 export function writeListChangesResponse(writer: WireWriter, message: ListChangesResponse): void {
   if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
   for (const item of message.changes) { writeChange(writer.beginMessage(2), item); writer.endMessage(); }
   writer.uint64(3, message.nextBeforeRevision);
+  writer.uint64(4, message.compactedRevision);
+  writer.uint(5, Math.ceil(message.oldestTimeMs));
+}
+
+export interface RestoreInstancesResponse {
+  readonly header: ResponseHeader | undefined;
+  readonly results: readonly RestoreResult[];
+}
+
+export function writeRestoreInstancesResponse(writer: WireWriter, message: RestoreInstancesResponse): void {
+  if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
+  for (const item of message.results) { writeRestoreResult(writer.beginMessage(2), item); writer.endMessage(); }
 }
 
 export interface ResolveResponse {
@@ -486,6 +500,7 @@ export interface StatusResponse {
   readonly backupError: string;
   readonly omittedInstances: readonly string[];
   readonly checkLimitations: readonly string[];
+  readonly activity: MemberActivity | undefined;
 }
 
 export function writeStatusResponse(writer: WireWriter, message: StatusResponse): void {
@@ -529,6 +544,7 @@ export function writeStatusResponse(writer: WireWriter, message: StatusResponse)
   writer.string(38, message.backupError);
   for (const item of message.omittedInstances) writer.stringPresent(45, item);
   for (const item of message.checkLimitations) writer.stringPresent(46, item);
+  if (message.activity !== undefined) { writeMemberActivity(writer.beginMessage(50), message.activity); writer.endMessage(); }
 }
 
 export interface ListMembersResponse {
@@ -754,6 +770,7 @@ export interface Change {
   readonly timeMs: number;
   readonly identity: string;
   readonly origin: string;
+  readonly removedInstance: Uint8Array | undefined;
 }
 
 export function writeChange(writer: WireWriter, message: Change): void {
@@ -767,6 +784,17 @@ export function writeChange(writer: WireWriter, message: Change): void {
   writer.uint(8, Math.ceil(message.timeMs));
   writer.string(9, message.identity);
   writer.string(10, message.origin);
+  if (message.removedInstance !== undefined) writer.bytesPresent(11, message.removedInstance);
+}
+
+export interface RestoreResult {
+  readonly outcome: RestoreOutcome;
+  readonly holder: InstanceKey | undefined;
+}
+
+export function writeRestoreResult(writer: WireWriter, message: RestoreResult): void {
+  writer.uint(1, numberOfRestoreOutcome(message.outcome));
+  if (message.holder !== undefined) { writeInstanceKey(writer.beginMessage(2), message.holder); writer.endMessage(); }
 }
 
 export interface InstanceReport {
@@ -987,6 +1015,20 @@ export function writeMemberStatus(writer: WireWriter, message: MemberStatus): vo
   writer.uint(8, numberOfMemberKind(message.kind));
 }
 
+export interface MemberActivity {
+  readonly callers: readonly BusyCaller[];
+  readonly callersPeriodMs: number;
+  readonly flapping: readonly FlappingService[];
+  readonly flappingPeriodMs: number;
+}
+
+export function writeMemberActivity(writer: WireWriter, message: MemberActivity): void {
+  for (const item of message.callers) { writeBusyCaller(writer.beginMessage(1), item); writer.endMessage(); }
+  writer.uint(2, Math.ceil(message.callersPeriodMs));
+  for (const item of message.flapping) { writeFlappingService(writer.beginMessage(3), item); writer.endMessage(); }
+  writer.uint(4, Math.ceil(message.flappingPeriodMs));
+}
+
 export interface Membership {
   readonly clusterId: string;
   readonly index: Uint64;
@@ -1062,6 +1104,10 @@ export function writeInstanceKey(writer: WireWriter, message: InstanceKey): void
 const valuesOfRemovalCause = { unspecified: 0, deregistered: 1, lease_expired: 2, lease_revoked: 3 } as const;
 export type RemovalCause = keyof typeof valuesOfRemovalCause | number;
 const numberOfRemovalCause = (value: RemovalCause): number => (typeof value === 'number' ? value : valuesOfRemovalCause[value]);
+
+const valuesOfRestoreOutcome = { unspecified: 0, restored: 1, registered: 2, occupied: 3, leased: 4, managed: 5, denied: 6, unknown: 7 } as const;
+export type RestoreOutcome = keyof typeof valuesOfRestoreOutcome | number;
+const numberOfRestoreOutcome = (value: RestoreOutcome): number => (typeof value === 'number' ? value : valuesOfRestoreOutcome[value]);
 
 export interface LeaseReport {
   readonly ttlMs: number;
@@ -1178,6 +1224,36 @@ export function writeLockOwner(writer: WireWriter, message: LockOwner): void {
 const valuesOfMemberKind = { unspecified: 0, voter: 1, learner: 2, outgoing: 3 } as const;
 export type MemberKind = keyof typeof valuesOfMemberKind | number;
 const numberOfMemberKind = (value: MemberKind): number => (typeof value === 'number' ? value : valuesOfMemberKind[value]);
+
+export interface BusyCaller {
+  readonly identity: string;
+  readonly address: string;
+  readonly via: string;
+  readonly requests: Uint64;
+}
+
+export function writeBusyCaller(writer: WireWriter, message: BusyCaller): void {
+  writer.string(1, message.identity);
+  writer.string(2, message.address);
+  writer.string(3, message.via);
+  writer.uint64(4, message.requests);
+}
+
+export interface FlappingService {
+  readonly namespace: string;
+  readonly service: string;
+  readonly id: string;
+  readonly instances: number;
+  readonly changes: Uint64;
+}
+
+export function writeFlappingService(writer: WireWriter, message: FlappingService): void {
+  writer.string(1, message.namespace);
+  writer.string(2, message.service);
+  writer.string(3, message.id);
+  writer.uint(4, message.instances);
+  writer.uint64(5, message.changes);
+}
 
 export interface Member {
   readonly memberId: string;

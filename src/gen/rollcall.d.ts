@@ -4612,6 +4612,9 @@ export namespace rollcall {
             /** Unknown fields preserved while decoding when enabled */
             $unknowns?: Uint8Array[];
 
+            /** StatusRequest withActivity. */
+            withActivity: boolean;
+
             /**
              * Creates a new StatusRequest instance using the specified properties.
              * @param [properties] Properties to set
@@ -4644,12 +4647,270 @@ export namespace rollcall {
             /** Properties of a StatusRequest. */
             interface $Properties {
 
+                /** StatusRequest withActivity */
+                withActivity?: (boolean|null);
+
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
             /** Shape of a StatusRequest. */
             type $Shape = rollcall.v1.StatusRequest.$Properties;
+        }
+
+        /**
+         * Properties of a MemberActivity.
+         * @deprecated Use rollcall.v1.MemberActivity.$Properties instead.
+         */
+        interface IMemberActivity extends rollcall.v1.MemberActivity.$Properties {
+        }
+
+        /** Represents a MemberActivity. */
+        class MemberActivity {
+
+            /**
+             * Constructs a new MemberActivity.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.MemberActivity.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** MemberActivity callers. */
+            callers: rollcall.v1.BusyCaller.$Properties[];
+
+            /** MemberActivity callersPeriodMs. */
+            callersPeriodMs: number;
+
+            /** MemberActivity flapping. */
+            flapping: rollcall.v1.FlappingService.$Properties[];
+
+            /** MemberActivity flappingPeriodMs. */
+            flappingPeriodMs: number;
+
+            /**
+             * Creates a new MemberActivity instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns MemberActivity instance
+             */
+            static create(properties: rollcall.v1.MemberActivity.$Shape): rollcall.v1.MemberActivity & rollcall.v1.MemberActivity.$Shape;
+            static create(properties?: rollcall.v1.MemberActivity.$Properties): rollcall.v1.MemberActivity;
+
+            /**
+             * Encodes the specified MemberActivity message. Does not implicitly {@link rollcall.v1.MemberActivity.verify|verify} messages.
+             * @param message MemberActivity message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.MemberActivity.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a MemberActivity message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.MemberActivity & rollcall.v1.MemberActivity.$Shape} MemberActivity
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.MemberActivity & rollcall.v1.MemberActivity.$Shape;
+        }
+
+        namespace MemberActivity {
+
+            /** Properties of a MemberActivity. */
+            interface $Properties {
+
+                /** MemberActivity callers */
+                callers?: (rollcall.v1.BusyCaller.$Properties[]|null);
+
+                /** MemberActivity callersPeriodMs */
+                callersPeriodMs?: (number|null);
+
+                /** MemberActivity flapping */
+                flapping?: (rollcall.v1.FlappingService.$Properties[]|null);
+
+                /** MemberActivity flappingPeriodMs */
+                flappingPeriodMs?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a MemberActivity. */
+            type $Shape = rollcall.v1.MemberActivity.$Properties;
+        }
+
+        /**
+         * Properties of a BusyCaller.
+         * @deprecated Use rollcall.v1.BusyCaller.$Properties instead.
+         */
+        interface IBusyCaller extends rollcall.v1.BusyCaller.$Properties {
+        }
+
+        /** Represents a BusyCaller. */
+        class BusyCaller {
+
+            /**
+             * Constructs a new BusyCaller.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.BusyCaller.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** BusyCaller identity. */
+            identity: string;
+
+            /** BusyCaller address. */
+            address: string;
+
+            /** BusyCaller via. */
+            via: string;
+
+            /** BusyCaller requests. */
+            requests: number;
+
+            /**
+             * Creates a new BusyCaller instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns BusyCaller instance
+             */
+            static create(properties: rollcall.v1.BusyCaller.$Shape): rollcall.v1.BusyCaller & rollcall.v1.BusyCaller.$Shape;
+            static create(properties?: rollcall.v1.BusyCaller.$Properties): rollcall.v1.BusyCaller;
+
+            /**
+             * Encodes the specified BusyCaller message. Does not implicitly {@link rollcall.v1.BusyCaller.verify|verify} messages.
+             * @param message BusyCaller message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.BusyCaller.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a BusyCaller message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.BusyCaller & rollcall.v1.BusyCaller.$Shape} BusyCaller
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.BusyCaller & rollcall.v1.BusyCaller.$Shape;
+        }
+
+        namespace BusyCaller {
+
+            /** Properties of a BusyCaller. */
+            interface $Properties {
+
+                /** BusyCaller identity */
+                identity?: (string|null);
+
+                /** BusyCaller address */
+                address?: (string|null);
+
+                /** BusyCaller via */
+                via?: (string|null);
+
+                /** BusyCaller requests */
+                requests?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a BusyCaller. */
+            type $Shape = rollcall.v1.BusyCaller.$Properties;
+        }
+
+        /**
+         * Properties of a FlappingService.
+         * @deprecated Use rollcall.v1.FlappingService.$Properties instead.
+         */
+        interface IFlappingService extends rollcall.v1.FlappingService.$Properties {
+        }
+
+        /** Represents a FlappingService. */
+        class FlappingService {
+
+            /**
+             * Constructs a new FlappingService.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.FlappingService.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** FlappingService namespace. */
+            namespace: string;
+
+            /** FlappingService service. */
+            service: string;
+
+            /** FlappingService id. */
+            id: string;
+
+            /** FlappingService instances. */
+            instances: number;
+
+            /** FlappingService changes. */
+            changes: number;
+
+            /**
+             * Creates a new FlappingService instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns FlappingService instance
+             */
+            static create(properties: rollcall.v1.FlappingService.$Shape): rollcall.v1.FlappingService & rollcall.v1.FlappingService.$Shape;
+            static create(properties?: rollcall.v1.FlappingService.$Properties): rollcall.v1.FlappingService;
+
+            /**
+             * Encodes the specified FlappingService message. Does not implicitly {@link rollcall.v1.FlappingService.verify|verify} messages.
+             * @param message FlappingService message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.FlappingService.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a FlappingService message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.FlappingService & rollcall.v1.FlappingService.$Shape} FlappingService
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.FlappingService & rollcall.v1.FlappingService.$Shape;
+        }
+
+        namespace FlappingService {
+
+            /** Properties of a FlappingService. */
+            interface $Properties {
+
+                /** FlappingService namespace */
+                namespace?: (string|null);
+
+                /** FlappingService service */
+                service?: (string|null);
+
+                /** FlappingService id */
+                id?: (string|null);
+
+                /** FlappingService instances */
+                instances?: (number|null);
+
+                /** FlappingService changes */
+                changes?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a FlappingService. */
+            type $Shape = rollcall.v1.FlappingService.$Properties;
         }
 
         /** MemberRole enum. */
@@ -4807,6 +5068,9 @@ export namespace rollcall {
             /** StatusResponse backupError. */
             backupError: string;
 
+            /** StatusResponse activity. */
+            activity?: (rollcall.v1.MemberActivity.$Properties|null);
+
             /** StatusResponse omittedInstances. */
             omittedInstances: string[];
 
@@ -4958,6 +5222,9 @@ export namespace rollcall {
 
                 /** StatusResponse backupError */
                 backupError?: (string|null);
+
+                /** StatusResponse activity */
+                activity?: (rollcall.v1.MemberActivity.$Properties|null);
 
                 /** StatusResponse omittedInstances */
                 omittedInstances?: (string[]|null);
@@ -12469,6 +12736,9 @@ export namespace rollcall {
             /** Change origin. */
             origin: string;
 
+            /** Change removedInstance. */
+            removedInstance?: (rollcall.v1.InstanceView.$Properties|null);
+
             /**
              * Creates a new Change instance using the specified properties.
              * @param [properties] Properties to set
@@ -12531,6 +12801,9 @@ export namespace rollcall {
                 /** Change origin */
                 origin?: (string|null);
 
+                /** Change removedInstance */
+                removedInstance?: (rollcall.v1.InstanceView.$Properties|null);
+
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
@@ -12566,6 +12839,12 @@ export namespace rollcall {
 
             /** ListChangesResponse nextBeforeRevision. */
             nextBeforeRevision: number;
+
+            /** ListChangesResponse compactedRevision. */
+            compactedRevision: number;
+
+            /** ListChangesResponse oldestTimeMs. */
+            oldestTimeMs: number;
 
             /**
              * Creates a new ListChangesResponse instance using the specified properties.
@@ -12608,12 +12887,336 @@ export namespace rollcall {
                 /** ListChangesResponse nextBeforeRevision */
                 nextBeforeRevision?: (number|null);
 
+                /** ListChangesResponse compactedRevision */
+                compactedRevision?: (number|null);
+
+                /** ListChangesResponse oldestTimeMs */
+                oldestTimeMs?: (number|null);
+
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
             /** Shape of a ListChangesResponse. */
             type $Shape = rollcall.v1.ListChangesResponse.$Properties;
+        }
+
+        /**
+         * Properties of a RestoreInstancesRequest.
+         * @deprecated Use rollcall.v1.RestoreInstancesRequest.$Properties instead.
+         */
+        interface IRestoreInstancesRequest extends rollcall.v1.RestoreInstancesRequest.$Properties {
+        }
+
+        /** Represents a RestoreInstancesRequest. */
+        class RestoreInstancesRequest {
+
+            /**
+             * Constructs a new RestoreInstancesRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.RestoreInstancesRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** RestoreInstancesRequest removals. */
+            removals: rollcall.v1.InstanceRemoval.$Properties[];
+
+            /** RestoreInstancesRequest dryRun. */
+            dryRun: boolean;
+
+            /** RestoreInstancesRequest reason. */
+            reason: string;
+
+            /**
+             * Creates a new RestoreInstancesRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns RestoreInstancesRequest instance
+             */
+            static create(properties: rollcall.v1.RestoreInstancesRequest.$Shape): rollcall.v1.RestoreInstancesRequest & rollcall.v1.RestoreInstancesRequest.$Shape;
+            static create(properties?: rollcall.v1.RestoreInstancesRequest.$Properties): rollcall.v1.RestoreInstancesRequest;
+
+            /**
+             * Encodes the specified RestoreInstancesRequest message. Does not implicitly {@link rollcall.v1.RestoreInstancesRequest.verify|verify} messages.
+             * @param message RestoreInstancesRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.RestoreInstancesRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a RestoreInstancesRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.RestoreInstancesRequest & rollcall.v1.RestoreInstancesRequest.$Shape} RestoreInstancesRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.RestoreInstancesRequest & rollcall.v1.RestoreInstancesRequest.$Shape;
+        }
+
+        namespace RestoreInstancesRequest {
+
+            /** Properties of a RestoreInstancesRequest. */
+            interface $Properties {
+
+                /** RestoreInstancesRequest removals */
+                removals?: (rollcall.v1.InstanceRemoval.$Properties[]|null);
+
+                /** RestoreInstancesRequest dryRun */
+                dryRun?: (boolean|null);
+
+                /** RestoreInstancesRequest reason */
+                reason?: (string|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a RestoreInstancesRequest. */
+            type $Shape = rollcall.v1.RestoreInstancesRequest.$Properties;
+        }
+
+        /**
+         * Properties of an InstanceRemoval.
+         * @deprecated Use rollcall.v1.InstanceRemoval.$Properties instead.
+         */
+        interface IInstanceRemoval extends rollcall.v1.InstanceRemoval.$Properties {
+        }
+
+        /** Represents an InstanceRemoval. */
+        class InstanceRemoval {
+
+            /**
+             * Constructs a new InstanceRemoval.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.InstanceRemoval.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** InstanceRemoval key. */
+            key?: (rollcall.v1.InstanceKey.$Properties|null);
+
+            /** InstanceRemoval revision. */
+            revision: number;
+
+            /**
+             * Creates a new InstanceRemoval instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns InstanceRemoval instance
+             */
+            static create(properties: rollcall.v1.InstanceRemoval.$Shape): rollcall.v1.InstanceRemoval & rollcall.v1.InstanceRemoval.$Shape;
+            static create(properties?: rollcall.v1.InstanceRemoval.$Properties): rollcall.v1.InstanceRemoval;
+
+            /**
+             * Encodes the specified InstanceRemoval message. Does not implicitly {@link rollcall.v1.InstanceRemoval.verify|verify} messages.
+             * @param message InstanceRemoval message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.InstanceRemoval.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes an InstanceRemoval message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.InstanceRemoval & rollcall.v1.InstanceRemoval.$Shape} InstanceRemoval
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.InstanceRemoval & rollcall.v1.InstanceRemoval.$Shape;
+        }
+
+        namespace InstanceRemoval {
+
+            /** Properties of an InstanceRemoval. */
+            interface $Properties {
+
+                /** InstanceRemoval key */
+                key?: (rollcall.v1.InstanceKey.$Properties|null);
+
+                /** InstanceRemoval revision */
+                revision?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of an InstanceRemoval. */
+            type $Shape = rollcall.v1.InstanceRemoval.$Properties;
+        }
+
+        /** RestoreOutcome enum. */
+        enum RestoreOutcome {
+
+            /** RESTORE_OUTCOME_UNSPECIFIED value */
+            RESTORE_OUTCOME_UNSPECIFIED = 0,
+
+            /** RESTORE_OUTCOME_RESTORED value */
+            RESTORE_OUTCOME_RESTORED = 1,
+
+            /** RESTORE_OUTCOME_REGISTERED value */
+            RESTORE_OUTCOME_REGISTERED = 2,
+
+            /** RESTORE_OUTCOME_OCCUPIED value */
+            RESTORE_OUTCOME_OCCUPIED = 3,
+
+            /** RESTORE_OUTCOME_LEASED value */
+            RESTORE_OUTCOME_LEASED = 4,
+
+            /** RESTORE_OUTCOME_MANAGED value */
+            RESTORE_OUTCOME_MANAGED = 5,
+
+            /** RESTORE_OUTCOME_DENIED value */
+            RESTORE_OUTCOME_DENIED = 6,
+
+            /** RESTORE_OUTCOME_UNKNOWN value */
+            RESTORE_OUTCOME_UNKNOWN = 7
+        }
+
+        /**
+         * Properties of a RestoreResult.
+         * @deprecated Use rollcall.v1.RestoreResult.$Properties instead.
+         */
+        interface IRestoreResult extends rollcall.v1.RestoreResult.$Properties {
+        }
+
+        /** Represents a RestoreResult. */
+        class RestoreResult {
+
+            /**
+             * Constructs a new RestoreResult.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.RestoreResult.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** RestoreResult outcome. */
+            outcome: rollcall.v1.RestoreOutcome;
+
+            /** RestoreResult holder. */
+            holder?: (rollcall.v1.InstanceKey.$Properties|null);
+
+            /**
+             * Creates a new RestoreResult instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns RestoreResult instance
+             */
+            static create(properties: rollcall.v1.RestoreResult.$Shape): rollcall.v1.RestoreResult & rollcall.v1.RestoreResult.$Shape;
+            static create(properties?: rollcall.v1.RestoreResult.$Properties): rollcall.v1.RestoreResult;
+
+            /**
+             * Encodes the specified RestoreResult message. Does not implicitly {@link rollcall.v1.RestoreResult.verify|verify} messages.
+             * @param message RestoreResult message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.RestoreResult.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a RestoreResult message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.RestoreResult & rollcall.v1.RestoreResult.$Shape} RestoreResult
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.RestoreResult & rollcall.v1.RestoreResult.$Shape;
+        }
+
+        namespace RestoreResult {
+
+            /** Properties of a RestoreResult. */
+            interface $Properties {
+
+                /** RestoreResult outcome */
+                outcome?: (rollcall.v1.RestoreOutcome|null);
+
+                /** RestoreResult holder */
+                holder?: (rollcall.v1.InstanceKey.$Properties|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a RestoreResult. */
+            type $Shape = rollcall.v1.RestoreResult.$Properties;
+        }
+
+        /**
+         * Properties of a RestoreInstancesResponse.
+         * @deprecated Use rollcall.v1.RestoreInstancesResponse.$Properties instead.
+         */
+        interface IRestoreInstancesResponse extends rollcall.v1.RestoreInstancesResponse.$Properties {
+        }
+
+        /** Represents a RestoreInstancesResponse. */
+        class RestoreInstancesResponse {
+
+            /**
+             * Constructs a new RestoreInstancesResponse.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.RestoreInstancesResponse.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** RestoreInstancesResponse header. */
+            header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+            /** RestoreInstancesResponse results. */
+            results: rollcall.v1.RestoreResult.$Properties[];
+
+            /**
+             * Creates a new RestoreInstancesResponse instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns RestoreInstancesResponse instance
+             */
+            static create(properties: rollcall.v1.RestoreInstancesResponse.$Shape): rollcall.v1.RestoreInstancesResponse & rollcall.v1.RestoreInstancesResponse.$Shape;
+            static create(properties?: rollcall.v1.RestoreInstancesResponse.$Properties): rollcall.v1.RestoreInstancesResponse;
+
+            /**
+             * Encodes the specified RestoreInstancesResponse message. Does not implicitly {@link rollcall.v1.RestoreInstancesResponse.verify|verify} messages.
+             * @param message RestoreInstancesResponse message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.RestoreInstancesResponse.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a RestoreInstancesResponse message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.RestoreInstancesResponse & rollcall.v1.RestoreInstancesResponse.$Shape} RestoreInstancesResponse
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.RestoreInstancesResponse & rollcall.v1.RestoreInstancesResponse.$Shape;
+        }
+
+        namespace RestoreInstancesResponse {
+
+            /** Properties of a RestoreInstancesResponse. */
+            interface $Properties {
+
+                /** RestoreInstancesResponse header */
+                header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+                /** RestoreInstancesResponse results */
+                results?: (rollcall.v1.RestoreResult.$Properties[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a RestoreInstancesResponse. */
+            type $Shape = rollcall.v1.RestoreInstancesResponse.$Properties;
         }
 
         /**

@@ -6405,6 +6405,8 @@ export const rollcall = $root.rollcall = (() => {
                             this[keys[i]] = properties[keys[i]];
             };
 
+            StatusRequest.prototype.withActivity = false;
+
             StatusRequest.create = function(properties) {
                 return new StatusRequest(properties);
             };
@@ -6416,6 +6418,8 @@ export const rollcall = $root.rollcall = (() => {
                     _depth = 0;
                 if (_depth > $util.recursionLimit)
                     throw $Error("max depth exceeded");
+                if (message.withActivity != null && $Object.hasOwnProperty.call(message, "withActivity") && message.withActivity !== false)
+                    writer.uint32(8).bool(message.withActivity);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -6429,7 +6433,7 @@ export const rollcall = $root.rollcall = (() => {
                     _depth = 0;
                 if (_depth > $Reader.recursionLimit)
                     throw $Error("max depth exceeded");
-                let end, message;
+                let end, message, value;
                 if (length === $undefined)
                     end = reader.len;
                 else {
@@ -6447,7 +6451,19 @@ export const rollcall = $root.rollcall = (() => {
                         _end = $undefined;
                         break;
                     }
-                    reader.skipType(tag & 7, _depth, tag);
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.withActivity = value;
+                            else
+                                delete message.withActivity;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
                         $util.makeProp(message, "$unknowns", false);
                         (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
@@ -6464,6 +6480,386 @@ export const rollcall = $root.rollcall = (() => {
             };
 
             return StatusRequest;
+        });
+
+        $late(v1, 'MemberActivity', function() {
+
+            const MemberActivity = function (properties) {
+                this.callers = [];
+                this.flapping = [];
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            MemberActivity.prototype.callers = $util.emptyArray;
+            MemberActivity.prototype.callersPeriodMs = 0;
+            MemberActivity.prototype.flapping = $util.emptyArray;
+            MemberActivity.prototype.flappingPeriodMs = 0;
+
+            MemberActivity.create = function(properties) {
+                return new MemberActivity(properties);
+            };
+
+            MemberActivity.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.callers != null && message.callers.length)
+                    for (let i = 0; i < message.callers.length; ++i)
+                        $root.rollcall.v1.BusyCaller.encode(message.callers[i], writer.uint32(10).fork(), _depth + 1).ldelim();
+                if (message.callersPeriodMs != null && $Object.hasOwnProperty.call(message, "callersPeriodMs") && message.callersPeriodMs !== 0)
+                    writer.uint32(16).uint32(message.callersPeriodMs);
+                if (message.flapping != null && message.flapping.length)
+                    for (let i = 0; i < message.flapping.length; ++i)
+                        $root.rollcall.v1.FlappingService.encode(message.flapping[i], writer.uint32(26).fork(), _depth + 1).ldelim();
+                if (message.flappingPeriodMs != null && $Object.hasOwnProperty.call(message, "flappingPeriodMs") && message.flappingPeriodMs !== 0)
+                    writer.uint32(32).uint32(message.flappingPeriodMs);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            MemberActivity.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.MemberActivity();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.callers && message.callers.length))
+                                message.callers = [];
+                            message.callers.push($root.rollcall.v1.BusyCaller.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.callersPeriodMs = value;
+                            else
+                                delete message.callersPeriodMs;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.flapping && message.flapping.length))
+                                message.flapping = [];
+                            message.flapping.push($root.rollcall.v1.FlappingService.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.flappingPeriodMs = value;
+                            else
+                                delete message.flappingPeriodMs;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return MemberActivity;
+        });
+
+        $late(v1, 'BusyCaller', function() {
+
+            const BusyCaller = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            BusyCaller.prototype.identity = "";
+            BusyCaller.prototype.address = "";
+            BusyCaller.prototype.via = "";
+            BusyCaller.prototype.requests = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+
+            BusyCaller.create = function(properties) {
+                return new BusyCaller(properties);
+            };
+
+            BusyCaller.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.identity != null && $Object.hasOwnProperty.call(message, "identity") && message.identity !== "")
+                    writer.uint32(10).string(message.identity);
+                if (message.address != null && $Object.hasOwnProperty.call(message, "address") && message.address !== "")
+                    writer.uint32(18).string(message.address);
+                if (message.via != null && $Object.hasOwnProperty.call(message, "via") && message.via !== "")
+                    writer.uint32(26).string(message.via);
+                if (message.requests != null && $Object.hasOwnProperty.call(message, "requests") && (typeof message.requests === "object" ? message.requests.low || message.requests.high : message.requests !== 0))
+                    writer.uint32(32).uint64(message.requests);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            BusyCaller.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.BusyCaller();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.identity = value;
+                            else
+                                delete message.identity;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.address = value;
+                            else
+                                delete message.address;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.via = value;
+                            else
+                                delete message.via;
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.requests = value;
+                            else
+                                delete message.requests;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return BusyCaller;
+        });
+
+        $late(v1, 'FlappingService', function() {
+
+            const FlappingService = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            FlappingService.prototype.namespace = "";
+            FlappingService.prototype.service = "";
+            FlappingService.prototype.id = "";
+            FlappingService.prototype.instances = 0;
+            FlappingService.prototype.changes = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+
+            FlappingService.create = function(properties) {
+                return new FlappingService(properties);
+            };
+
+            FlappingService.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.namespace != null && $Object.hasOwnProperty.call(message, "namespace") && message.namespace !== "")
+                    writer.uint32(10).string(message.namespace);
+                if (message.service != null && $Object.hasOwnProperty.call(message, "service") && message.service !== "")
+                    writer.uint32(18).string(message.service);
+                if (message.id != null && $Object.hasOwnProperty.call(message, "id") && message.id !== "")
+                    writer.uint32(26).string(message.id);
+                if (message.instances != null && $Object.hasOwnProperty.call(message, "instances") && message.instances !== 0)
+                    writer.uint32(32).uint32(message.instances);
+                if (message.changes != null && $Object.hasOwnProperty.call(message, "changes") && (typeof message.changes === "object" ? message.changes.low || message.changes.high : message.changes !== 0))
+                    writer.uint32(40).uint64(message.changes);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            FlappingService.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.FlappingService();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.namespace = value;
+                            else
+                                delete message.namespace;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.service = value;
+                            else
+                                delete message.service;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.id = value;
+                            else
+                                delete message.id;
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.instances = value;
+                            else
+                                delete message.instances;
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.changes = value;
+                            else
+                                delete message.changes;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return FlappingService;
         });
 
         $late(v1, 'MemberRole', function() {
@@ -6529,6 +6925,7 @@ export const rollcall = $root.rollcall = (() => {
             StatusResponse.prototype.awaitedMembers = $util.emptyArray;
             StatusResponse.prototype.splitMembers = $util.emptyArray;
             StatusResponse.prototype.backupError = "";
+            StatusResponse.prototype.activity = null;
             StatusResponse.prototype.omittedInstances = $util.emptyArray;
             StatusResponse.prototype.checkLimitations = $util.emptyArray;
 
@@ -6628,6 +7025,8 @@ export const rollcall = $root.rollcall = (() => {
                 if (message.checkLimitations != null && message.checkLimitations.length)
                     for (let i = 0; i < message.checkLimitations.length; ++i)
                         writer.uint32(370).string(message.checkLimitations[i]);
+                if (message.activity != null && $Object.hasOwnProperty.call(message, "activity"))
+                    $root.rollcall.v1.MemberActivity.encode(message.activity, writer.uint32(402).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -6998,6 +7397,12 @@ export const rollcall = $root.rollcall = (() => {
                                 message.backupError = value;
                             else
                                 delete message.backupError;
+                            continue;
+                        }
+                    case 50: {
+                            if (wireType !== 2)
+                                break;
+                            message.activity = $root.rollcall.v1.MemberActivity.decode(reader, reader.size(), $undefined, _depth + 1, message.activity);
                             continue;
                         }
                     case 45: {
@@ -17561,6 +17966,7 @@ export const rollcall = $root.rollcall = (() => {
             Change.prototype.timeMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             Change.prototype.identity = "";
             Change.prototype.origin = "";
+            Change.prototype.removedInstance = null;
 
             Change.create = function(properties) {
                 return new Change(properties);
@@ -17593,6 +17999,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(74).string(message.identity);
                 if (message.origin != null && $Object.hasOwnProperty.call(message, "origin") && message.origin !== "")
                     writer.uint32(82).string(message.origin);
+                if (message.removedInstance != null && $Object.hasOwnProperty.call(message, "removedInstance"))
+                    $root.rollcall.v1.InstanceView.encode(message.removedInstance, writer.uint32(90).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -17710,6 +18118,12 @@ export const rollcall = $root.rollcall = (() => {
                                 delete message.origin;
                             continue;
                         }
+                    case 11: {
+                            if (wireType !== 2)
+                                break;
+                            message.removedInstance = $root.rollcall.v1.InstanceView.decode(reader, reader.size(), $undefined, _depth + 1, message.removedInstance);
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -17743,6 +18157,8 @@ export const rollcall = $root.rollcall = (() => {
             ListChangesResponse.prototype.header = null;
             ListChangesResponse.prototype.changes = $util.emptyArray;
             ListChangesResponse.prototype.nextBeforeRevision = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            ListChangesResponse.prototype.compactedRevision = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            ListChangesResponse.prototype.oldestTimeMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
 
             ListChangesResponse.create = function(properties) {
                 return new ListChangesResponse(properties);
@@ -17762,6 +18178,10 @@ export const rollcall = $root.rollcall = (() => {
                         $root.rollcall.v1.Change.encode(message.changes[i], writer.uint32(18).fork(), _depth + 1).ldelim();
                 if (message.nextBeforeRevision != null && $Object.hasOwnProperty.call(message, "nextBeforeRevision") && (typeof message.nextBeforeRevision === "object" ? message.nextBeforeRevision.low || message.nextBeforeRevision.high : message.nextBeforeRevision !== 0))
                     writer.uint32(24).uint64(message.nextBeforeRevision);
+                if (message.compactedRevision != null && $Object.hasOwnProperty.call(message, "compactedRevision") && (typeof message.compactedRevision === "object" ? message.compactedRevision.low || message.compactedRevision.high : message.compactedRevision !== 0))
+                    writer.uint32(32).uint64(message.compactedRevision);
+                if (message.oldestTimeMs != null && $Object.hasOwnProperty.call(message, "oldestTimeMs") && (typeof message.oldestTimeMs === "object" ? message.oldestTimeMs.low || message.oldestTimeMs.high : message.oldestTimeMs !== 0))
+                    writer.uint32(40).uint64(message.oldestTimeMs);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -17818,6 +18238,24 @@ export const rollcall = $root.rollcall = (() => {
                                 delete message.nextBeforeRevision;
                             continue;
                         }
+                    case 4: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.compactedRevision = value;
+                            else
+                                delete message.compactedRevision;
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.oldestTimeMs = value;
+                            else
+                                delete message.oldestTimeMs;
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -17836,6 +18274,416 @@ export const rollcall = $root.rollcall = (() => {
             };
 
             return ListChangesResponse;
+        });
+
+        $late(v1, 'RestoreInstancesRequest', function() {
+
+            const RestoreInstancesRequest = function (properties) {
+                this.removals = [];
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            RestoreInstancesRequest.prototype.removals = $util.emptyArray;
+            RestoreInstancesRequest.prototype.dryRun = false;
+            RestoreInstancesRequest.prototype.reason = "";
+
+            RestoreInstancesRequest.create = function(properties) {
+                return new RestoreInstancesRequest(properties);
+            };
+
+            RestoreInstancesRequest.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.removals != null && message.removals.length)
+                    for (let i = 0; i < message.removals.length; ++i)
+                        $root.rollcall.v1.InstanceRemoval.encode(message.removals[i], writer.uint32(10).fork(), _depth + 1).ldelim();
+                if (message.dryRun != null && $Object.hasOwnProperty.call(message, "dryRun") && message.dryRun !== false)
+                    writer.uint32(16).bool(message.dryRun);
+                if (message.reason != null && $Object.hasOwnProperty.call(message, "reason") && message.reason !== "")
+                    writer.uint32(26).string(message.reason);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            RestoreInstancesRequest.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.RestoreInstancesRequest();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.removals && message.removals.length))
+                                message.removals = [];
+                            message.removals.push($root.rollcall.v1.InstanceRemoval.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.dryRun = value;
+                            else
+                                delete message.dryRun;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.reason = value;
+                            else
+                                delete message.reason;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return RestoreInstancesRequest;
+        });
+
+        $late(v1, 'InstanceRemoval', function() {
+
+            const InstanceRemoval = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            InstanceRemoval.prototype.key = null;
+            InstanceRemoval.prototype.revision = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+
+            InstanceRemoval.create = function(properties) {
+                return new InstanceRemoval(properties);
+            };
+
+            InstanceRemoval.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.key != null && $Object.hasOwnProperty.call(message, "key"))
+                    $root.rollcall.v1.InstanceKey.encode(message.key, writer.uint32(10).fork(), _depth + 1).ldelim();
+                if (message.revision != null && $Object.hasOwnProperty.call(message, "revision") && (typeof message.revision === "object" ? message.revision.low || message.revision.high : message.revision !== 0))
+                    writer.uint32(16).uint64(message.revision);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            InstanceRemoval.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.InstanceRemoval();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            message.key = $root.rollcall.v1.InstanceKey.decode(reader, reader.size(), $undefined, _depth + 1, message.key);
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.revision = value;
+                            else
+                                delete message.revision;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return InstanceRemoval;
+        });
+
+        $late(v1, 'RestoreOutcome', function() {
+            const valuesById = $Object.create(null), values = $Object.create(valuesById);
+            values[valuesById[0] = "RESTORE_OUTCOME_UNSPECIFIED"] = 0;
+            values[valuesById[1] = "RESTORE_OUTCOME_RESTORED"] = 1;
+            values[valuesById[2] = "RESTORE_OUTCOME_REGISTERED"] = 2;
+            values[valuesById[3] = "RESTORE_OUTCOME_OCCUPIED"] = 3;
+            values[valuesById[4] = "RESTORE_OUTCOME_LEASED"] = 4;
+            values[valuesById[5] = "RESTORE_OUTCOME_MANAGED"] = 5;
+            values[valuesById[6] = "RESTORE_OUTCOME_DENIED"] = 6;
+            values[valuesById[7] = "RESTORE_OUTCOME_UNKNOWN"] = 7;
+            return values;
+        });
+
+        $late(v1, 'RestoreResult', function() {
+
+            const RestoreResult = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            RestoreResult.prototype.outcome = 0;
+            RestoreResult.prototype.holder = null;
+
+            RestoreResult.create = function(properties) {
+                return new RestoreResult(properties);
+            };
+
+            RestoreResult.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.outcome != null && $Object.hasOwnProperty.call(message, "outcome") && message.outcome !== 0)
+                    writer.uint32(8).int32(message.outcome);
+                if (message.holder != null && $Object.hasOwnProperty.call(message, "holder"))
+                    $root.rollcall.v1.InstanceKey.encode(message.holder, writer.uint32(18).fork(), _depth + 1).ldelim();
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            RestoreResult.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.RestoreResult();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.int32())
+                                message.outcome = value;
+                            else
+                                delete message.outcome;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            message.holder = $root.rollcall.v1.InstanceKey.decode(reader, reader.size(), $undefined, _depth + 1, message.holder);
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return RestoreResult;
+        });
+
+        $late(v1, 'RestoreInstancesResponse', function() {
+
+            const RestoreInstancesResponse = function (properties) {
+                this.results = [];
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            RestoreInstancesResponse.prototype.header = null;
+            RestoreInstancesResponse.prototype.results = $util.emptyArray;
+
+            RestoreInstancesResponse.create = function(properties) {
+                return new RestoreInstancesResponse(properties);
+            };
+
+            RestoreInstancesResponse.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.header != null && $Object.hasOwnProperty.call(message, "header"))
+                    $root.rollcall.v1.ResponseHeader.encode(message.header, writer.uint32(10).fork(), _depth + 1).ldelim();
+                if (message.results != null && message.results.length)
+                    for (let i = 0; i < message.results.length; ++i)
+                        $root.rollcall.v1.RestoreResult.encode(message.results[i], writer.uint32(18).fork(), _depth + 1).ldelim();
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            RestoreInstancesResponse.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.RestoreInstancesResponse();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            message.header = $root.rollcall.v1.ResponseHeader.decode(reader, reader.size(), $undefined, _depth + 1, message.header);
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.results && message.results.length))
+                                message.results = [];
+                            message.results.push($root.rollcall.v1.RestoreResult.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return RestoreInstancesResponse;
         });
 
         $late(v1, 'WatchRequest', function() {

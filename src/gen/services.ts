@@ -18,6 +18,7 @@ export type GuardedMethod =
   | 'ListServices'
   | 'ListNamespaces'
   | 'ListChanges'
+  | 'RestoreInstances'
   | 'Watch'
   | 'Resolve'
   | 'Follow'
@@ -79,6 +80,7 @@ export const services = {
     ListServices: { name: 'ListServices', path: '/rollcall.v1.Registry/ListServices', request: 'ListServicesRequest', shape: 'unary', write: responses.writeListServicesResponse },
     ListNamespaces: { name: 'ListNamespaces', path: '/rollcall.v1.Registry/ListNamespaces', request: 'ListNamespacesRequest', shape: 'unary', write: responses.writeListNamespacesResponse },
     ListChanges: { name: 'ListChanges', path: '/rollcall.v1.Registry/ListChanges', request: 'ListChangesRequest', shape: 'unary', write: responses.writeListChangesResponse },
+    RestoreInstances: { name: 'RestoreInstances', path: '/rollcall.v1.Registry/RestoreInstances', request: 'RestoreInstancesRequest', shape: 'unary', write: responses.writeRestoreInstancesResponse },
     Watch: { name: 'Watch', path: '/rollcall.v1.Registry/Watch', request: 'WatchRequest', shape: 'bidi' },
   },
   Traffic: {

@@ -18,7 +18,7 @@ export interface MemberDns {
 }
 
 export function memberDns(
-  { clusters: view, hosts, omitted, onError, quotas, replica, traffic }: Member,
+  { clusters: view, countRequest, hosts, omitted, onError, quotas, replica, traffic }: Member,
   { dns }: Pick<MemberConfig, 'dns'>,
   clock: Clock,
   telemetry: Pick<MeshTelemetry, 'queried' | 'unresolved'>,
@@ -40,12 +40,16 @@ export function memberDns(
       telemetry.unresolved(...omission);
     },
   });
+  const onQuery: MeshTelemetry['queried'] = (outcome, address) => {
+    countRequest('dns', { actor: 'dns', origin: address });
+    telemetry.queried(outcome, address);
+  };
   return {
-    server: new DnsServer({ ...dns, answerer, clock, onError, onQuery: telemetry.queried, quotas }),
+    server: new DnsServer({ ...dns, answerer, clock, onError, onQuery, quotas }),
     resolve: async (bytes, { ednsBytes, ...source }) => {
       const query = readQuery(bytes);
       const result = query && (await answerer.answer({ ...query, ednsBytes }, source));
-      if (result !== undefined) telemetry.queried(result.code, source.address);
+      if (result !== undefined) onQuery(result.code, source.address);
       return result;
     },
   };

@@ -27,6 +27,9 @@ import type { MemberReplica } from '../core/replica/member-replica.ts';
 import { unknownAgeMs } from '../core/replica/serving/freshness.ts';
 import { policyTableName } from '../core/state-machine/tables/policy-table.ts';
 import { WatchHub } from '../core/watch/watch-hub.ts';
+import { consulRestorePlan } from '../frontends/consul/registrations/restore-plan.ts';
+import { Activity } from '../registry/api/cluster/activity.ts';
+import { Restorer } from '../registry/api/restore/restorer.ts';
 
 export interface MemberServicesOptions {
   readonly version: string;
@@ -80,6 +83,8 @@ export interface MemberServices {
   readonly writes: RetriedWrites;
   readonly quotas: Quotas;
   readonly locks: ReplicatedLocksApi;
+  readonly restorer: Restorer;
+  readonly activity: Activity;
   /** Its leader tasks must be passed to the replica. */
   readonly health: MemberHealth;
   readonly access: { readonly rules: Access; readonly admin: ReplicatedAccessApi };
@@ -132,9 +137,6 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
     checks: health,
     reports: health,
   });
-  const config = new ReplicatedConfigApi({ replica, admission, clock, access, quotas });
-  const keys = new ReplicatedKeysApi({ replica, admission, clock, access, registry, writes });
-  const locks = new ReplicatedLocksApi({ replica, admission, clock, random, access, quotas });
   const admin = new ReplicatedAccessApi({ replica, access, wallMs: () => clock.wallMs() });
   return {
     hub,
@@ -146,12 +148,14 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
     callers,
     view,
     clusters,
-    config,
-    keys,
+    config: new ReplicatedConfigApi({ replica, admission, clock, access, quotas }),
+    keys: new ReplicatedKeysApi({ replica, admission, clock, access, registry, writes }),
     writes,
     quotas,
-    locks,
+    locks: new ReplicatedLocksApi({ replica, admission, clock, random, access, quotas }),
     health,
+    restorer: new Restorer({ ...parts, planConsul: (removed) => consulRestorePlan(options, removed) }),
+    activity: new Activity(parts),
     access: { rules: access, admin },
   };
 }

@@ -1,5 +1,6 @@
 import type { ClientTlsOptions } from '../daemon/net/tls.ts';
 import type { Admission } from '../registry/api/admission.ts';
+import type { CountRequest } from '../registry/api/cluster/activity.ts';
 import type { ClusterView } from '../registry/api/traffic/cluster-view.ts';
 import type { ConfigApi } from '../registry/api/config/config-types.ts';
 import type { KeysApi } from '../registry/api/config/keys-api.ts';
@@ -150,6 +151,7 @@ export class Member {
   readonly keys: KeysApi;
   readonly writes: RetriedWrites;
   readonly quotas: Quotas;
+  readonly countRequest: CountRequest;
   /** Reports an internal error in one request. */
   readonly onError: (error: unknown) => void;
   readonly view: ServiceView;
@@ -203,6 +205,7 @@ export class Member {
     this.keys = services.keys;
     this.writes = services.writes;
     this.quotas = services.quotas;
+    this.countRequest = services.activity.countRequest;
     this.view = services.view;
     this.clusters = services.clusters;
     this.hosts = hostNames(this, clock, options.dns);
@@ -338,6 +341,7 @@ export class Member {
       tls: options.tls,
       wire: options.wire,
       spans: options.spans,
+      countRequest: this.countRequest,
       limits: {
         ...grpcLimits,
         connectionsMax: limits.connectionsMax,

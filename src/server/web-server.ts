@@ -24,6 +24,8 @@ import { documentPath, type Route } from '../daemon/http/routes.ts';
 import { serviceMetricsRoutes } from '../frontends/http/service-metrics.ts';
 import type { AgentDrain } from './agent-drain.ts';
 import type { Member } from './member.ts';
+import { forwardedAddress, plainAddress } from '../daemon/net/forwarded-address.ts';
+import type { Caller } from '../registry/api/types.ts';
 
 export interface WebServerOptions extends Required<Pick<ConsulOptions, 'resolveDns' | 'trustedProxies'>> {
   readonly member: Pick<
@@ -32,6 +34,7 @@ export interface WebServerOptions extends Required<Pick<ConsulOptions, 'resolveD
     | 'calls'
     | 'clusters'
     | 'config'
+    | 'countRequest'
     | 'keys'
     | 'quotas'
     | 'registry'
@@ -64,6 +67,7 @@ export function webServer(options: WebServerOptions): HttpServer {
   const connections = tls && new ClientIdentities(tls, clock);
   const credentials = new Credentials({ access, connections, jwt });
   const counts = new ServiceCounts({ replica, access, clock });
+  const countedCaller = callerCounter(options, credentials);
   const calls = localCalls(options, credentials);
   const streams = {
     access,
@@ -75,7 +79,7 @@ export function webServer(options: WebServerOptions): HttpServer {
     onError,
     quotas,
     replica,
-    callerOf: (request: IncomingMessage) => callerOf(request, credentials),
+    callerOf: (request: IncomingMessage) => countedCaller('http', request),
     assertServing: () => replica.assertServing(),
   };
   const pages = new CrossSiteGuard({ credentials, isOwnName });
@@ -102,7 +106,7 @@ export function webServer(options: WebServerOptions): HttpServer {
         view,
         version,
         writes,
-        callerOf: (request, token) => callerOf(request, credentials, token),
+        callerOf: (request, token) => countedCaller('consul', request, token),
       }),
     ],
     clock,
@@ -114,7 +118,24 @@ export function webServer(options: WebServerOptions): HttpServer {
   });
 }
 
-function localCalls({ clock, member }: WebServerOptions, credentials: Credentials): Omit<JsonApiOptions, 'files'> {
+/** Returns a `callerOf` that also counts the request. */
+function callerCounter(
+  { member, trustedProxies }: WebServerOptions,
+  credentials: Credentials,
+): (via: 'http' | 'consul', request: IncomingMessage, token?: string) => Promise<Caller> {
+  return async (via, request, token) => {
+    const { headers, socket } = request;
+    const peer = plainAddress(socket.remoteAddress ?? '');
+    const address = forwardedAddress(peer, String(headers['x-forwarded-for'] ?? ''), trustedProxies) ?? peer;
+    const caller = await callerOf(request, credentials, token);
+    member.countRequest(via, { actor: caller.actor, origin: `${address}:0` });
+    return caller;
+  };
+}
+
+function localCalls(options: WebServerOptions, credentials: Credentials): Omit<JsonApiOptions, 'files'> {
+  const { clock, member } = options;
+  const countedCaller = callerCounter(options, credentials);
   const unread = member.quotas.create('http_response_bytes', responseLimits.unreadBytesMax);
   return {
     slices: new TimeSlices(clock),
@@ -127,7 +148,7 @@ function localCalls({ clock, member }: WebServerOptions, credentials: Credential
       socket.once('close', onClose);
       try {
         const ending = { on: (_event: 'cancelled', listener: () => void) => (left = listener) };
-        return await member.calls.run(name, message, await callerOf(request, credentials), ending);
+        return await member.calls.run(name, message, await countedCaller('http', request), ending);
       } finally {
         // The connection may have further calls.
         socket.off('close', onClose);

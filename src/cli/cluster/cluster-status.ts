@@ -54,11 +54,13 @@ export async function surveyCluster(
   addresses: readonly string[],
   given: boolean,
   timeoutMs: number,
+  withActivity: boolean = false,
 ): Promise<ClusterView> {
   const asked = new Map<string, StatusResult>();
+  const options = { timeoutMs, withActivity };
   let next = addresses.map((address) => ({ address, expected: given }));
   while (next.length > 0) {
-    for (const each of await Promise.all(next.map((one) => ask(client, one, timeoutMs)))) asked.set(each.address, each);
+    for (const each of await Promise.all(next.map((one) => ask(client, one, options)))) asked.set(each.address, each);
     next = namedBy([...asked.values()])
       .filter((address) => asked.get(address)?.expected !== true)
       .slice(0, clientLimits.addressesMax - asked.size)
@@ -127,10 +129,10 @@ export function peerOf({ cluster, memberId }: SurveyedMember): PeerReport | unde
 async function ask(
   client: RollcallClient,
   { address, expected }: { readonly address: string; readonly expected: boolean },
-  timeoutMs: number,
+  options: { readonly timeoutMs: number; readonly withActivity: boolean },
 ): Promise<StatusResult> {
   try {
-    const report = await client.statusOf(address, { timeoutMs });
+    const report = await client.statusOf(address, options);
     return { address, expected, report, error: undefined };
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;

@@ -33,11 +33,14 @@ export async function confirmForce(context: CliContext, { force, yes }: ForceFla
  *
  * @throws CliError 1 if the answer is not yes: nothing was changed.
  */
-export async function confirmOrThrow({ ask }: CliIo, yes: boolean | undefined): Promise<void> {
+export async function confirmOrThrow(
+  { ask }: CliIo,
+  yes: boolean | undefined,
+  hint: string = 'see the state of the members: `rollcall cluster status`; --yes does not ask',
+): Promise<void> {
   if (yes === true || ask === undefined) return;
   const answer = await ask('continue? [y/N] ');
   if (/^y(?:es)?$/i.test(answer.trim())) return;
-  const hint = 'see the state of the members: `rollcall cluster status`; --yes does not ask';
   throw new CliError(exitCodes.other, 'nothing was changed: the answer was not yes', hint, {
     reason: 'CANCELLED',
     code: 'CANCELLED',

@@ -2,11 +2,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { printable } from '../../base/text/printable.ts';
 import type { RollcallClient } from '../../client/client.ts';
-import { kindOf, lagOf, surveyCluster } from './cluster-status.ts';
+import { kindOf, lagOf, reportsOf, surveyCluster } from './cluster-status.ts';
 import type { CliContext, CliIo, Screen } from '../context.ts';
 import { contextOf, withClient } from '../context.ts';
 import { tableLines } from '../output/output.ts';
 import { requireLeader, surveyTimeoutMs } from './status-command.ts';
+import { activityLines, topActivity } from './top-activity.ts';
 import type { TopStats, TopSample } from './top-stats.ts';
 import { topStats, topHeader, topLines, topRow } from './top-stats.ts';
 import { unlessAborted } from '../unless-aborted.ts';
@@ -30,7 +31,8 @@ export function addTopCommand(program: Command, io: CliIo): void {
     .command('top')
     .summary('show live member activity')
     .description(
-      'Shows member activity, updated every interval, until q or Ctrl-C. With --once, with --output json, or if ' +
+      'Shows member activity, the busiest callers and flapping services, updated every interval, until q or ' +
+        'Ctrl-C. With --once, with --output json, or if ' +
         'standard output is not a terminal, prints one measurement and exits, with 5 if no leader with a majority ' +
         'answers.',
     )
@@ -112,7 +114,7 @@ class TopRun {
 
   async #sample(): Promise<TopSample> {
     const { servers, serversGiven } = this.#context;
-    const view = await surveyCluster(this.#client, servers, serversGiven, surveyTimeoutMs(this.#context));
+    const view = await surveyCluster(this.#client, servers, serversGiven, surveyTimeoutMs(this.#context), true);
     return { atMs: performance.now(), view };
   }
 
@@ -134,6 +136,7 @@ class TopRun {
       sessions: best?.sessions ?? null,
       watches,
       sessionStreams,
+      ...topActivity(reportsOf(view.asked)),
       members: members.map(({ asked, appliedPerSecond }) => {
         const { address, memberId, report } = asked;
         return {
@@ -159,7 +162,12 @@ function linesOf(figures: TopStats): string[] {
     topHeader,
     figures.members.map((member) => topRow(member)),
   );
-  return [...topLines(figures).map(printable), '', ...table];
+  return [
+    ...topLines(figures).map(printable),
+    '',
+    ...table,
+    ...activityLines(topActivity(reportsOf(figures.view.asked))),
+  ];
 }
 
 const ctrlC = '\u0003';

@@ -116,7 +116,7 @@ function answeringText({ asked }: ClusterView): string {
 }
 
 /** Small rates with a decimal: `0.4`, `12`, `3456`. */
-function rateText(perSecond: number | undefined): string {
+export function rateText(perSecond: number | undefined): string {
   if (perSecond === undefined) return '';
   return perSecond > 0 && perSecond < 10 ? perSecond.toFixed(1) : String(Math.round(perSecond));
 }

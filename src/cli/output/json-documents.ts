@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { callDocuments } from './json-calls.ts';
 import { configDocuments } from './json-config.ts';
+import { historyDocuments } from './json-history.ts';
 import { lockDocuments } from './json-locks.ts';
 import { clusterPlace, policyDocuments } from './json-policies.ts';
 import { snapshotDocuments } from './json-snapshots.ts';
@@ -16,7 +17,6 @@ import {
   instance,
   input,
   key,
-  cause,
   event,
   recentCaller,
   responseFields,
@@ -54,19 +54,6 @@ const token = part('token', {
   createdMs: count('Unix milliseconds'),
   createdBy: text('identity that created it'),
   id: text('tells the tokens of a name apart; for `token revoke --id`'),
-});
-
-const change = part('change', {
-  revision: count('revision of the change'),
-  kind: z.enum(['registered', 'updated', 'removed', 'unrecognised']).describe('what happened'),
-  key,
-  incarnation: count('incarnation of the instance'),
-  instance: instance.nullable().describe('the instance after the change; null: it was removed'),
-  cause,
-  reason: text('as the caller gave it'),
-  timeMs: count('Unix milliseconds; 0: from before the cluster recorded it'),
-  identity: text('who made the change; `system`: the cluster itself'),
-  origin: text('address of the caller, or id of a member'),
 });
 
 const memberRole = z.enum(['follower', 'candidate', 'leader', 'forming', 'starting', 'unrecognised']);
@@ -155,6 +142,21 @@ const member = part('member', {
 });
 
 const perSecond = (what: string) => z.number().min(0).nullable().describe(what);
+
+const topCaller = part('top-caller', {
+  identity: text('name of the caller'),
+  address: text('where it calls from'),
+  via: text('`grpc`, `xds`, `http`, `consul` or `dns`'),
+  requestsPerSecond: z.number().describe('on all members, in the last 10 to 20 s'),
+});
+
+const flappingService = part('flapping-service', {
+  namespace: text('its namespace'),
+  service: text('its name'),
+  id: text('the instance with most changes'),
+  instances: count('instances with at least four changes in the last 1 to 2 minutes'),
+  changesPerMinute: z.number().describe('of these instances'),
+});
 
 const topMember = part('top-member', {
   address: text('address that was asked; empty: not known'),
@@ -428,13 +430,7 @@ export const jsonDocuments = {
     problem: text('why your token is invalid; empty: it is valid, or you sent none'),
     allowed: z.boolean().nullable().describe('whether the rules allow what `--can` asks for; null: it was not asked'),
   }),
-  'rollcall.history.v1': document('rollcall.history.v1', {
-    namespace: text('as requested'),
-    service: text('as requested'),
-    revision: count('revision of the response'),
-    changes: list(change, 'the latest first'),
-    nextBeforeRevision: count('for `--before`, to see earlier changes; 0: none are retained'),
-  }),
+  ...historyDocuments,
   'rollcall.top.v1': document('rollcall.top.v1', {
     leader: z.string().nullable().describe('id of the leader; null: no leader is in contact with a majority'),
     term: z.int().nullable().describe('term of the leader, or null'),
@@ -447,6 +443,8 @@ export const jsonDocuments = {
     sessions: known('live sessions'),
     watches: count('open watches, on all members that answer'),
     sessionStreams: count('open session streams, on all members that answer'),
+    callers: list(topCaller, 'the busiest first, up to 20 from each member'),
+    flapping: list(flappingService, 'up to 20, the one with most changes first'),
     members: list(topMember, 'one for each member, and for each address that did not answer'),
   }),
   'rollcall.dev.v1': document('rollcall.dev.v1', {

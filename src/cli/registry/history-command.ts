@@ -1,14 +1,17 @@
 import type { Command } from 'commander';
-import type { Change, History } from '../../client/types.ts';
+import type { Change } from '../../client/types.ts';
 import { stateText } from '../../format/callable-text.ts';
-import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
+import { type CliContext, type CliIo, clockOf, contextOf, withRetryNotices } from '../context.ts';
 import { type Column, wideText } from '../output/output.ts';
 import { causeText, counted } from '../output/render.ts';
-import { formatEndpoint, parseInteger } from '../values.ts';
+import { formatDuration, parseInteger, parseLongDuration } from '../values.ts';
+import { checkGivenService } from './instance-options.ts';
+import { endpointsText, historyEndText, type RecentChanges, recentChanges, timeText } from './recent-changes.ts';
 
 const examples = `
 Examples:
   rollcall history web
+  rollcall history --since 10m
   rollcall history web --id web-1 --limit 5
   rollcall history web --wide
   rollcall history web --before 1234 --output json`;
@@ -17,55 +20,76 @@ const limitDefault = 20;
 
 interface Flags {
   readonly id?: string;
-  readonly limit: number;
+  readonly since?: number;
+  readonly limit?: number;
   readonly before?: number;
   readonly wide?: true;
 }
 
-const columns: readonly Column<Change>[] = [
-  { title: 'WHEN', cell: ({ timeMs }) => (timeMs === 0 ? '' : new Date(timeMs).toISOString().slice(0, 19)) },
-  { title: 'ID', cell: ({ key }) => key.id },
-  { title: 'WHAT', cell: whatOf },
-  { title: 'WHO', cell: ({ identity }) => identity },
-  { title: 'FROM', cell: ({ origin }) => origin },
-  { title: 'WHY', cell: ({ reason }) => reason, wide: true },
-  { title: 'REVISION', cell: ({ revision }) => String(revision), wide: true },
-  { title: 'ENDPOINTS', cell: ({ instance }) => (instance?.endpoints ?? []).map(formatEndpoint).join(','), wide: true },
-];
-
 export function addHistoryCommand(program: Command, io: CliIo): void {
   program
-    .command('history <service>')
+    .command('history [service]')
     .summary('show who has changed a service')
-    .description('Shows the last changes of a service, the latest first: who made them, when, from where and why.')
+    .description(
+      'Shows the last changes of a service, or of all services in the namespace, the latest first: who made them, ' +
+        'when, from where and why.',
+    )
     .option('--id <id>', 'only changes of this instance')
-    .option('--limit <number>', 'maximum number of changes', (text) => parseInteger(text, 1), limitDefault)
+    .option('--since <duration>', 'only changes in this period, such as 10m, with their endpoints', parseLongDuration)
+    .option('--limit <number>', `maximum number of changes (default: ${limitDefault}, or all with --since)`, (text) =>
+      parseInteger(text, 1),
+    )
     .option('--before <revision>', 'only changes before this revision', (text) => parseInteger(text, 1))
     .option('--wide', wideText)
     .addHelpText('after', examples)
-    .action(async (service: string, { before = 0, id = '', limit, wide }: Flags, command: Command) => {
+    .action(async (service: string | undefined, flags: Flags, command: Command) => {
       const context = contextOf(command, io);
-      const request = { service, namespace: context.namespace, id, limit, beforeRevision: before };
-      await show(context, service, await withRetryNotices(context, (client) => client.history(request)), wide === true);
+      if (service === '') checkGivenService(service);
+      const { before, id, since, limit = since === undefined ? limitDefault : undefined } = flags;
+      const sinceTimeMs = since === undefined ? 0 : clockOf(context).wallMs() - since;
+      const query = { service, namespace: context.namespace, id, limit, beforeRevision: before, sinceTimeMs };
+      const history = await withRetryNotices(context, (client) => recentChanges(client, query));
+      if (context.output.format === 'json') await printJson(context, service ?? '', history);
+      else await printTable(context, service ?? '', history, flags);
     });
 }
 
-async function show(
-  { namespace, output }: CliContext,
-  service: string,
-  { changes, header, nextBeforeRevision }: History,
-  isWide: boolean,
-): Promise<void> {
-  if (output.format === 'json') {
-    const shown = changes.map(({ instance, ...change }) => ({ ...change, instance: instance ?? null }));
-    const { revision } = header;
-    await output.json('rollcall.history.v1', { namespace, service, revision, changes: shown, nextBeforeRevision });
-    return;
-  }
-  if (changes.length > 0) await output.columns(columns, changes, isWide);
-  output.message(`${counted(changes.length, 'change')} of ${namespace}/${service}`);
+function printJson({ namespace, output }: CliContext, service: string, history: RecentChanges): Promise<void> {
+  const { changes, header, ...end } = history;
+  return output.json('rollcall.history.v1', {
+    namespace,
+    service,
+    revision: header.revision,
+    changes: changes.map(({ instance = null, removedInstance = null, ...change }) => ({
+      ...change,
+      instance,
+      removedInstance,
+    })),
+    ...end,
+  });
+}
+
+async function printTable(context: CliContext, service: string, history: RecentChanges, flags: Flags): Promise<void> {
+  const { namespace, output } = context;
+  const { changes, nextBeforeRevision, truncated } = history;
+  const { since, wide } = flags;
+  const columns: readonly Column<Change>[] = [
+    { title: 'WHEN', cell: ({ timeMs }) => timeText(timeMs) },
+    ...(service === '' ? [{ title: 'SERVICE', cell: ({ key }: Change) => key.service }] : []),
+    { title: 'ID', cell: ({ key }) => key.id },
+    { title: 'WHAT', cell: whatOf },
+    { title: 'WHO', cell: ({ identity }) => identity },
+    { title: 'FROM', cell: ({ origin }) => origin },
+    { title: 'WHY', cell: ({ reason }) => reason, wide: true },
+    { title: 'REVISION', cell: ({ revision }) => String(revision), wide: true },
+    { title: 'ENDPOINTS', cell: endpointsText, ...(since === undefined ? { wide: true } : {}) },
+  ];
+  if (changes.length > 0) await output.columns(columns, changes, wide === true);
+  const period = since === undefined ? '' : ` in the last ${formatDuration(since)}`;
+  output.message(`${counted(changes.length, 'change')} of ${namespace}/${service || '*'}${period}`);
+  if (truncated) output.message(historyEndText(history));
   if (nextBeforeRevision > 0)
-    output.message(`earlier ones: \`rollcall history ${service} --before ${nextBeforeRevision}\``);
+    output.message(`earlier ones: \`rollcall history${service && ` ${service}`} --before ${nextBeforeRevision}\``);
 }
 
 function whatOf({ cause, instance, kind }: Change): string {

@@ -74,7 +74,8 @@ export interface WhoAmI {
 }
 
 export interface HistoryOptions extends ReadOptions {
-  readonly service: string;
+  /** Default: all services of the namespace that you may read. */
+  readonly service?: string | undefined;
   /** Only changes to this instance. */
   readonly id?: string | undefined;
   /** The number of most recent changes to return. Default and maximum 1,000. */
@@ -91,6 +92,8 @@ export interface Change {
   readonly incarnation: number;
   /** The instance after the change; undefined if it was removed. */
   readonly instance: Instance | undefined;
+  /** The instance before its removal. Older members do not report it. */
+  readonly removedInstance?: Instance | undefined;
   /** `unspecified`, unless it was removed. */
   readonly cause: RemovalCause;
   readonly reason: string;
@@ -106,4 +109,31 @@ export interface History {
   readonly changes: readonly Change[];
   /** The cursor for older changes. Exceeds all revisions if the page ends inside a revision; 0: none are retained. */
   readonly nextBeforeRevision: number;
+  /** Changes up to this revision are not retained; 0: the history is complete, or the member is too old to say. */
+  readonly compactedRevision: number;
+  /** Unix ms of the oldest retained change of any service; 0: not known. */
+  readonly oldestTimeMs: number;
+}
+
+export interface RestoreOptions extends CallOptions {
+  /** Removals from `history`, the latest first, at most one for each instance. */
+  readonly removals: readonly Pick<Change, 'key' | 'revision'>[];
+  /** Return the results, but change nothing. */
+  readonly dryRun?: boolean | undefined;
+  readonly reason?: string | undefined;
+}
+
+export interface RestoreResult {
+  /** See `RestoreOutcome` in the API reference. */
+  readonly outcome:
+    | 'restored'
+    | 'registered'
+    | 'occupied'
+    | 'leased'
+    | 'managed'
+    | 'denied'
+    | 'unknown'
+    | 'unrecognised';
+  /** `occupied`: the instance at the address, if you may read its service. */
+  readonly holder: WholeKey | undefined;
 }

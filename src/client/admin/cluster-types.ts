@@ -4,6 +4,8 @@ export type MemberRole = 'follower' | 'candidate' | 'leader' | 'forming' | 'star
 
 /** One member's view of itself and the others; fields as in cluster.proto. */
 export interface MemberReport {
+  /** Only from `statusOf` with `withActivity`. Older members do not report it. */
+  readonly activity?: MemberActivity;
   readonly clusterId: string;
   readonly memberId: string;
   readonly directoryId: string;
@@ -120,4 +122,24 @@ export interface ReplaceMemberOptions extends ChangeMemberOptions {
 export interface BackupOptions extends CallOptions {
   /** Default `linearizable`. A `stale` backup needs no leader, but may lack acknowledged writes. */
   readonly consistency?: Consistency | undefined;
+}
+
+/** The busiest callers of a member and the flapping services, counted over the given periods. */
+export interface MemberActivity {
+  readonly callers: readonly {
+    readonly identity: string;
+    readonly address: string;
+    readonly via: string;
+    readonly requests: number;
+  }[];
+  readonly callersPeriodMs: number;
+  readonly flapping: readonly {
+    readonly namespace: string;
+    readonly service: string;
+    /** The instance with most changes. */
+    readonly id: string;
+    readonly instances: number;
+    readonly changes: number;
+  }[];
+  readonly flappingPeriodMs: number;
 }

@@ -11,12 +11,25 @@ const kinds: readonly Change['kind'][] = ['registered', 'updated', 'removed'];
 /** The last changes of a service, with who made each, from where and why. */
 export async function readHistory(send: SendOrder, options: HistoryOptions): Promise<History> {
   checkArguments.history('', options);
-  const { beforeRevision = 0, id = '', limit = 0, minRevision = 0, namespace = defaultNamespace, service } = options;
+  const {
+    beforeRevision = 0,
+    id = '',
+    limit = 0,
+    minRevision = 0,
+    namespace = defaultNamespace,
+    service = '',
+  } = options;
   const consistency = toConsistency(options.consistency);
   const request = { namespace, service, id, consistency, minRevision, pageSize: limit, beforeRevision };
   const answer = await send('listChanges', withWholeNumbers(request), { write: false, signal: options.signal });
-  const { changes, header, nextBeforeRevision } = answer;
-  return { header: fromHeader(header), changes: changes.map(fromChange), nextBeforeRevision };
+  const { changes, compactedRevision, header, nextBeforeRevision, oldestTimeMs } = answer;
+  return {
+    header: fromHeader(header),
+    changes: changes.map(fromChange),
+    nextBeforeRevision,
+    compactedRevision,
+    oldestTimeMs,
+  };
 }
 
 function fromChange(change: rollcall.v1.Change.$Properties): Change {
@@ -25,6 +38,7 @@ function fromChange(change: rollcall.v1.Change.$Properties): Change {
     kind: kinds[(change.kind ?? 0) - 1] ?? 'unrecognised',
     key: fromKey(change.key),
     instance: change.instance ? fromView(change.instance) : undefined,
+    removedInstance: change.removedInstance ? fromView(change.removedInstance) : undefined,
     cause: causeOf(change.cause),
   };
 }

@@ -72,6 +72,11 @@ export class History {
     return this.#floor;
   }
 
+  /** When the oldest record was written; 0 if there is none, or it has no time. */
+  get oldestTimeMs(): number {
+    return this.#queue.count === 0 ? 0 : (decodeEvent(this.#queue.get(this.#queue.first)).by?.wallMs ?? 0);
+  }
+
   /** Adds a put; returns both views in memory that is never written again. */
   put(
     revision: number,
@@ -128,8 +133,7 @@ export class History {
    * search and reads no unrelated records. Consume the result before the next change, which may trim them.
    */
   *changes(namespace: string, service: string, from: number, to: number): Generator<ChangeEvent, void, undefined> {
-    const found = this.#namespaces.get(namespace);
-    const sequences = service === '' ? found?.all : found?.services.get(service);
+    const sequences = this.#sequencesOf(namespace, service);
     if (sequences === undefined) return;
     const start = sequences.firstWhere((sequence) => this.#revisionAt(sequence) > from);
     for (let at = start; at < sequences.count; at += 1) {
@@ -139,9 +143,9 @@ export class History {
     }
   }
 
-  /** The changes of one service before a revision, the last one first. Use them before the next change. */
+  /** Like `changes`, for those before a revision, the last one first. */
   *latest(namespace: string, service: string, before: number): Generator<ChangeEvent, void, undefined> {
-    const sequences = this.#namespaces.get(namespace)?.services.get(service);
+    const sequences = this.#sequencesOf(namespace, service);
     if (sequences === undefined) return;
     const end = sequences.firstWhere((sequence) => this.#revisionAt(sequence) >= before);
     for (let at = end - 1; at >= 0; at -= 1) {
@@ -256,6 +260,11 @@ export class History {
       found.services.set(service, sequences);
     }
     return { all: found.all, own: sequences };
+  }
+
+  #sequencesOf(namespace: string, service: string): SequenceList | undefined {
+    const found = this.#namespaces.get(namespace);
+    return service === '' ? found?.all : found?.services.get(service);
   }
 
   #mustForget(): boolean {

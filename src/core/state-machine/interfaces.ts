@@ -207,6 +207,8 @@ export interface Registry {
 
   /** The oldest revision from which changes are still known: history holds (floor, position.revision]. */
   readonly historyFloor: number;
+  /** Unix ms of the oldest change in the history; 0: not known. */
+  readonly historyOldestTimeMs: number;
   /**
    * Changes in (from, to] of one service, or of a whole namespace where service is ''. Requires from >= historyFloor
    * and to <= position.revision. In order, whole revisions.

@@ -352,6 +352,10 @@ export class RegistryState implements Registry {
     return this.#parts.history.floor;
   }
 
+  get historyOldestTimeMs(): number {
+    return this.#parts.history.oldestTimeMs;
+  }
+
   changes(namespace: string, service: string, from: number, to: number): Iterable<ChangeEvent> {
     const { revision } = this.#parts.counters;
     assert(from >= this.historyFloor && from <= to && to <= revision, () => `changes in (${from}, ${to}]`);

@@ -12,6 +12,7 @@ import { type Callers, type CredentialedCall } from './callers.ts';
 import type { GrpcLimits } from './limits.ts';
 import type { CallOutcome, GrpcObserver, MethodName } from './observer.ts';
 import { callStatusOf } from './status-errors.ts';
+import type { CountRequest } from '../../registry/api/cluster/activity.ts';
 
 /** Dependencies shared by all handlers in this folder. */
 export interface CallContext {
@@ -30,6 +31,8 @@ export interface CallContext {
   readonly disconnect?: (origin: string) => void;
   /** Makes a client open a new connection for its next call. Calls in flight continue. */
   readonly goAway?: (origin: string) => void;
+  /** Default: requests are not counted by caller. */
+  readonly countRequest?: CountRequest | undefined;
   /** Default: calls are not traced. */
   readonly spans?: SpanSource | undefined;
   /** Registers each unary method, for the other front ends. */

@@ -25,6 +25,7 @@ import type { GrpcObserver, MethodName } from './observer.ts';
 import type { EndableStream, MovableStream, OpenStreams } from './open-streams.ts';
 import { reflectionServices } from './reflection-service.ts';
 import { WireServer } from './wire/wire-server.ts';
+import type { CountRequest } from '../../registry/api/cluster/activity.ts';
 
 export interface GrpcServerOptions {
   /** Makes all services except health and reflection, which every member has. */
@@ -41,6 +42,8 @@ export interface GrpcServerOptions {
   readonly access?: Access | undefined;
   /** By default, external JWTs are not accepted. */
   readonly jwt?: JwtVerifier | undefined;
+  /** Default: requests are not counted by caller. */
+  readonly countRequest?: CountRequest | undefined;
   /** Default: calls are not traced. */
   readonly spans?: SpanSource | undefined;
   /** By default, the quotas do not appear in metrics. */
@@ -89,6 +92,7 @@ export class GrpcServer {
       isLoopbackOnly: () => this.#isLoopbackOnly,
       callers,
       spans: options.spans,
+      countRequest: options.countRequest,
       disconnect: (origin) => this.#listener.disconnect(origin),
       goAway: (origin) => this.#wire.drainPeer(origin.replace(/[[\]]/g, '')),
       onUnary: (method) => unary.set(method.name, method),

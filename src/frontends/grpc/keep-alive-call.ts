@@ -64,6 +64,7 @@ export class KeepAliveCall {
   }
 
   #receive(bytes: Uint8Array): void {
+    this.#context.countRequest?.('grpc', this.caller);
     if (this.#inputEnded) return;
     try {
       this.#take(parseKeepAlive(bytes));

@@ -33,6 +33,7 @@ export class ResponseStream {
     this.#options = options;
     this.#record = new StreamRecord(context, options.name);
     this.caller = callerOfStream(context, call);
+    context.countRequest?.('grpc', this.caller);
     // Emitted at the end of every call.
     call.on('cancelled', () => this.#close());
   }

@@ -114,6 +114,7 @@ export class SessionStreamCall implements SessionSink {
   }
 
   #receive(bytes: Uint8Array): void {
+    this.#context.countRequest?.('grpc', this.caller);
     if (this.#ended) return;
     try {
       const message = parseSession(bytes, this.#address);

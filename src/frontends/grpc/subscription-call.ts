@@ -79,6 +79,7 @@ export class SubscriptionCall implements StreamSink {
   }
 
   #receive(bytes: Uint8Array): void {
+    this.#context.countRequest?.('grpc', this.caller);
     if (this.#ended) return;
     try {
       this.#session.receive(bytes);

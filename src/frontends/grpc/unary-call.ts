@@ -51,6 +51,7 @@ export function unaryHandler<Response>(context: CallContext, method: UnaryMethod
       try {
         rejectIfExpired(context, call);
         let caller = callerUntilDeadline(context, call);
+        context.countRequest?.('grpc', caller);
         span = context.spans && spanOf(context.spans, call, caller);
         if (span !== undefined) caller = { ...caller, span };
         method.run(call.request, caller, call).then((response) => succeed(response, caller), fail);

@@ -142,6 +142,7 @@ export class XdsStream {
   }
 
   #receive(bytes: Uint8Array): void {
+    this.#parts.context.countRequest?.('xds', this.caller);
     const { onRejected, versions } = this.#parts;
     const request = parseXdsRequest(bytes, this.#method.isDelta);
     this.#client ??= this.#clientOf(parseNode(request.node));

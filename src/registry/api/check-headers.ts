@@ -52,8 +52,12 @@ function redactEvents(response: Uint8Array, isHidden: (target: string) => boolea
   return rewritten(response, [eventsField], (event) => rewritten(event, [eventInstanceField], ofView));
 }
 
+export function rewriteChecks(spec: Uint8Array, rewrite: Rewrite): Uint8Array {
+  return rewritten(spec, checkFields, rewrite);
+}
+
 function withoutHeaders(spec: Uint8Array): Uint8Array {
-  return rewritten(spec, checkFields, (check) => rewritten(check, headerFields, () => undefined));
+  return rewriteChecks(spec, (check) => rewritten(check, headerFields, () => undefined));
 }
 
 function targetOf(spec: Uint8Array): string {

@@ -201,6 +201,7 @@ export interface ListNamespacesResponse {
 }
 export interface ListChangesRequest {
   readonly namespace: string;
+  /** '': all services. */
   readonly service: string;
   /** '': of all instances. */
   readonly id: string;
@@ -216,6 +217,8 @@ export interface ListChangesResponse {
   readonly changes: readonly ChangeEvent[];
   /** 0: there is nothing before. */
   readonly nextBeforeRevision: number;
+  readonly compactedRevision: number;
+  readonly oldestTimeMs: number;
 }
 
 export interface WatchCreateRequest extends Omit<WatchSpec, 'linearizable' | 'replaces'> {

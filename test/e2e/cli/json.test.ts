@@ -332,6 +332,9 @@ describe('JSON output', () => {
     await printed('rollcall.register.v1', 'register', 'web', '--id', 'h', '--persistent', '--endpoint', endpoint);
     const history = await printed('rollcall.history.v1', 'history', 'web', '--limit', '1');
     expect(history).toMatchObject({ service: 'web', changes: [{ identity: 'anonymous' }] });
+    await cli('deregister', 'web', '--id', 'h');
+    const undo = await printed('rollcall.undo.v1', 'undo', 'web', '--since', '1h', '--dry-run');
+    expect(undo).toHaveProperty('instances.0.key.id', 'h');
   });
 
   it('matches the schema for configuration', async () => {

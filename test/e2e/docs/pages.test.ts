@@ -17,6 +17,7 @@ const pages = [
   'docs/health-checks.md',
   'docs/why-did-my-call-fail.md',
   'docs/locks.md',
+  'docs/operating/undo.md',
   'docs/testing.md',
   'docs/tracing.md',
   'docs/xds.md',

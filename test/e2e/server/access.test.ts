@@ -157,7 +157,7 @@ describe('each method', () => {
     revoked: open,
     none: new Set([...open, 'RevokeLease', 'KeepAlive', 'RenewLease', 'GetLease']),
     other: new Set(
-      `WhoAmI GrantLease RevokeLease KeepAlive RenewLease GetLease Session
+      `WhoAmI GrantLease RevokeLease KeepAlive RenewLease GetLease Session RestoreInstances
        ListServices ListNamespaces ListRemotes ReportCalls Status ListMembers`.split(/\s+/),
     ),
     keys: new Set([
@@ -172,7 +172,9 @@ describe('each method', () => {
     ]),
     web: new Set([
       ...reads,
-      ...'Register BatchRegister Update SetStatus Deregister GrantLease Session ReportHealth'.split(' '),
+      ...'Register BatchRegister Update SetStatus Deregister GrantLease Session ReportHealth RestoreInstances'.split(
+        ' ',
+      ),
     ]),
     reader: new Set(reads),
     root: new Set(methods),

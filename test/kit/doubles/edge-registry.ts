@@ -103,7 +103,7 @@ export class EdgeRegistry implements RegistryApi {
   }
 
   async listChanges(): Promise<ListChangesResponse> {
-    return { header: this.header(), changes: [], nextBeforeRevision: 7 };
+    return { header: this.header(), changes: [], nextBeforeRevision: 7, compactedRevision: 0, oldestTimeMs: 0 };
   }
 
   async deregister(request: DeregisterRequest): Promise<DeregisterResponse> {

@@ -30,7 +30,9 @@ async function pagesOf({ state }: RegistryDriver, id = ''): Promise<string[][]> 
   const pages: string[][] = [];
   for (let beforeRevision = 0; ; ) {
     const page = readChanges(state, { ...query, id, beforeRevision });
-    const response = await responseOf('ListChanges', { registry: { listChanges: async () => ({ header, ...page }) } });
+    const response = await responseOf('ListChanges', {
+      registry: { listChanges: async () => ({ header, compactedRevision: 0, oldestTimeMs: 0, ...page }) },
+    });
     expect(response.length).toBeLessThanOrEqual(clientBytesMax);
     pages.push(idsOf(page.changes));
     if (page.nextBeforeRevision === 0) return pages;

@@ -33,6 +33,8 @@ import { configTable } from '../../../src/core/state-machine/tables/config-comma
 import { configTableLimits } from '../../../src/core/state-machine/tables/config-table.ts';
 import { xdsLimits } from '../../../src/frontends/xds/limits.ts';
 import { readText } from '../../kit/project/project.ts';
+import { restoreLimits } from '../../../src/base/limits/restore-limits.ts';
+import { activityLimits } from '../../../src/registry/api/cluster/activity.ts';
 
 const defaults = new Map(configKeys().map(({ path, defaultValue }) => [path, defaultValue]));
 
@@ -182,6 +184,11 @@ const limits: readonly (readonly [string, string])[] = [
   ['calls that wait for locks', count(lockLimits.waitersMax)],
   ['free disk of a member', bytes(limitBytesMax)],
   ['log kept for members that lag', bytes(set('storage.logKeepBytes'))],
+  ['removals in one `RestoreInstances`', count(restoreLimits.removalsMax)],
+  [
+    'callers, and changing instances, that a member counts for `top`',
+    `${count(activityLimits.countedMax)} in each of two periods`,
+  ],
   [
     'changes kept for watches that resume',
     `${count(stateMachineLimits.historyRevisionsMax)} revisions, ${bytes(stateMachineLimits.historyBytesMax)}`,

@@ -4,6 +4,7 @@ import { configTableLimits } from '../../../core/state-machine/tables/config-tab
 import { policyTableLimits } from '../../../core/state-machine/tables/policy-table.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { followLimits } from '../follow/limits.ts';
+import { restoreLimits } from '../../../base/limits/restore-limits.ts';
 
 const { filterEndpointsMax } = apiLimits;
 const { operationsMax } = configTableLimits;
@@ -39,6 +40,7 @@ export const tables = requestTables({
   KeepAliveRequest: { lease_ids: apiLimits.leaseIdsMax },
   MetadataCondition: { values: apiLimits.filterValuesMax },
   ReportCallsRequest: { digests: apiLimits.mapDigestsPerReportMax },
+  RestoreInstancesRequest: { removals: restoreLimits.removalsMax },
   Role: { rules: accessTableLimits.rulesMax, identities: accessTableLimits.identitiesMax },
   Route: { shares: policyTableLimits.sharesMax },
   Rule: { verbs: Verb.length },

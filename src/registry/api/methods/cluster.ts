@@ -27,9 +27,9 @@ export const clusterMethods: Methods<'Cluster'> = {
     errors: [],
     errorNote: 'Works even while the member rejects all other calls.',
     example: {},
-    handle: async ({ cluster }, request, caller) => {
-      parseStatus(request);
-      return toStatus(cluster.status(caller));
+    handle: async ({ activity, cluster }, request, caller) => {
+      const { withActivity } = parseStatus(request);
+      return { ...toStatus(cluster.status(caller)), activity: withActivity ? activity?.report(caller) : undefined };
     },
   },
   ListMembers: {
@@ -94,7 +94,7 @@ export const clusterMethods: Methods<'Cluster'> = {
   },
 };
 
-function toStatus({ replica, members, ...rest }: ClusterStatus): StatusResponse {
+function toStatus({ replica, members, ...rest }: ClusterStatus): Omit<StatusResponse, 'activity'> {
   return {
     ...replica,
     ...rest,

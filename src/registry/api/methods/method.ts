@@ -7,6 +7,8 @@ import type { LocksApi } from '../locks/lock-types.ts';
 import type { TrafficApi } from '../traffic/traffic-types.ts';
 import type { AccessApi, Caller, ClusterApi, RegistryApi } from '../types.ts';
 import type { Write } from './encode.ts';
+import type { Activity } from '../cluster/activity.ts';
+import type { Restorer } from '../restore/restorer.ts';
 
 /** The use cases of a member, by service. */
 export interface Apis {
@@ -16,6 +18,9 @@ export interface Apis {
   readonly locks: LocksApi;
   readonly cluster: ClusterApi;
   readonly access: AccessApi;
+  readonly restorer: Restorer;
+  /** Default: Status reports none. */
+  readonly activity?: Activity;
 }
 
 export interface HandlerContext extends Apis {

@@ -20,7 +20,8 @@ import {
   parseSetStatus,
   parseUpdate,
 } from '../registry/parse-writes.ts';
-import { idempotentWriteErrors, readErrors } from './errors.ts';
+import { parseRestoreInstances } from '../restore/parse-restore.ts';
+import { guardedWriteErrors, idempotentWriteErrors, readErrors } from './errors.ts';
 import type { Methods } from './method.ts';
 
 const pagedReadErrors: readonly Reason[] = [...readErrors, 'OUT_OF_HISTORY'];
@@ -132,6 +133,14 @@ export const registryMethods: Methods<'Registry'> = {
       return { ...page, changes: page.changes.map(toChange) };
     },
   },
+  RestoreInstances: {
+    // Each write also needs the permission for its service.
+    permission: { on: 'some', verb: 'register' },
+    errors: guardedWriteErrors,
+    errorNote: 'After an error, some instances may have been restored. A repeat reports them as REGISTERED.',
+    example: { removals: [{ key, revision: 1 }], dryRun: true },
+    handle: ({ restorer }, request, caller) => restorer.restore(parseRestoreInstances(request), caller),
+  },
   Watch: {
     permission: { on: 'each', verb: 'read' },
     errors: [...readErrors, 'REMOTE_UNAVAILABLE'],
@@ -166,6 +175,7 @@ function toChange(event: ChangeEvent): Change {
     key: name,
     incarnation: isPut ? metaOf(event.view).incarnation : event.incarnation,
     instance: isPut ? event.view : undefined,
+    removedInstance: isPut ? undefined : event.before,
     cause: isPut ? 'unspecified' : causeNumbers[event.cause],
     reason: isPut ? (by?.reason ?? '') : event.reason,
     timeMs: by?.wallMs ?? 0,

@@ -1,4 +1,4 @@
-import type { Registry } from '../../../core/state-machine/interfaces.ts';
+import type { Registry, ServiceName } from '../../../core/state-machine/interfaces.ts';
 import type { ChangeEvent } from '../../../core/state-machine/types.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
 import type { ListChangesResponse, ListChangesRequest } from '../types.ts';
@@ -15,11 +15,12 @@ const changeHeadBytesMax = 96;
  */
 const placeUnit = 2 ** 43;
 
-/** The last changes of a service, the latest first. Examines a bounded number of changes. */
+/** The last changes of a service or namespace, the latest first. Examines a bounded number of changes. */
 export function readChanges(
   state: Registry,
   { namespace, service, id, beforeRevision, pageSize }: ListChangesRequest,
-): Omit<ListChangesResponse, 'header'> {
+  isVisible: (name: ServiceName) => boolean = () => true,
+): Pick<ListChangesResponse, 'changes' | 'nextBeforeRevision'> {
   const countMax = pageSize === 0 ? apiLimits.listPageSizeMax : pageSize;
   const start = startOf(beforeRevision === 0 ? state.position.revision + 1 : beforeRevision);
   const changes: ChangeEvent[] = [];
@@ -41,7 +42,7 @@ export function readChanges(
     place += 1;
     if (revision === start.before - 1 && place <= start.place) continue;
     looked += 1;
-    if (id !== '' && event.name.id !== id) continue;
+    if ((id !== '' && event.name.id !== id) || !isVisible(event.name)) continue;
     bytes += bytesOf(event);
     if (bytes > changesBytesMax) {
       if (whole.count > 0) return { changes: changes.slice(0, whole.count), nextBeforeRevision: whole.revision };
@@ -64,6 +65,6 @@ function bytesOf(event: ChangeEvent): number {
   const { by, name } = event;
   const reason = event.kind === 'put' ? by?.reason : event.reason;
   const texts = [name.namespace, name.service, name.id, by?.actor, by?.origin, reason];
-  const viewBytes = event.kind === 'put' ? event.view.length : 0;
+  const viewBytes = event.kind === 'put' ? event.view.length : event.before.length;
   return texts.reduce((sum, text = '') => sum + Buffer.byteLength(text), changeHeadBytesMax + viewBytes);
 }

@@ -79,7 +79,7 @@ function checkedListing(values: Decoded<typeof tables.ListNamespacesRequest>['va
 export function parseListChanges(bytes: Uint8Array): ListChangesRequest {
   const { values } = decodeRequest(tables.ListChangesRequest, bytes);
   const namespace = checkedNamespace('namespace', values.namespace);
-  checkService('service', values.service);
+  if (values.service !== '') checkService('service', values.service);
   if (values.id !== '') checkInstanceId('id', values.id);
   checkRange('page_size', values.page_size, 0, apiLimits.listPageSizeMax);
   return {
@@ -156,9 +156,8 @@ function checkedCreate(values: CreateMessage['values'], path: string): WatchCrea
   };
 }
 
-/** StatusRequest has no fields yet; only its form is checked. */
-export function parseStatus(bytes: Uint8Array): void {
-  decodeRequest(tables.StatusRequest, bytes);
+export function parseStatus(bytes: Uint8Array): { readonly withActivity: boolean } {
+  return { withActivity: decodeRequest(tables.StatusRequest, bytes).values.with_activity };
 }
 
 /** Converts the enum value, which the decoder has validated. */

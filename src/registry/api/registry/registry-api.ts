@@ -303,13 +303,18 @@ export class ReplicatedRegistryApi implements RegistryApi {
   listChanges(request: ListChangesRequest, caller: Caller): Promise<ListChangesResponse> {
     return this.#admission.run('read', caller, async () => {
       await untilFresh(this.#replica, request);
-      this.#access?.check('ListChanges', caller, () => [serviceTarget(request)]);
-      const page = readChanges(this.#replica.state, request);
-      const redact = viewRedactor(this.#access, caller, serviceTarget(request));
-      const changes = page.changes.map((event) =>
-        event.kind === 'put' ? { ...event, view: redact(event.view) } : event,
-      );
-      return { header: readHeader(this.#replica, request.consistency), ...page, changes };
+      const access = this.#access;
+      access?.check('ListChanges', caller, () => (request.service === '' ? [] : [serviceTarget(request)]));
+      const { state } = this.#replica;
+      const page = readChanges(state, request, (name) => access?.sees(caller, serviceTarget(name)) ?? true);
+      const changes = page.changes.map((event) => {
+        const redact = viewRedactor(access, caller, serviceTarget(event.name));
+        return event.kind === 'put'
+          ? { ...event, view: redact(event.view) }
+          : { ...event, before: redact(event.before) };
+      });
+      const end = { compactedRevision: state.historyFloor, oldestTimeMs: state.historyOldestTimeMs };
+      return { header: readHeader(this.#replica, request.consistency), ...page, ...end, changes };
     });
   }
 

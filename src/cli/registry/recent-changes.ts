@@ -1,0 +1,58 @@
+import { ClientError } from '../../client/client-error.ts';
+import type { RollcallClient } from '../../client/client.ts';
+import type { Change, History, HistoryOptions } from '../../client/types.ts';
+import { CliError, exitCodes } from '../exit-codes.ts';
+import { formatEndpoint } from '../values.ts';
+
+interface ChangesQuery extends HistoryOptions {
+  /** Unix ms; 0: no limit. */
+  readonly sinceTimeMs: number;
+}
+
+export interface RecentChanges extends History {
+  /** The history ends before the query does. */
+  readonly truncated: boolean;
+}
+
+const pageSizeMax = 1_000;
+
+/** Reads pages until the time, the limit or the end of the history. A page may be empty although more follow. */
+export async function recentChanges(client: RollcallClient, query: ChangesQuery): Promise<RecentChanges> {
+  const { limit = Number.POSITIVE_INFINITY, sinceTimeMs, ...options } = query;
+  const changes: Change[] = [];
+  for (let { beforeRevision } = options; ; ) {
+    const pageSize = Math.min(limit - changes.length, pageSizeMax);
+    const page = await readPage(client, { ...options, beforeRevision, limit: pageSize });
+    for (const change of page.changes) {
+      if (change.timeMs < sinceTimeMs) return { ...page, changes, nextBeforeRevision: 0, truncated: false };
+      changes.push(change);
+    }
+    beforeRevision = page.nextBeforeRevision;
+    if (beforeRevision > 0 && changes.length < limit) continue;
+    const isCovered = page.compactedRevision === 0 || (page.oldestTimeMs > 0 && page.oldestTimeMs < sinceTimeMs);
+    return { ...page, changes, truncated: beforeRevision === 0 && !isCovered };
+  }
+}
+
+async function readPage(client: RollcallClient, options: HistoryOptions): Promise<History> {
+  try {
+    return await client.history(options);
+  } catch (error) {
+    if (!(error instanceof ClientError) || error.field !== 'service' || options.service !== undefined) throw error;
+    const message = 'this member is too old to list the changes of all services';
+    throw new CliError(exitCodes.usage, message, 'name a service, or upgrade the members', error);
+  }
+}
+
+export function historyEndText({ compactedRevision, oldestTimeMs }: History): string {
+  const time = oldestTimeMs === 0 ? '' : ` (${timeText(oldestTimeMs)} UTC)`;
+  return `the history goes back only to revision ${compactedRevision + 1}${time}; earlier changes are not retained`;
+}
+
+export function timeText(timeMs: number): string {
+  return timeMs === 0 ? '' : new Date(timeMs).toISOString().slice(0, 19);
+}
+
+export function endpointsText({ instance, removedInstance }: Change): string {
+  return ((instance ?? removedInstance)?.endpoints ?? []).map(formatEndpoint).join(',');
+}

@@ -1,0 +1,92 @@
+import type { Clock } from '../../../base/clock.ts';
+import type { Replica } from '../../../core/replica/types.ts';
+import type { ChangeEvent, InstanceName } from '../../../core/state-machine/types.ts';
+import type { BusyCaller, FlappingService, MemberActivity } from '../../../gen/responses.ts';
+import type { Access } from '../../auth/access.ts';
+import { anonymous } from '../../auth/identity.ts';
+import { serviceTarget } from '../allowed-commands.ts';
+import type { Caller } from '../types.ts';
+import { RecentCounts } from './recent-counts.ts';
+
+export const activityLimits = {
+  requestWindowMs: 10_000,
+  changeWindowMs: 60_000,
+  /** Callers, and instances, in one window. */
+  countedMax: 1_000,
+  reportedMax: 20,
+  /** An orderly start and stop has fewer: it becomes ready, drains and leaves. */
+  flappingChangesMin: 4,
+} as const;
+
+/** The origin is address:port, except for DNS. */
+export type CountRequest = (
+  via: 'grpc' | 'xds' | 'http' | 'consul' | 'dns',
+  caller: Pick<Caller, 'actor' | 'origin'>,
+) => void;
+
+interface ActivityOptions {
+  readonly replica: Pick<Replica, 'onApplied'>;
+  readonly access: Pick<Access, 'sees'>;
+  readonly clock: Clock;
+}
+
+const { changeWindowMs, countedMax, flappingChangesMin, reportedMax, requestWindowMs } = activityLimits;
+
+/** The busiest callers of this member, and the services that flap. This state is not replicated. */
+export class Activity {
+  readonly #access: ActivityOptions['access'];
+  readonly #clock: Clock;
+  readonly #requests: RecentCounts<Omit<BusyCaller, 'requests'>>;
+  readonly #changes: RecentCounts<InstanceName>;
+
+  constructor({ access, clock, replica }: ActivityOptions) {
+    this.#access = access;
+    this.#clock = clock;
+    this.#requests = new RecentCounts(requestWindowMs, countedMax, clock.monotonicMs());
+    this.#changes = new RecentCounts(changeWindowMs, countedMax, clock.monotonicMs());
+    replica.onApplied(({ events }) => this.#countChanges(events));
+  }
+
+  readonly countRequest: CountRequest = (via, { actor: identity, origin }) => {
+    const address = via === 'dns' ? origin : withoutPort(origin);
+    this.#requests.add(`${via} ${address} ${identity}`, { via, identity, address }, this.#clock.monotonicMs());
+  };
+
+  /** Only a caller who may read all services sees other callers. */
+  report(caller: Caller): MemberActivity {
+    const nowMs = this.#clock.monotonicMs();
+    const [requests, changes] = [this.#requests.read(nowMs), this.#changes.read(nowMs)];
+    const seesAll = this.#access.sees(caller, '*');
+    const isOwn = ({ address, identity }: Omit<BusyCaller, 'requests'>): boolean =>
+      identity === caller.actor && (identity !== anonymous || address === withoutPort(caller.origin));
+    const callers = requests.counts.filter(({ subject }) => seesAll || isOwn(subject)).slice(0, reportedMax);
+    const services = new Map<string, FlappingService & { readonly changes: number }>();
+    for (const { count, subject } of changes.counts) {
+      const target = serviceTarget(subject);
+      if (count < flappingChangesMin || !this.#access.sees(caller, target)) continue;
+      const sum = services.get(target) ?? { instances: 0, changes: 0, ...subject };
+      services.set(target, { ...sum, instances: sum.instances + 1, changes: sum.changes + count });
+    }
+    return {
+      callers: callers.map(({ count, subject }) => ({ requests: count, ...subject })),
+      callersPeriodMs: requests.periodMs,
+      flapping: [...services.values()].sort((a, b) => b.changes - a.changes).slice(0, reportedMax),
+      flappingPeriodMs: changes.periodMs,
+    };
+  }
+
+  #countChanges(events: readonly ChangeEvent[]): void {
+    const nowMs = this.#clock.monotonicMs();
+    const oldestMs = this.#clock.wallMs() - 2 * changeWindowMs;
+    for (const { before, by, name } of events) {
+      // New instances cost nothing. Old changes arrive while the member catches up.
+      if (before === undefined || (by !== undefined && by.wallMs < oldestMs)) continue;
+      this.#changes.add(`${serviceTarget(name)}/${name.id}`, name, nowMs);
+    }
+  }
+}
+
+function withoutPort(origin: string): string {
+  const colon = origin.lastIndexOf(':');
+  return colon < 0 ? origin : origin.slice(0, colon);
+}

@@ -1,0 +1,73 @@
+// `top`, `history` and `undo` against a whole member.
+import { Resolver } from 'node:dns/promises';
+import { Client, credentials } from '@grpc/grpc-js';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { devDocument, startDev } from '../../kit/support/cli/rollcall-process.ts';
+import { cli } from '../../kit/support/cli/run-cli.ts';
+
+let dev: Awaited<ReturnType<typeof startDev>>;
+let client: RollcallClient;
+const run = (line: string) => cli(...line.split(' '), '--server', dev.address);
+const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 1 }];
+
+beforeAll(async () => {
+  dev = await startDev();
+  client = new RollcallClient({ servers: dev.address });
+});
+afterAll(() => {
+  client.close();
+  return dev.process.kill();
+});
+
+it('top names callers on every interface, and a flapping service', async () => {
+  const { dns, web } = JSON.parse(devDocument.exec(dev.process.stdout)?.[0] ?? '') as { dns: string; web: string };
+  const resolver = new Resolver();
+  resolver.setServers([dns]);
+  const grpc = new Client(dev.address, credentials.createInsecure());
+  onTestFinished(() => grpc.close());
+  const ads = '/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources';
+  const raw = (bytes: Buffer): Buffer => bytes;
+  const callAndLook = async (): Promise<void> => {
+    for (const version of '12345')
+      await client.register({
+        instance: { service: 'pay', id: 'p', endpoints, version },
+        lifetime: { persistent: true },
+      });
+    await resolver.resolve4('pay.service.consul');
+    for (const path of ['v1/health/service/pay', 'api/v1/cluster/status'])
+      await (await fetch(`http://${web}/${path}`)).text();
+    grpc
+      .makeBidiStreamRequest(ads, raw, raw)
+      .on('error', () => undefined)
+      .end(Buffer.alloc(0));
+    const top = jsonDocuments['rollcall.top.v1'].parse(
+      JSON.parse((await run('top --interval 10ms --output json')).stdout),
+    );
+    expect(top.callers.map(({ via }) => via).sort()).toEqual(['consul', 'dns', 'grpc', 'http', 'xds']);
+    const { stdout } = await run('top --interval 10ms');
+    expect(stdout).toMatch(/CALLER\n[\d.]+ +grpc +127\.0\.0\.1 +anonymous\n/);
+    expect(stdout).toMatch(/WORST\n[\d.]+ +default\/pay +1 +p\n/);
+  };
+  await vi.waitFor(callAndLook, { timeout: 30_000, interval: 500 });
+});
+
+it('history and undo show a removal, and say when another service has displaced it', async () => {
+  await client.register({ instance: { service: 'web', id: 'a', endpoints }, lifetime: { persistent: true } });
+  await run('deregister web --id a');
+  const { stderr, stdout } = await run('history --since 10m');
+  expect(stdout).toMatch(/ web +a +deregistered +anonymous +\S+ +main=http:\/\/127\.0\.0\.1:1\n/);
+  expect(stderr).not.toContain('not retained');
+  expect((await run('undo --since 10m --yes')).stdout).toContain('restored 1 instance\n');
+  expect((await run('resolve web')).stdout).toContain('127.0.0.1:1');
+
+  const noisy = { namespace: 'other', service: 'noisy', endpoints, metadata: { padding: 'x'.repeat(8_000) } };
+  const instances = Array.from({ length: 100 }, (_, i) => ({ ...noisy, id: `n${i}` }));
+  while ((await client.history({ service: 'web' })).changes.length > 0)
+    await client.batchRegister({ instances, lifetime: { persistent: true } });
+  for (const line of ['history web', 'history --since 10m', 'undo --since 10m']) {
+    expect((await run(line)).stderr).toMatch(/the history goes back only to revision \d+ \(20\S+ UTC\)/);
+  }
+  expect((await run('history --since 1ms')).stderr).not.toContain('not retained');
+});
