@@ -89,7 +89,8 @@ describe('rollcall run --with-config', () => {
     await until(() => scratch.read('plain') === 'one ', 'the start from the cache');
     await secret?.says('without the secrets secret/greeting');
     registry.reconnect();
-    await until(() => scratch.read('secret') === 'one ', 'the start with the secret');
+    await until(() => scratch.read('secret') !== '', 'the start with the secret');
+    expect(scratch.read('secret')).toBe('one ');
   });
 
   it('signals the server that a script has started, not the script', async () => {

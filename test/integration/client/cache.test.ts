@@ -117,7 +117,7 @@ it('ignores corrupt files with a warning, and those of other queries', async () 
   const client = open({ startTimeoutMs: 5_000 });
   await expect(settled(client.resolver('web').ready())).rejects.toMatchObject({ reason: 'TIMEOUT' });
   await expect(settled(client.config.view(settings))).rejects.toMatchObject({ reason: 'TIMEOUT' });
-  expect(warnings).toEqual(files().map((path) => expect.stringContaining(`${path}, which is corrupt`)));
+  expect(warnings).toEqual(files().map((path): unknown => expect.stringContaining(`${path}, which is corrupt`)));
 });
 
 it('works with a warning if the cache cannot be written', async () => {
