@@ -81,6 +81,16 @@ groups:
         expr: 0 < rollcall_certificate_expires_timestamp_seconds < time() + 30 * 86400
         labels: { severity: warning }
         annotations: { summary: "The certificate of {{ $labels.instance }} expires within 30 days. Renew it." }
+      - alert: RollcallMassExpiry
+        expr: quantile by (job) (0.5, rollcall_mass_expiry_services) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "Most leases of {{ $value }} services have expired. `rollcall status` names them." }
+      - alert: RollcallInstancesMissing
+        expr: quantile by (job) (0.5, rollcall_missing_instances) > 0
+        for: 20m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $value }} expired instances have not registered again. Fail-open keeps them for an hour at most." }
 
   # By the metrics of services. Each expression takes the median of the members: one that is cut off reports what it knew.
   - name: rollcall-services

@@ -226,6 +226,7 @@ export function fromStatus(message: rollcall.v1.StatusResponse): MemberReport {
     writesLimited: message.writesLimited,
     awaitedMembers: message.awaitedMembers,
     splitMembers: message.splitMembers,
+    serviceOutages: message.serviceOutages.map((each) => fieldsOf(rollcall.v1.ServiceOutage, each)),
     checkLimitations: message.checkLimitations,
     omittedInstances: message.omittedInstances,
     backupError: message.backupError,

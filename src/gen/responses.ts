@@ -211,6 +211,7 @@ export interface ExplainResponse {
   readonly degraded: boolean;
   readonly drains: readonly Uint8Array[];
   readonly fallback: FallbackReport | undefined;
+  readonly expiry: ExpiryReport | undefined;
 }
 
 export function writeExplainResponse(writer: WireWriter, message: ExplainResponse): void {
@@ -221,6 +222,7 @@ export function writeExplainResponse(writer: WireWriter, message: ExplainRespons
   writer.bool(5, message.degraded);
   for (const item of message.drains) writer.bytesPresent(6, item);
   if (message.fallback !== undefined) { writeFallbackReport(writer.beginMessage(7), message.fallback); writer.endMessage(); }
+  if (message.expiry !== undefined) { writeExpiryReport(writer.beginMessage(8), message.expiry); writer.endMessage(); }
 }
 
 export interface DrainResponse {
@@ -500,6 +502,7 @@ export interface StatusResponse {
   readonly backupError: string;
   readonly omittedInstances: readonly string[];
   readonly checkLimitations: readonly string[];
+  readonly serviceOutages: readonly ServiceOutage[];
   readonly activity: MemberActivity | undefined;
 }
 
@@ -544,6 +547,7 @@ export function writeStatusResponse(writer: WireWriter, message: StatusResponse)
   writer.string(38, message.backupError);
   for (const item of message.omittedInstances) writer.stringPresent(45, item);
   for (const item of message.checkLimitations) writer.stringPresent(46, item);
+  for (const item of message.serviceOutages) { writeServiceOutage(writer.beginMessage(47), item); writer.endMessage(); }
   if (message.activity !== undefined) { writeMemberActivity(writer.beginMessage(50), message.activity); writer.endMessage(); }
 }
 
@@ -827,6 +831,18 @@ export function writeFallbackReport(writer: WireWriter, message: FallbackReport)
   for (const item of message.places) { writeFallbackPlace(writer.beginMessage(5), item); writer.endMessage(); }
 }
 
+export interface ExpiryReport {
+  readonly expired: number;
+  readonly missing: number;
+  readonly instances: readonly MissingInstance[];
+}
+
+export function writeExpiryReport(writer: WireWriter, message: ExpiryReport): void {
+  writer.uint(1, message.expired);
+  writer.uint(2, message.missing);
+  for (const item of message.instances) { writeMissingInstance(writer.beginMessage(3), item); writer.endMessage(); }
+}
+
 export interface TrafficPolicy {
   readonly namespace: string;
   readonly service: string;
@@ -1029,6 +1045,26 @@ export function writeMemberActivity(writer: WireWriter, message: MemberActivity)
   writer.uint(4, Math.ceil(message.flappingPeriodMs));
 }
 
+export interface ServiceOutage {
+  readonly namespace: string;
+  readonly service: string;
+  readonly registered: number;
+  readonly expired: number;
+  readonly missing: number;
+  readonly failing: number;
+  readonly hasDefaultPolicy: boolean;
+}
+
+export function writeServiceOutage(writer: WireWriter, message: ServiceOutage): void {
+  writer.string(1, message.namespace);
+  writer.string(2, message.service);
+  writer.uint(3, message.registered);
+  writer.uint(4, message.expired);
+  writer.uint(5, message.missing);
+  writer.uint(6, message.failing);
+  writer.bool(7, message.hasDefaultPolicy);
+}
+
 export interface Membership {
   readonly clusterId: string;
   readonly index: Uint64;
@@ -1147,6 +1183,24 @@ export function writeFallbackPlace(writer: WireWriter, message: FallbackPlace): 
   writer.uint(3, message.callable);
   writer.string(4, message.problem);
   writer.bool(5, message.hasGateway);
+}
+
+export interface MissingInstance {
+  readonly id: string;
+  readonly address: string;
+  readonly port: number;
+  readonly expiryTimeMs: number;
+  readonly state: MissingState;
+  readonly called: boolean;
+}
+
+export function writeMissingInstance(writer: WireWriter, message: MissingInstance): void {
+  writer.string(1, message.id);
+  writer.string(2, message.address);
+  writer.uint(3, message.port);
+  writer.uint(4, Math.ceil(message.expiryTimeMs));
+  writer.uint(5, numberOfMissingState(message.state));
+  writer.bool(6, message.called);
 }
 
 export interface Route {
@@ -1288,6 +1342,10 @@ export function writeRule(writer: WireWriter, message: Rule): void {
 const valuesOfCheckFailure = { unspecified: 0, refused: 1, timeout: 2, unreachable: 3, name: 4, tls: 5, protocol: 6, status: 7, silent: 8, reported: 9 } as const;
 export type CheckFailure = keyof typeof valuesOfCheckFailure | number;
 const numberOfCheckFailure = (value: CheckFailure): number => (typeof value === 'number' ? value : valuesOfCheckFailure[value]);
+
+const valuesOfMissingState = { unspecified: 0, unchecked: 1, passing: 2, silent: 3 } as const;
+export type MissingState = keyof typeof valuesOfMissingState | number;
+const numberOfMissingState = (value: MissingState): number => (typeof value === 'number' ? value : valuesOfMissingState[value]);
 
 export interface VersionShare {
   readonly version: string;

@@ -5077,6 +5077,9 @@ export namespace rollcall {
             /** StatusResponse checkLimitations. */
             checkLimitations: string[];
 
+            /** StatusResponse serviceOutages. */
+            serviceOutages: rollcall.v1.ServiceOutage.$Properties[];
+
             /**
              * Creates a new StatusResponse instance using the specified properties.
              * @param [properties] Properties to set
@@ -5232,12 +5235,116 @@ export namespace rollcall {
                 /** StatusResponse checkLimitations */
                 checkLimitations?: (string[]|null);
 
+                /** StatusResponse serviceOutages */
+                serviceOutages?: (rollcall.v1.ServiceOutage.$Properties[]|null);
+
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
             /** Shape of a StatusResponse. */
             type $Shape = rollcall.v1.StatusResponse.$Properties;
+        }
+
+        /**
+         * Properties of a ServiceOutage.
+         * @deprecated Use rollcall.v1.ServiceOutage.$Properties instead.
+         */
+        interface IServiceOutage extends rollcall.v1.ServiceOutage.$Properties {
+        }
+
+        /** Represents a ServiceOutage. */
+        class ServiceOutage {
+
+            /**
+             * Constructs a new ServiceOutage.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ServiceOutage.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ServiceOutage namespace. */
+            namespace: string;
+
+            /** ServiceOutage service. */
+            service: string;
+
+            /** ServiceOutage registered. */
+            registered: number;
+
+            /** ServiceOutage expired. */
+            expired: number;
+
+            /** ServiceOutage missing. */
+            missing: number;
+
+            /** ServiceOutage failing. */
+            failing: number;
+
+            /** ServiceOutage hasDefaultPolicy. */
+            hasDefaultPolicy: boolean;
+
+            /**
+             * Creates a new ServiceOutage instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ServiceOutage instance
+             */
+            static create(properties: rollcall.v1.ServiceOutage.$Shape): rollcall.v1.ServiceOutage & rollcall.v1.ServiceOutage.$Shape;
+            static create(properties?: rollcall.v1.ServiceOutage.$Properties): rollcall.v1.ServiceOutage;
+
+            /**
+             * Encodes the specified ServiceOutage message. Does not implicitly {@link rollcall.v1.ServiceOutage.verify|verify} messages.
+             * @param message ServiceOutage message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ServiceOutage.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ServiceOutage message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ServiceOutage & rollcall.v1.ServiceOutage.$Shape} ServiceOutage
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ServiceOutage & rollcall.v1.ServiceOutage.$Shape;
+        }
+
+        namespace ServiceOutage {
+
+            /** Properties of a ServiceOutage. */
+            interface $Properties {
+
+                /** ServiceOutage namespace */
+                namespace?: (string|null);
+
+                /** ServiceOutage service */
+                service?: (string|null);
+
+                /** ServiceOutage registered */
+                registered?: (number|null);
+
+                /** ServiceOutage expired */
+                expired?: (number|null);
+
+                /** ServiceOutage missing */
+                missing?: (number|null);
+
+                /** ServiceOutage failing */
+                failing?: (number|null);
+
+                /** ServiceOutage hasDefaultPolicy */
+                hasDefaultPolicy?: (boolean|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ServiceOutage. */
+            type $Shape = rollcall.v1.ServiceOutage.$Properties;
         }
 
         /**
@@ -16947,6 +17054,9 @@ export namespace rollcall {
             /** ExplainResponse fallback. */
             fallback?: (rollcall.v1.FallbackReport.$Properties|null);
 
+            /** ExplainResponse expiry. */
+            expiry?: (rollcall.v1.ExpiryReport.$Properties|null);
+
             /**
              * Creates a new ExplainResponse instance using the specified properties.
              * @param [properties] Properties to set
@@ -17000,12 +17110,203 @@ export namespace rollcall {
                 /** ExplainResponse fallback */
                 fallback?: (rollcall.v1.FallbackReport.$Properties|null);
 
+                /** ExplainResponse expiry */
+                expiry?: (rollcall.v1.ExpiryReport.$Properties|null);
+
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
             /** Shape of an ExplainResponse. */
             type $Shape = rollcall.v1.ExplainResponse.$Properties;
+        }
+
+        /**
+         * Properties of an ExpiryReport.
+         * @deprecated Use rollcall.v1.ExpiryReport.$Properties instead.
+         */
+        interface IExpiryReport extends rollcall.v1.ExpiryReport.$Properties {
+        }
+
+        /** Represents an ExpiryReport. */
+        class ExpiryReport {
+
+            /**
+             * Constructs a new ExpiryReport.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ExpiryReport.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ExpiryReport expired. */
+            expired: number;
+
+            /** ExpiryReport missing. */
+            missing: number;
+
+            /** ExpiryReport instances. */
+            instances: rollcall.v1.MissingInstance.$Properties[];
+
+            /**
+             * Creates a new ExpiryReport instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ExpiryReport instance
+             */
+            static create(properties: rollcall.v1.ExpiryReport.$Shape): rollcall.v1.ExpiryReport & rollcall.v1.ExpiryReport.$Shape;
+            static create(properties?: rollcall.v1.ExpiryReport.$Properties): rollcall.v1.ExpiryReport;
+
+            /**
+             * Encodes the specified ExpiryReport message. Does not implicitly {@link rollcall.v1.ExpiryReport.verify|verify} messages.
+             * @param message ExpiryReport message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ExpiryReport.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes an ExpiryReport message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ExpiryReport & rollcall.v1.ExpiryReport.$Shape} ExpiryReport
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ExpiryReport & rollcall.v1.ExpiryReport.$Shape;
+        }
+
+        namespace ExpiryReport {
+
+            /** Properties of an ExpiryReport. */
+            interface $Properties {
+
+                /** ExpiryReport expired */
+                expired?: (number|null);
+
+                /** ExpiryReport missing */
+                missing?: (number|null);
+
+                /** ExpiryReport instances */
+                instances?: (rollcall.v1.MissingInstance.$Properties[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of an ExpiryReport. */
+            type $Shape = rollcall.v1.ExpiryReport.$Properties;
+        }
+
+        /**
+         * Properties of a MissingInstance.
+         * @deprecated Use rollcall.v1.MissingInstance.$Properties instead.
+         */
+        interface IMissingInstance extends rollcall.v1.MissingInstance.$Properties {
+        }
+
+        /** Represents a MissingInstance. */
+        class MissingInstance {
+
+            /**
+             * Constructs a new MissingInstance.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.MissingInstance.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** MissingInstance id. */
+            id: string;
+
+            /** MissingInstance address. */
+            address: string;
+
+            /** MissingInstance port. */
+            port: number;
+
+            /** MissingInstance expiryTimeMs. */
+            expiryTimeMs: number;
+
+            /** MissingInstance state. */
+            state: rollcall.v1.MissingState;
+
+            /** MissingInstance called. */
+            called: boolean;
+
+            /**
+             * Creates a new MissingInstance instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns MissingInstance instance
+             */
+            static create(properties: rollcall.v1.MissingInstance.$Shape): rollcall.v1.MissingInstance & rollcall.v1.MissingInstance.$Shape;
+            static create(properties?: rollcall.v1.MissingInstance.$Properties): rollcall.v1.MissingInstance;
+
+            /**
+             * Encodes the specified MissingInstance message. Does not implicitly {@link rollcall.v1.MissingInstance.verify|verify} messages.
+             * @param message MissingInstance message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.MissingInstance.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a MissingInstance message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.MissingInstance & rollcall.v1.MissingInstance.$Shape} MissingInstance
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.MissingInstance & rollcall.v1.MissingInstance.$Shape;
+        }
+
+        namespace MissingInstance {
+
+            /** Properties of a MissingInstance. */
+            interface $Properties {
+
+                /** MissingInstance id */
+                id?: (string|null);
+
+                /** MissingInstance address */
+                address?: (string|null);
+
+                /** MissingInstance port */
+                port?: (number|null);
+
+                /** MissingInstance expiryTimeMs */
+                expiryTimeMs?: (number|null);
+
+                /** MissingInstance state */
+                state?: (rollcall.v1.MissingState|null);
+
+                /** MissingInstance called */
+                called?: (boolean|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a MissingInstance. */
+            type $Shape = rollcall.v1.MissingInstance.$Properties;
+        }
+
+        /** MissingState enum. */
+        enum MissingState {
+
+            /** MISSING_STATE_UNSPECIFIED value */
+            MISSING_STATE_UNSPECIFIED = 0,
+
+            /** MISSING_STATE_UNCHECKED value */
+            MISSING_STATE_UNCHECKED = 1,
+
+            /** MISSING_STATE_PASSING value */
+            MISSING_STATE_PASSING = 2,
+
+            /** MISSING_STATE_SILENT value */
+            MISSING_STATE_SILENT = 3
         }
 
         /**

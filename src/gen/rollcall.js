@@ -6881,6 +6881,7 @@ export const rollcall = $root.rollcall = (() => {
                 this.splitMembers = [];
                 this.omittedInstances = [];
                 this.checkLimitations = [];
+                this.serviceOutages = [];
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
@@ -6928,6 +6929,7 @@ export const rollcall = $root.rollcall = (() => {
             StatusResponse.prototype.activity = null;
             StatusResponse.prototype.omittedInstances = $util.emptyArray;
             StatusResponse.prototype.checkLimitations = $util.emptyArray;
+            StatusResponse.prototype.serviceOutages = $util.emptyArray;
 
             StatusResponse.create = function(properties) {
                 return new StatusResponse(properties);
@@ -7025,6 +7027,9 @@ export const rollcall = $root.rollcall = (() => {
                 if (message.checkLimitations != null && message.checkLimitations.length)
                     for (let i = 0; i < message.checkLimitations.length; ++i)
                         writer.uint32(370).string(message.checkLimitations[i]);
+                if (message.serviceOutages != null && message.serviceOutages.length)
+                    for (let i = 0; i < message.serviceOutages.length; ++i)
+                        $root.rollcall.v1.ServiceOutage.encode(message.serviceOutages[i], writer.uint32(378).fork(), _depth + 1).ldelim();
                 if (message.activity != null && $Object.hasOwnProperty.call(message, "activity"))
                     $root.rollcall.v1.MemberActivity.encode(message.activity, writer.uint32(402).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
@@ -7421,6 +7426,14 @@ export const rollcall = $root.rollcall = (() => {
                             message.checkLimitations.push(reader.stringVerify());
                             continue;
                         }
+                    case 47: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.serviceOutages && message.serviceOutages.length))
+                                message.serviceOutages = [];
+                            message.serviceOutages.push($root.rollcall.v1.ServiceOutage.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -7439,6 +7452,164 @@ export const rollcall = $root.rollcall = (() => {
             };
 
             return StatusResponse;
+        });
+
+        $late(v1, 'ServiceOutage', function() {
+
+            const ServiceOutage = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            ServiceOutage.prototype.namespace = "";
+            ServiceOutage.prototype.service = "";
+            ServiceOutage.prototype.registered = 0;
+            ServiceOutage.prototype.expired = 0;
+            ServiceOutage.prototype.missing = 0;
+            ServiceOutage.prototype.failing = 0;
+            ServiceOutage.prototype.hasDefaultPolicy = false;
+
+            ServiceOutage.create = function(properties) {
+                return new ServiceOutage(properties);
+            };
+
+            ServiceOutage.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.namespace != null && $Object.hasOwnProperty.call(message, "namespace") && message.namespace !== "")
+                    writer.uint32(10).string(message.namespace);
+                if (message.service != null && $Object.hasOwnProperty.call(message, "service") && message.service !== "")
+                    writer.uint32(18).string(message.service);
+                if (message.registered != null && $Object.hasOwnProperty.call(message, "registered") && message.registered !== 0)
+                    writer.uint32(24).uint32(message.registered);
+                if (message.expired != null && $Object.hasOwnProperty.call(message, "expired") && message.expired !== 0)
+                    writer.uint32(32).uint32(message.expired);
+                if (message.missing != null && $Object.hasOwnProperty.call(message, "missing") && message.missing !== 0)
+                    writer.uint32(40).uint32(message.missing);
+                if (message.failing != null && $Object.hasOwnProperty.call(message, "failing") && message.failing !== 0)
+                    writer.uint32(48).uint32(message.failing);
+                if (message.hasDefaultPolicy != null && $Object.hasOwnProperty.call(message, "hasDefaultPolicy") && message.hasDefaultPolicy !== false)
+                    writer.uint32(56).bool(message.hasDefaultPolicy);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            ServiceOutage.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.ServiceOutage();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.namespace = value;
+                            else
+                                delete message.namespace;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.service = value;
+                            else
+                                delete message.service;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.registered = value;
+                            else
+                                delete message.registered;
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.expired = value;
+                            else
+                                delete message.expired;
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.missing = value;
+                            else
+                                delete message.missing;
+                            continue;
+                        }
+                    case 6: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.failing = value;
+                            else
+                                delete message.failing;
+                            continue;
+                        }
+                    case 7: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.hasDefaultPolicy = value;
+                            else
+                                delete message.hasDefaultPolicy;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return ServiceOutage;
         });
 
         $late(v1, 'MemberStatus', function() {
@@ -24174,6 +24345,7 @@ export const rollcall = $root.rollcall = (() => {
             ExplainResponse.prototype.degraded = false;
             ExplainResponse.prototype.drains = $util.emptyArray;
             ExplainResponse.prototype.fallback = null;
+            ExplainResponse.prototype.expiry = null;
 
             ExplainResponse.create = function(properties) {
                 return new ExplainResponse(properties);
@@ -24202,6 +24374,8 @@ export const rollcall = $root.rollcall = (() => {
                         $root.rollcall.v1.Drain.encode(message.drains[i], writer.uint32(50).fork(), _depth + 1).ldelim();
                 if (message.fallback != null && $Object.hasOwnProperty.call(message, "fallback"))
                     $root.rollcall.v1.FallbackReport.encode(message.fallback, writer.uint32(58).fork(), _depth + 1).ldelim();
+                if (message.expiry != null && $Object.hasOwnProperty.call(message, "expiry"))
+                    $root.rollcall.v1.ExpiryReport.encode(message.expiry, writer.uint32(66).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -24290,6 +24464,12 @@ export const rollcall = $root.rollcall = (() => {
                             message.fallback = $root.rollcall.v1.FallbackReport.decode(reader, reader.size(), $undefined, _depth + 1, message.fallback);
                             continue;
                         }
+                    case 8: {
+                            if (wireType !== 2)
+                                break;
+                            message.expiry = $root.rollcall.v1.ExpiryReport.decode(reader, reader.size(), $undefined, _depth + 1, message.expiry);
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -24308,6 +24488,272 @@ export const rollcall = $root.rollcall = (() => {
             };
 
             return ExplainResponse;
+        });
+
+        $late(v1, 'ExpiryReport', function() {
+
+            const ExpiryReport = function (properties) {
+                this.instances = [];
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            ExpiryReport.prototype.expired = 0;
+            ExpiryReport.prototype.missing = 0;
+            ExpiryReport.prototype.instances = $util.emptyArray;
+
+            ExpiryReport.create = function(properties) {
+                return new ExpiryReport(properties);
+            };
+
+            ExpiryReport.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.expired != null && $Object.hasOwnProperty.call(message, "expired") && message.expired !== 0)
+                    writer.uint32(8).uint32(message.expired);
+                if (message.missing != null && $Object.hasOwnProperty.call(message, "missing") && message.missing !== 0)
+                    writer.uint32(16).uint32(message.missing);
+                if (message.instances != null && message.instances.length)
+                    for (let i = 0; i < message.instances.length; ++i)
+                        $root.rollcall.v1.MissingInstance.encode(message.instances[i], writer.uint32(26).fork(), _depth + 1).ldelim();
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            ExpiryReport.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.ExpiryReport();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.expired = value;
+                            else
+                                delete message.expired;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.missing = value;
+                            else
+                                delete message.missing;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.instances && message.instances.length))
+                                message.instances = [];
+                            message.instances.push($root.rollcall.v1.MissingInstance.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return ExpiryReport;
+        });
+
+        $late(v1, 'MissingInstance', function() {
+
+            const MissingInstance = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            MissingInstance.prototype.id = "";
+            MissingInstance.prototype.address = "";
+            MissingInstance.prototype.port = 0;
+            MissingInstance.prototype.expiryTimeMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            MissingInstance.prototype.state = 0;
+            MissingInstance.prototype.called = false;
+
+            MissingInstance.create = function(properties) {
+                return new MissingInstance(properties);
+            };
+
+            MissingInstance.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.id != null && $Object.hasOwnProperty.call(message, "id") && message.id !== "")
+                    writer.uint32(10).string(message.id);
+                if (message.address != null && $Object.hasOwnProperty.call(message, "address") && message.address !== "")
+                    writer.uint32(18).string(message.address);
+                if (message.port != null && $Object.hasOwnProperty.call(message, "port") && message.port !== 0)
+                    writer.uint32(24).uint32(message.port);
+                if (message.expiryTimeMs != null && $Object.hasOwnProperty.call(message, "expiryTimeMs") && (typeof message.expiryTimeMs === "object" ? message.expiryTimeMs.low || message.expiryTimeMs.high : message.expiryTimeMs !== 0))
+                    writer.uint32(32).uint64(message.expiryTimeMs);
+                if (message.state != null && $Object.hasOwnProperty.call(message, "state") && message.state !== 0)
+                    writer.uint32(40).int32(message.state);
+                if (message.called != null && $Object.hasOwnProperty.call(message, "called") && message.called !== false)
+                    writer.uint32(48).bool(message.called);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            MissingInstance.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.MissingInstance();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.id = value;
+                            else
+                                delete message.id;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.address = value;
+                            else
+                                delete message.address;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.port = value;
+                            else
+                                delete message.port;
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.expiryTimeMs = value;
+                            else
+                                delete message.expiryTimeMs;
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.int32())
+                                message.state = value;
+                            else
+                                delete message.state;
+                            continue;
+                        }
+                    case 6: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.called = value;
+                            else
+                                delete message.called;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return MissingInstance;
+        });
+
+        $late(v1, 'MissingState', function() {
+            const valuesById = $Object.create(null), values = $Object.create(valuesById);
+            values[valuesById[0] = "MISSING_STATE_UNSPECIFIED"] = 0;
+            values[valuesById[1] = "MISSING_STATE_UNCHECKED"] = 1;
+            values[valuesById[2] = "MISSING_STATE_PASSING"] = 2;
+            values[valuesById[3] = "MISSING_STATE_SILENT"] = 3;
+            return values;
         });
 
         $late(v1, 'FallbackReport', function() {

@@ -122,6 +122,7 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
     access,
     follows: () => traffic.follows.size,
     sessionStreams: () => sessions.streams,
+    serviceOutages: (isVisible) => traffic.outages.list(isVisible, health.failing.all()),
     checkLimitations: (isVisible) => checkLimitationsIn(replica, isVisible),
     certificateExpiresMs: options.tls?.expiresMs,
   });

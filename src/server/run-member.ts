@@ -190,6 +190,7 @@ class MemberRun {
       counts: () => member.replica.state.counts(),
       stateBytes: () => member.replica.state.storedBytes,
       configSize: () => sizeOfKeys(member.replica.state.table(configTableName)),
+      outages: () => member.traffic.outages.counts(),
       overdueRoutes: () => countOverdueRoutes(member.replica.state, this.#clock.wallMs()),
       remotes: () => remoteCounts(member.clusters),
       watchCounts: () => {

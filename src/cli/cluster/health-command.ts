@@ -10,7 +10,7 @@ import { exitCodes } from '../exit-codes.ts';
 import type { Output } from '../output/output.ts';
 import { counted } from '../output/render.ts';
 import { requireLeader } from './status-command.ts';
-import { limitationNotes, type Note, notesOf, omissionNotes } from './status-notes.ts';
+import { limitationNotes, type Note, notesOf, omissionNotes, outageNotes } from './status-notes.ts';
 
 const examples = `
 Examples:
@@ -49,7 +49,15 @@ export function addHealthCommand(program: Command, io: CliIo, done: (exitCode: n
         const signal = AbortSignal.timeout(answerMsMax);
         const ofCluster = last.leader === undefined ? [] : await notesOf(client, signal, nowMs);
         const reports = last.asked.flatMap(({ report }) => report ?? []);
-        return [last, [...ofCluster, ...omissionNotes(reports), ...limitationNotes(reports)]] as const;
+        return [
+          last,
+          [
+            ...outageNotes(last.leader?.serviceOutages ?? []),
+            ...ofCluster,
+            ...omissionNotes(reports),
+            ...limitationNotes(reports),
+          ],
+        ] as const;
       });
       const isOfVariable = command.getOptionValueSourceWithGlobals('server') === 'env';
       const view = isOfVariable ? withoutStrays(found, output) : found;

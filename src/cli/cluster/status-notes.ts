@@ -5,6 +5,8 @@ import type { JsonFields } from '../output/json-documents.ts';
 import { fallbackLines, remoteProblems } from '../../format/remote-text.ts';
 import { isOverdue, reviewText } from '../../format/route-text.ts';
 import { serviceText } from '../registry/policy-list.ts';
+import type { ServiceOutage } from '../../base/instances/service-outage.ts';
+import { counted } from '../output/render.ts';
 
 /** A warning for the operator that does not affect cluster health. */
 export type Note = JsonFields<'rollcall.status.v1'>['notes'][number];
@@ -62,6 +64,30 @@ export function limitationNotes(reports: readonly { readonly checkLimitations: r
   }));
 }
 
-function commandFor(word: string, { namespace, service }: Pick<TrafficPolicy, 'namespace' | 'service'>): string {
-  return `\`rollcall ${word} ${service}${namespace === 'default' ? '' : ` --namespace ${namespace}`}\``;
+export function outageNotes(outages: readonly ServiceOutage[]): Note[] {
+  return outages.map((outage) => {
+    const { expired, failing, hasDefaultPolicy, missing, registered } = outage;
+    const facts = [
+      ...(expired > 0 ? [`the leases of ${expired} of ${expired + registered} instances have expired`] : []),
+      ...(missing > 0 ? [`fail-open keeps ${counted(missing, 'missing instance')} for callers`] : []),
+      ...(failing > 0 ? [`callers get ${counted(failing, 'instance')} with a failing check`] : []),
+    ];
+    const steps = [
+      `see ${commandFor('explain', outage)}`,
+      ...(expired + missing > 0 ? ['check that the instances run and reach the members'] : []),
+      ...(expired > 0 && hasDefaultPolicy
+        ? [`if the service is stateless, ${commandFor('fail-open', outage, ' full')} protects its callers next time`]
+        : []),
+    ];
+    const message = `${serviceText(outage)}: ${facts.join('; ')}`;
+    return { kind: expired > 0 ? 'mass-expiry' : 'fail-open', message, next: steps.join('; ') };
+  });
+}
+
+function commandFor(
+  word: string,
+  { namespace, service }: Pick<TrafficPolicy, 'namespace' | 'service'>,
+  rest: string = '',
+): string {
+  return `\`rollcall ${word} ${service}${rest}${namespace === 'default' ? '' : ` --namespace ${namespace}`}\``;
 }

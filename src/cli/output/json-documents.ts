@@ -29,6 +29,7 @@ import {
   watcher,
   written,
 } from './json-parts.ts';
+import { expiryReport, serviceOutage } from './json-outages.ts';
 
 // Schemas of the `--output json` documents. The compiler checks the commands against these types, and tests check real
 // output and docs/reference/json.md. Commands import only the types, so zod is not loaded.
@@ -125,6 +126,7 @@ const member = part('member', {
   writesLimited: flag('this leader rejects writes that need space: too few members have free disk space').optional(),
   awaitedMembers: list(z.string(), 'voters that have not joined since a restore on this member').optional(),
   splitMembers: list(z.string(), 'members that run a second cluster after a restore').optional(),
+  serviceOutages: list(serviceOutage, 'at most 10 services with a mass expiry or fail-open').optional(),
   checkLimitations: z
     .array(z.string())
     .readonly()
@@ -315,7 +317,8 @@ export const jsonDocuments = {
     service: text('as requested'),
     known: flag('false: the registry knows nothing of the service; the command exits with 3'),
     ...responseFields,
-    degraded: flag('no instance is callable, and callers get those excluded only by a failing check'),
+    degraded: flag('callers get failing or missing instances'),
+    expiry: expiryReport.describe('absent: no mass expiry and no missing instance').optional(),
     instances: list(instanceReport, 'in byte order of their ids'),
     drains: list(drain, 'all drains of the service, also those that cover no instance now'),
     fallback: fallbackReport.describe('where its calls go; absent: it has no fallback').optional(),

@@ -30,7 +30,15 @@ const problem = part('problem', {
 
 const note = part('note', {
   kind: z
-    .enum(['route-overdue', 'remote', 'fallback-active', 'instance-omitted', 'check-limited'])
+    .enum([
+      'route-overdue',
+      'remote',
+      'fallback-active',
+      'instance-omitted',
+      'check-limited',
+      'mass-expiry',
+      'fail-open',
+    ])
     .describe('the subject'),
   message: text('human-readable text'),
   next: text('what to do about it'),

@@ -12,6 +12,7 @@ import { CliError, exitCodes } from '../exit-codes.ts';
 import { type Output, tableLines } from '../output/output.ts';
 import { fallbackLines } from '../../format/remote-text.ts';
 import { type ConsistencyFlags, readOptions, unknownService, withReadOptions } from './read-commands.ts';
+import { counted } from '../output/render.ts';
 
 const examples = `
 Examples:
@@ -39,8 +40,9 @@ export function addExplainCommand(program: Command, io: CliIo): void {
       const { id } = flags;
       const request = { ...readOptions(context, flags), id };
       const explained = await withRetryNotices(context, (client) => client.explain(service, request));
-      const isUnknown = id !== undefined && explained.instances.length === 0;
-      await show(context, service, explained, isUnknown);
+      const isUnknown =
+        id !== undefined && explained.instances.length + (explained.expiry?.instances.length ?? 0) === 0;
+      await show(context, service, explained, id !== undefined && explained.instances.length === 0);
       if (!explained.known) throw unknownService(context, service);
       if (isUnknown) {
         const hint = `see who removed it: \`rollcall history ${service} --id ${id}\``;
@@ -50,12 +52,12 @@ export function addExplainCommand(program: Command, io: CliIo): void {
     });
 }
 
-/** @param isUnknown The requested instance is not registered. The caller reports that as an error. */
+/** @param hidesSummary The requested instance is not registered. */
 async function show(
   { namespace, output }: CliContext,
   service: string,
   explained: Explained,
-  isUnknown: boolean,
+  hidesSummary: boolean,
 ): Promise<void> {
   const { header, instances, ...facts } = explained;
   if (output.format === 'json') {
@@ -66,19 +68,42 @@ async function show(
   if (!facts.known) return;
   const nowMs = new SystemClock().wallMs();
   await output.lines([
-    ...(isUnknown ? [] : [printable(summaryOf(service, explained))]),
+    ...(hidesSummary ? [] : [printable(summaryOf(service, explained))]),
     ...(instances.length === 0 ? [] : tableOf(instances, nowMs)),
+    ...(facts.expiry === undefined ? [] : expiryLines(facts.expiry, nowMs)),
     ...drainLines(output, service, explained, nowMs).map(printable),
     ...(facts.fallback === undefined ? [] : fallbackLines(facts.fallback).map(printable)),
   ]);
 }
 
-function summaryOf(service: string, { degraded, instances }: Explained): string {
+function summaryOf(service: string, { degraded, expiry, instances }: Explained): string {
   if (instances.length === 0) return `${service}: no instance is registered`;
   const callable = instances.filter(({ instance }) => instance.callable).length;
   const summary = `${service}: ${callable} of ${instances.length} can be called`;
   if (!degraded) return summary;
+  if (expiry?.instances.some(({ called }) => called) === true) return `${summary}; callers get missing instances too`;
   return `${summary}; callers get those excluded only by a failing check`;
+}
+
+function expiryLines({ expired, instances, missing }: NonNullable<Explained['expiry']>, nowMs: number): string[] {
+  const mass =
+    expired === 0 ? [] : [`mass expiry: the leases of ${expired} instances have expired; see docs/fail-open.md`];
+  if (instances.length === 0) return mass;
+  const rows = instances.map(({ address, called, expiryTimeMs, id, port, state }) => {
+    return [
+      id,
+      called ? 'yes' : 'no',
+      address,
+      `${port}`,
+      state,
+      `${formatAge(Math.max(0, nowMs - expiryTimeMs))} ago`,
+    ];
+  });
+  return [
+    ...mass,
+    `fail-open keeps ${counted(missing, 'missing instance')}${missing > rows.length ? `; ${rows.length} shown` : ''}:`,
+    ...tableLines(['ID', 'CALL', 'ADDRESS', 'PORT', 'CHECK', 'EXPIRED'], rows),
+  ];
 }
 
 function tableOf(instances: readonly InstanceReport[], nowMs: number): string[] {
@@ -128,7 +153,7 @@ export function whyText({ checks, instance }: InstanceReport, nowMs: number): st
     }),
   ];
   if (reasons.length > Number(route !== undefined) || callable) return reasons.join('; ');
-  if (condition === undefined) return 'another instance was registered at its address and port';
+  if (condition === undefined) return 'another instance was registered at its address and port, or since a restore';
   return `for a reason that this version does not know (${stateText(instance)})`;
 }
 

@@ -91,8 +91,8 @@ async function show(client: RollcallClient, context: CliContext, service: string
     output.message(`by the fallback, it has instances of ${[...abroad].join(' and ')}`);
   if (found.endpoints.length === 0) throw await notCallableError(client, context, service, answer, flags);
   if (found.degraded) {
-    const which = found.callable === 0 ? 'all instances' : 'the versions with most of the calls';
-    output.message(`${which} of ${service} fail their checks; see \`rollcall explain ${service}\``);
+    const which = found.callable === 0 ? 'all instances' : 'too many instances';
+    output.message(`${which} of ${service} fail their checks or are missing; see \`rollcall explain ${service}\``);
   }
 }
 

@@ -1,4 +1,5 @@
 import type { CallOptions, Consistency } from '../registry-types.ts';
+import type { ServiceOutage } from '../../base/instances/service-outage.ts';
 
 export type MemberRole = 'follower' | 'candidate' | 'leader' | 'forming' | 'starting' | 'unrecognised';
 
@@ -40,6 +41,8 @@ export interface MemberReport {
   readonly omittedInstances: readonly string[];
   /** Parts of Consul checks that members do not honour; one check for each of at most 10 services. */
   readonly checkLimitations: readonly string[];
+  /** At most 10 services with a mass expiry, or whose callers get failing instances. */
+  readonly serviceOutages: readonly ServiceOutage[];
   readonly diskFreeBytes: number;
   /** This leader rejects writes that need disk space, because too few members have enough. */
   readonly writesLimited: boolean;

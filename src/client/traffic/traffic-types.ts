@@ -1,6 +1,7 @@
 import type { CheckFailure, DrainSelector, Drain } from './condition-types.ts';
 import type { CallOptions, Header, Instance, InstanceFilter, InstanceKey, ReadOptions } from '../registry-types.ts';
 import type { FallbackReport } from './remote-types.ts';
+import type { MissingState } from '../../base/instances/callable-set.ts';
 
 export type { HealthCheck, CheckFailure, DrainSelector, Drain, InstanceCondition } from './condition-types.ts';
 
@@ -93,12 +94,29 @@ export interface Explained {
   readonly known: boolean;
   /** In byte order of their ids. */
   readonly instances: readonly InstanceReport[];
-  /** No instance is callable, so `resolve` returns those excluded only by a failing check. */
+  /** Too few instances are callable, so `resolve` returns failing or missing ones. */
   readonly degraded: boolean;
   /** All drains of the service, also those that cover no instance now. */
   readonly drains: readonly Drain[];
   /** Absent: the service has no fallback. */
   readonly fallback?: FallbackReport;
+  /** Absent: there is neither a mass expiry nor a missing instance. */
+  readonly expiry?: {
+    /** Instances lost in a mass expiry, or 0. */
+    readonly expired: number;
+    /** Expired instances that the fail-open policy `full` keeps. */
+    readonly missing: number;
+    /** The first 100 of them, or the requested one. */
+    readonly instances: readonly {
+      readonly id: string;
+      readonly address: string;
+      readonly port: number;
+      readonly expiryTimeMs: number;
+      readonly state: MissingState | 'unrecognised';
+      /** Routing answers without a fallback include it. */
+      readonly called: boolean;
+    }[];
+  };
 }
 
 export interface DrainOptions extends CallOptions {

@@ -8,6 +8,7 @@ import { withWholeNumbers } from '../input-checks.ts';
 import { clientLimits } from '../limits.ts';
 import { fromFallbackReport } from './remotes.ts';
 import type * as types from './traffic-types.ts';
+import { missingStates } from '../../base/instances/callable-set.ts';
 
 // The calls of rollcall.v1.Traffic: which instances can be called, and why.
 
@@ -66,12 +67,24 @@ export async function explain(
     const header = fromHeader(answer.header);
     const lastId = instances.at(-1)?.instance.id ?? '';
     const fallback = answer.fallback && { fallback: fromFallbackReport(answer.fallback) };
-    if (!more) return { header, known, instances, degraded, drains: drains.map(fromDrain), ...fallback };
+    const expiry = answer.expiry && { expiry: fromExpiry(answer.expiry) };
+    if (!more) return { header, known, instances, degraded, drains: drains.map(fromDrain), ...fallback, ...expiry };
     if (lastId === afterId) break;
     afterId = lastId;
     minRevision = Math.max(minRevision, header.revision);
   }
   throw ClientError.badAnswer('a member', 'endless pagination');
+}
+
+function fromExpiry(report: rollcall.v1.ExpiryReport.$Properties): NonNullable<types.Explained['expiry']> {
+  const { instances, ...counts } = fieldsOf(v1.ExpiryReport, report);
+  return {
+    ...counts,
+    instances: instances.map((each) => {
+      const fields = fieldsOf(v1.MissingInstance, each);
+      return { ...fields, state: missingStates[fields.state - 1] ?? 'unrecognised' };
+    }),
+  };
 }
 
 function fromReport(report: rollcall.v1.InstanceReport.$Properties): types.InstanceReport {

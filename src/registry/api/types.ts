@@ -20,6 +20,7 @@ import type {
   SessionOutcome,
 } from '../../core/state-machine/types.ts';
 import type { WatchSink, WatchSpec } from '../../core/watch/types.ts';
+import type { ServiceOutage } from '../../base/instances/service-outage.ts';
 
 /** Who calls and from where, as the front end saw it. */
 export interface Caller extends Identity {
@@ -416,6 +417,7 @@ export interface ClusterStatus {
   readonly omittedInstances: readonly string[];
   /** Parts of Consul checks that members do not honour; one check for each of at most 10 services. */
   readonly checkLimitations: readonly string[];
+  readonly serviceOutages: readonly ServiceOutage[];
   /** Unix ms; 0: the member has no certificate. */
   readonly certificateExpiresMs: number;
 }

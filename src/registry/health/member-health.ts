@@ -21,6 +21,7 @@ import { StatusAggregator } from './status-aggregator.ts';
 import { policyTableName } from '../../core/state-machine/tables/policy-table.ts';
 import { MissingKeeper } from './missing/missing-keeper.ts';
 import { MissingProbes, missingRequest, missingResponse } from './missing/missing-probes.ts';
+import { FailingServices } from './failing-services.ts';
 
 export interface MemberHealthOptions {
   readonly replica: Replica;
@@ -39,6 +40,7 @@ export interface MemberHealthOptions {
 
 /** Wires up a member's health checking: its own probes, and its tasks as the leader. */
 export class MemberHealth implements ChecksReport, HealthReports {
+  readonly failing = new FailingServices();
   readonly #options: MemberHealthOptions;
   readonly #instances: CheckedInstances;
   readonly #drained = new DrainedServices();
@@ -85,7 +87,7 @@ export class MemberHealth implements ChecksReport, HealthReports {
     new StateFollower({
       replica,
       clock,
-      readers: [this.#instances, this.#drained, ...(options.tasks ?? [])],
+      readers: [this.#instances, this.#drained, this.failing, ...(options.tasks ?? [])],
       isOfInterest: (view) => mayHaveCheck(view) || separate?.mayHave(view) === true,
     });
     replica.onQuestion('checks', async (from, question) =>

@@ -17,6 +17,7 @@ export interface MetricsSource {
   stateBytes(): number;
   configSize(): { readonly followed: number; readonly bytes: number };
   overdueRoutes(): number;
+  outages(): { readonly massExpiries: number; readonly missing: number };
   remotes(): { readonly troubled: number; readonly active: number };
   watchCounts(): WatchCounts;
   callsInFlight(): number;
@@ -195,6 +196,11 @@ export class MemberMetrics {
   readonly configKeys = this.#gauge('rollcall_config_keys', 'Configuration keys.');
   readonly configBytes = this.#gauge('rollcall_config_bytes', 'Bytes of configuration keys, including old versions.');
   readonly expiredLeases = this.#counter('rollcall_expired_leases_total', 'Lease expiries proposed by this leader.');
+  readonly massExpiries = this.#gauge(
+    'rollcall_mass_expiry_services',
+    'Services that have lost over half of their instances by expiry.',
+  );
+  readonly missingInstances = this.#gauge('rollcall_missing_instances', 'Expired instances that fail-open keeps.');
   readonly fenced = this.#gauge(
     'rollcall_fenced',
     '1 while the state differs from the majority and nothing is served.',
@@ -271,6 +277,9 @@ export class MemberMetrics {
     const remotes = source.remotes();
     this.remotesTroubled.set(remotes.troubled);
     this.fallbacksActive.set(remotes.active);
+    const { massExpiries, missing } = source.outages();
+    this.massExpiries.set(massExpiries);
+    this.missingInstances.set(missing);
     this.routesOverdue.set(source.overdueRoutes());
     this.services.set(services);
     this.instances.set(instances);

@@ -78,7 +78,7 @@ describe('rollcall resolve', () => {
     await member(() => v1.ResolveResponse.encode({ header, known: true, endpoints: found, degraded: true }));
     const { exitCode, stderr, stdout } = await cli('resolve', 'web');
     expect([exitCode, stdout]).toEqual([exitCodes.ok, '10.0.0.2:80\n[::1]:80\n']);
-    expect(stderr).toBe('all instances of web fail their checks; see `rollcall explain web`\n');
+    expect(stderr).toBe('all instances of web fail their checks or are missing; see `rollcall explain web`\n');
   });
 
   it('points out a version that no range can match', async () => {

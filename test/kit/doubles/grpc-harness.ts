@@ -93,6 +93,7 @@ export const sampleStatus: ClusterStatus = {
   sessions: 6,
   configKeys: 7,
   configBytes: 700,
+  serviceOutages: [],
   checkLimitations: [],
   omittedInstances: [],
   sessionStreams: 4,

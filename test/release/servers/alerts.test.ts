@@ -135,6 +135,8 @@ const cases: readonly (readonly [string, Series, readonly string[]])[] = [
     { [`rollcall_certificate_expires_timestamp_seconds{${a}}`]: '86400x60' },
     ['RollcallCertificateExpires'],
   ],
+  ['most leases of a service expire', { [`rollcall_mass_expiry_services{${a}}`]: '1x60' }, ['RollcallMassExpiry']],
+  ['instances stay missing', { [`rollcall_missing_instances{${a}}`]: '3x60' }, ['RollcallInstancesMissing']],
   ['half of a service can be called', web('abc', 4, 2), []],
   ['less of a service can be called', web('abc', 4, 1), ['RollcallServiceHalfCallable']],
   ['a service has no instance any more', web('abc', 0, 0), ['RollcallServiceNotCallable']],

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { callableSet, type Choosable, filteredSet } from '../../../src/base/instances/callable-set.ts';
 import { sourceFields } from '../../../src/base/instances/registration-source.ts';
 import { routingAnswer } from '../../../src/base/instances/routing.ts';
+import { withFallback } from '../../../src/base/instances/fallback.ts';
 
 /** Instances i1, i2, ..., registered in this order. */
 function service(...fields: Partial<Choosable>[]): Choosable[] {
@@ -58,4 +59,45 @@ it.each([
   ['{', 1_000],
 ])('the Consul fields %s give the weight %i', (consul, weight) => {
   expect(sourceFields({ consul, isCopy: false, leaseId: 0, weight: 1_000 }).weight).toBe(weight);
+});
+
+describe('missing instances', () => {
+  const full = { mode: 'full', isExplicit: false } as const;
+  const passing = { missing: { state: 'passing', expiryRevision: 10 } } as const;
+  const silent = { missing: { state: 'silent', expiryRevision: 10 }, failure: 2 } as const;
+  const called = (...fields: Partial<Choosable>[]) =>
+    callableSet(service(...fields), full).instances.map(({ id }) => id);
+
+  it('come before failing instances if they pass, and after them if they are silent', () => {
+    expect(called({ failure: 1 }, passing, silent)).toEqual(['i2']);
+    expect(called({ failure: 1 }, silent)).toEqual(['i1']);
+  });
+
+  it('come before a fallback if they pass, and after even a stale one if they are silent', () => {
+    const remote = { cluster: 'b', set: callableSet(service({ id: 'remote', port: 9 })), callable: 1, isStale: true };
+    const mixed = (own: Partial<Choosable>, counted: number) =>
+      withFallback(callableSet(service(own), full), [remote], { atLeast: 1, counted }).instances;
+    expect(mixed(passing, 1)).toMatchObject([{ id: 'i1' }]);
+    expect(mixed(silent, 0)).toMatchObject([{ id: 'remote' }]);
+  });
+
+  it('keep a canary from getting all calls', () => {
+    const canary = { version: 'v2', route: { percent: 1, named: true } };
+    expect(called(canary, { ...passing, route: { percent: 99, named: false } })).toEqual(['i1', 'i2']);
+  });
+
+  it('yield to a registration of their address, unless it has been starting only since their expiry', () => {
+    expect(called(passing, { port: 1, drained: true, incarnation: 11 })).toEqual([]);
+    expect(called(passing, { port: 1, status: 1, incarnation: 9 })).toEqual([]);
+    expect(called(passing, { port: 1, status: 1, incarnation: 11 })).toEqual(['i1']);
+  });
+});
+
+it('lets restored instances yield only to callable ones of their filter and their part of the route', () => {
+  const [restored, added] = [{ sinceRestore: 'restored' }, { sinceRestore: 'new' }] as const;
+  expect(targets(service(restored, added, {}))).toEqual(['i2', 'i3']);
+  expect(targets(service(restored, { sinceRestore: 'returned' }))).toEqual(['i2']);
+  expect(targets(service(restored, added), 'i1')).toEqual(['i1']);
+  expect(targets(service(restored, { ...added, failure: 1 }))).toEqual(['i1']);
+  expect(targets(service(restored, { ...added, version: 'v2', route: { percent: 1, named: true } }))).toHaveLength(2);
 });

@@ -3,9 +3,10 @@ import { must } from '../../../src/base/assert.ts';
 import { countMissing, missingOf, missingTableName } from '../../../src/core/state-machine/tables/missing-table.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { parseSetPolicy } from '../../../src/registry/api/traffic/parse-policies.ts';
-import { parseResolve } from '../../../src/registry/api/traffic/parse-traffic.ts';
+import { parseExplain, parseResolve } from '../../../src/registry/api/traffic/parse-traffic.ts';
 import { missingLimits } from '../../../src/registry/health/missing/limits.ts';
 import { ConsulCluster } from '../../kit/doubles/consul-cluster.ts';
+import { outageNotes } from '../../../src/cli/cluster/status-notes.ts';
 
 const { v1 } = rollcall;
 const { CHECK_FAILURE_STATUS: badStatus, CHECK_FAILURE_TIMEOUT: timeout } = v1.CheckFailure;
@@ -120,7 +121,7 @@ describe('routing answers', () => {
     await setPolicy({ route: { shares: [{ version: 'v2', percent: 10 }] } });
     expect((await resolve()).endpoints.find(({ id }) => id === 'i2')?.share).toBe(100_000);
     const drain = { ...web, selector: { kind: 'version', value: 'v1' }, reason: '' } as const;
-    await cluster.outcome(services().traffic.drain({ ...drain, ttlMs: 0 }, root));
+    expect((await cluster.outcome(services().traffic.drain({ ...drain, ttlMs: 0 }, root))).instances).toBe(1);
     expect(seen.at(-1)).toBe('i2');
     await cluster.outcome(services().traffic.undrain(drain, root));
     expect(await called()).toEqual(['i1', 'i2']);
@@ -203,5 +204,43 @@ describe('a missing instance', () => {
     cluster.closedPorts.add(1);
     await cluster.run(4 * roundMs);
     expect(await called()).toEqual(['i2']);
+  });
+});
+
+describe('operators', () => {
+  const notes = (isVisible = true) =>
+    outageNotes(services().traffic.outages.list(() => isVisible, services().health.failing.all()));
+
+  it('see missing instances', async () => {
+    cluster.results.set(2, timeout);
+    await expire([1, 2]);
+    const message = 'web: the leases of 2 of 2 instances have expired; fail-open keeps 2 missing instances for callers';
+    expect(notes()).toMatchObject([{ kind: 'mass-expiry', message }]);
+    expect(notes(false)).toEqual([]);
+    expect(services().traffic.outages.counts()).toEqual({ massExpiries: 1, missing: 2 });
+    const request = parseExplain(v1.ExplainRequest.encode(web).finish());
+    expect((await cluster.outcome(services().traffic.explain(request, root))).expiry?.instances).toMatchObject([
+      { id: 'i1', port: 1, state: 'passing', called: true },
+      { id: 'i2', port: 2, state: 'silent', called: false },
+    ]);
+  });
+
+  it('are advised after a mass expiry, until half of the service is back', async () => {
+    await setPolicy({ service: '*', failOpen: {} });
+    await register(9, 0);
+    await expire([1, 2]);
+    expect(notes()[0]?.next).toContain('`rollcall fail-open web full`');
+    await register(1, 0);
+    expect(notes()).toEqual([]);
+  });
+
+  it('see that callers get failing instances', async () => {
+    cluster.closedPorts.add(1);
+    await register(1, 0, { check: { kind: v1.CheckKind.CHECK_KIND_TCP, intervalMs: 1_000 } });
+    const note = await cluster.until('a note', () => notes()[0], 20_000);
+    expect(note).toMatchObject({ kind: 'fail-open', message: 'web: callers get 1 instance with a failing check' });
+    await setPolicy({ failOpen: { mode: v1.FailOpenMode.FAIL_OPEN_MODE_OFF } });
+    await cluster.hashes();
+    expect(notes()).toEqual([]);
   });
 });

@@ -105,6 +105,18 @@ export function* allMissing(table: TableReader): Generator<InstanceName> {
   for (const { id } of table.records(views)) yield nameIn(id);
 }
 
+/** The first services that have a missing instance. */
+export function servicesWithMissing(table: TableReader, countMax: number): ServiceName[] {
+  const services: ServiceName[] = [];
+  for (let [next] = table.records(views); next !== undefined && services.length < countMax; ) {
+    const { namespace, service } = nameIn(next.id);
+    services.push({ namespace, service });
+    // DEL sorts after every id.
+    [next] = table.records(views, `${namespace}/${service}/\x7f`);
+  }
+  return services;
+}
+
 /** Yields those whose first address and port is an endpoint of this spec. */
 export function* missingAtAddressOf(table: TableReader, spec: Uint8Array): Generator<InstanceName> {
   for (const prefix of new Set(addressPrefixes(spec))) {
@@ -162,8 +174,8 @@ function scopeOf({ namespace, service }: ServiceName): string {
 }
 
 function nameIn(key: string): InstanceName {
-  const [namespace = '', service = ''] = key.split('/', 2);
-  return { namespace, service, id: key.slice(namespace.length + service.length + 2) };
+  const [namespace = '', service = '', id = ''] = key.split('/');
+  return { namespace, service, id };
 }
 
 function addressPrefixes(spec: Uint8Array): string[] {

@@ -9,6 +9,7 @@ import { configTableName } from '../../../core/state-machine/tables/config-table
 import { sizeOfKeys } from '../../../core/state-machine/tables/key-sessions.ts';
 import type { WatchHub } from '../../../core/watch/watch-hub.ts';
 import type { Caller, ChangeMembershipRequest, ClusterApi, ClusterStatus, MemberStatus } from '../types.ts';
+import type { ServiceOutage } from '../../../base/instances/service-outage.ts';
 
 export interface ClusterApiOptions {
   readonly replica: Replica;
@@ -22,6 +23,7 @@ export interface ClusterApiOptions {
   readonly omittedInstances?: ((isVisible: (target: string) => boolean) => readonly string[]) | undefined;
   /** Likewise for the parts of Consul checks that members do not honour. */
   readonly checkLimitations?: ClusterApiOptions['omittedInstances'];
+  readonly serviceOutages?: (isVisible: (target: string) => boolean) => readonly ServiceOutage[];
   /** Unix ms. Default: the member has no certificate. */
   readonly certificateExpiresMs?: (() => number) | undefined;
   readonly clock: Clock;
@@ -72,6 +74,7 @@ export class ReplicaClusterApi implements ClusterApi {
       ...counts,
       configKeys,
       configBytes,
+      serviceOutages: this.#options.serviceOutages?.(isVisible) ?? [],
       checkLimitations: this.#options.checkLimitations?.(isVisible) ?? [],
       omittedInstances: this.#options.omittedInstances?.(isVisible) ?? [],
       certificateExpiresMs: this.#options.certificateExpiresMs?.() ?? 0,

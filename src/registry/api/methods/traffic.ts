@@ -162,11 +162,12 @@ function encodeEndpoint(endpoint: RoutedEndpoint): Uint8Array {
   return encoded;
 }
 
-function toExplanation({ instances, drains, fallback, ...rest }: ExplainResult): ExplainResponse {
+function toExplanation({ instances, drains, expiry, fallback, ...rest }: ExplainResult): ExplainResponse {
   return {
     ...rest,
     instances: instances.map(({ view, ...report }) => ({ ...report, instance: view })),
     drains: drains.map(encodeDrain),
+    expiry,
     fallback,
   };
 }

@@ -20,6 +20,12 @@ import { hasNewName, underscore } from '../needed-feature.ts';
 import { tableChange } from '../table-change.ts';
 import type { DrainRequest, UndrainRequest } from './traffic-types.ts';
 import type { Caller } from '../types.ts';
+import {
+  findMissing,
+  lastViewOf,
+  missingOf,
+  missingTableName,
+} from '../../../core/state-machine/tables/missing-table.ts';
 
 export interface DrainChange {
   /** Whether the drain is there now, or was there before it was removed. */
@@ -64,11 +70,16 @@ export async function changeDrain(
   return { existed: decodeDrainResult(result.result).outcome === 'changed', revision };
 }
 
-/** Instances that a selector covers. */
+/** Registered and missing instances that a selector covers. */
 export function countCovered(state: Registry, { namespace, service }: ServiceName, selector: DrainSelector): number {
   const { kind, value } = selector;
-  if (kind === 'id') return state.view(namespace, service, value) === undefined ? 0 : 1;
-  const { views } = state.views(namespace, service, '', Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
+  const table = state.table(missingTableName);
+  const name = { namespace, service, id: value };
+  if (kind === 'id') return (state.view(namespace, service, value) ?? findMissing(table, name)) === undefined ? 0 : 1;
+  const views = [
+    ...state.views(namespace, service, '', Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER).views,
+    ...Array.from(missingOf(table, name), (each) => lastViewOf(table, each.name)),
+  ];
   return kind === 'all' ? views.length : views.filter((view) => versionAndZoneOf(specOf(view))[kind] === value).length;
 }
 

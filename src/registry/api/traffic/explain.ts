@@ -11,6 +11,7 @@ import { isCallable, metaOf } from '../../../core/state-machine/codecs/view-code
 import { nameOf } from '../../../core/watch/view-reader.ts';
 import { requestAll } from './request-all.ts';
 import type { InstanceReport } from './traffic-types.ts';
+import type { CallableSet, Choosable } from '../../../base/instances/callable-set.ts';
 
 /** Serves peer requests for the lease ages and check results that only this member has. */
 export function serveExplainRequests(replica: Replica, checks: ChecksReport): void {
@@ -48,6 +49,13 @@ export async function explainInstances(
     const callable = isCallable(view) && !replaced.has(id);
     return { view, callable, lease: leases.get(id), checks: checksById.get(id) ?? [] };
   });
+}
+
+/** The instances that yield to a newer registration: at their address, or since a restore. */
+export function supersededIds({ instances, registered, replaced }: CallableSet<Choosable>): ReadonlySet<string> {
+  const called = new Set(instances);
+  const outdated = registered.filter((each) => each.sinceRestore === 'restored' && !called.has(each));
+  return new Set([...replaced, ...outdated.map(({ id }) => id)]);
 }
 
 /** Empty unless this member is the leader. */

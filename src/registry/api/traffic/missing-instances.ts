@@ -1,7 +1,7 @@
 import { WireWriter } from '../../../base/encoding/wire-writer.ts';
 import { checkFailures } from '../../../base/instances/check-failures.ts';
 import { working } from '../../../core/state-machine/codecs/condition-codec.ts';
-import { metaOf, specOf, writeView } from '../../../core/state-machine/codecs/view-codec.ts';
+import { metaOf, socketsOf, specOf, writeView } from '../../../core/state-machine/codecs/view-codec.ts';
 import type { Registry, ServiceName } from '../../../core/state-machine/interfaces.ts';
 import { drainFor, drainTableName } from '../../../core/state-machine/tables/drain-table.ts';
 import {
@@ -16,7 +16,10 @@ import {
 import { policyTableName, routeMarkFor } from '../../../core/state-machine/tables/policy-table.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import type { Candidate } from './candidate.ts';
+import { must } from '../../../base/assert.ts';
+import type { ExpiryReport } from '../../../gen/responses.ts';
 
+const reportedMax = 100;
 const writer = new WireWriter();
 const timeout = checkFailures.indexOf('timeout') + 1;
 
@@ -69,4 +72,28 @@ export function missingCandidates(
     else byId.set(name.id, { missing, ...candidate, failure: missing.state === 'passing' ? 0 : timeout });
   }
   return byId;
+}
+
+/**
+ * The missing instances for `Explain`. Undefined: there is nothing to report.
+ *
+ * @param name With the id '', all instances of the service.
+ */
+export function expiryReport(
+  state: Registry,
+  name: InstanceName,
+  expired: number,
+  called: ReadonlySet<string>,
+): ExpiryReport | undefined {
+  const table = state.table(missingTableName);
+  const missing = countMissing(table, name);
+  if (expired + missing === 0) return undefined;
+  const instances = [];
+  for (const each of name.id === '' ? missingOf(table, name) : [findMissing(table, name)]) {
+    if (each === undefined || instances.length === reportedMax) break;
+    const { id } = each.name;
+    const socket = must(socketsOf(specOf(lastViewOf(table, each.name)))[0], 'address of a missing instance');
+    instances.push({ id, expiryTimeMs: each.expiryTimeMs, state: each.state, called: called.has(id), ...socket });
+  }
+  return { expired, missing, instances };
 }

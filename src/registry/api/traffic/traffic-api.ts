@@ -17,7 +17,7 @@ import { CallMap } from './call-map.ts';
 import { viewRedactor } from '../check-headers.ts';
 import type { ClusterView } from './cluster-view.ts';
 import { changeDrain, countCovered } from './drains.ts';
-import { serveExplainRequests, explainInstances } from './explain.ts';
+import { serveExplainRequests, explainInstances, supersededIds } from './explain.ts';
 import { needFeature } from '../caught-up.ts';
 import { type Freshness, readHeader, untilFresh, writeHeader } from '../fresh-state.ts';
 import { serveWatcherRequests, listWatchers } from './list-watchers.ts';
@@ -50,6 +50,8 @@ import type {
   WatcherSource,
 } from './traffic-types.ts';
 import type { Caller, StreamSink, SubscriptionStream } from '../types.ts';
+import { expiryReport } from './missing-instances.ts';
+import { ServiceOutages } from './service-outages.ts';
 
 export interface TrafficApiOptions extends Pick<FollowHubOptions, 'followsPerConnectionMax' | 'quotas'> {
   readonly replica: Replica;
@@ -76,6 +78,7 @@ const noService: ServiceName = { namespace: '', service: '' };
 /** Says which instances can be called, and lets operators change that. */
 export class ReplicatedTrafficApi implements TrafficApi {
   readonly follows: FollowHub;
+  readonly outages: ServiceOutages;
   readonly #options: TrafficApiOptions;
   readonly #watchers: WatcherSource[];
   readonly #map: CallMap;
@@ -86,6 +89,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
     const { checks, hub, replica } = options;
     this.#options = options;
     this.follows = new FollowHub(options);
+    this.outages = new ServiceOutages(options);
     this.#watchers = [hub, this.follows];
     options.callers.addFollowers(() => this.follows.followers());
     this.#map = new CallMap(replica, options.callers, options.clock);
@@ -153,17 +157,19 @@ export class ReplicatedTrafficApi implements TrafficApi {
           : { views: one === undefined ? [] : [one], more: false };
       const whole = view.read({ namespace, service, endpoint: '', protocol: '', matcher: matchAll });
       const fallback = fallbackReport(this.#options.clusters, { namespace, service, quotaKey: quotaKeyOf(caller) });
+      const expiry = expiryReport(state, request, this.outages.massExpiryOf(request), whole.set.failedOpen);
       const answer = {
         ...(fallback && { fallback }),
+        ...(expiry && { expiry }),
         header: readHeader(replica, consistency),
-        known: fallback !== undefined || state.isKnown(namespace, service),
+        known: (fallback ?? expiry) !== undefined || state.isKnown(namespace, service),
         more,
         degraded: whole.set.degraded,
         drains: [...drainsOf(state.table(drainTableName), namespace, service)],
       };
       const shown = views.map(viewRedactor(access, caller, serviceTarget(request)));
       // Everything above is of one revision; only the reports of the members come later.
-      return { ...answer, instances: await explainInstances(replica, request, shown, whole.set.replaced) };
+      return { ...answer, instances: await explainInstances(replica, request, shown, supersededIds(whole.set)) };
     });
   }
 

@@ -8,6 +8,7 @@ import type { GetMapResponse, GetMapRequest, ReportCallsRequest } from './map-ty
 import type { NoteLookup, RecentCallersListed } from './recent-callers.ts';
 import type { RemoteReport } from './remote-types.ts';
 import type { Caller, Header, StreamSink, SubscriptionStream } from '../types.ts';
+import type { ExpiryReport } from '../../../gen/responses.ts';
 
 export interface ResolveRequest extends ServiceName, Freshness {
   /** Name of the endpoint; '': any. */
@@ -103,6 +104,7 @@ export interface ExplainResult {
   readonly degraded: boolean;
   readonly drains: readonly Drain[];
   readonly fallback?: FallbackReport;
+  readonly expiry?: ExpiryReport;
 }
 
 export interface DrainRequest extends ServiceName {

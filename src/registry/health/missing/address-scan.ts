@@ -41,8 +41,7 @@ export class AddressScan {
   *#costs(): Generator<number, void, undefined> {
     for (const service of walkServices(this.#state, pageSize)) {
       for (const views of walkViews(this.#state, service, pageSize)) {
-        // Copies, since the state changes between steps.
-        for (const view of views.filter(isCallable).map((each) => Buffer.from(each))) yield this.#match(view);
+        for (const view of views.filter(isCallable)) yield this.#match(view);
         yield 1 + views.length;
       }
     }
@@ -50,12 +49,13 @@ export class AddressScan {
 
   #match(view: Uint8Array): number {
     const table = this.#state().table(missingTableName);
-    const names = [...missingAtAddressOf(table, specOf(view))];
-    for (const name of names) {
+    let matches = 0;
+    for (const name of missingAtAddressOf(table, specOf(view))) {
+      if (++matches > stepCostMax) break;
       const meta = metaOf(view);
       if ((findMissing(table, name)?.incarnation ?? Infinity) < specRevisionOf(meta))
         this.#onReused(name, meta.leaseId);
     }
-    return names.length;
+    return matches;
   }
 }
