@@ -22,14 +22,14 @@ let actor: string;
 
 /** Calls the method entries as `actor`. An error fails the test. */
 const channel: Channel = {
-  call: (path, request, callback) => {
+  call: (path, request, respond) => {
     const method = allMethods.find(({ rpc, service }) => path === `/rollcall.v1.${service}/${rpc}`);
     assert(method !== undefined && 'handle' in method, path);
     const services = must(cluster.services.get(cluster.follower), 'a follower');
     const apis = { ...services, access: services.access.admin, countUnknownFields: () => undefined };
     void method
       .handle(apis, request, { actor, origin: '10.0.0.9:1' })
-      .then((response) => callback(null, encode(method.write, response)));
+      .then((response) => respond(null, encode(method.write, response)));
     return { cancel: () => undefined };
   },
   stream: () => expect.fail('no command opens a stream'),
