@@ -110,9 +110,12 @@ export class Agent implements PathHandler {
   async #one(asked: ConsulRequest, id: string): Promise<object> {
     const { registrations, services } = this.#parts;
     services.authorizeList(asked.caller);
-    const name = await registrations.readable(id, this.#agentOf(asked));
-    const [entry] = services.own([name], asked.caller);
-    if (entry === undefined) throw new NotFound(`Unknown service ID ${JSON.stringify(id)}`);
+    const name = await registrations.readable(id, this.#agentOf(asked)).catch((error: unknown) => {
+      if (error instanceof NotFound) return undefined;
+      throw error;
+    });
+    const [entry] = name === undefined ? [] : services.own([name], asked.caller);
+    if (entry === undefined) throw new NotFound(`unknown service ID: ${id}`);
     return serviceOf(entry);
   }
 

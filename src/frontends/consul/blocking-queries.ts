@@ -64,7 +64,7 @@ export class BlockingQueries {
     const { caller, parameters } = asked;
     const { index, isStale } = parameters;
     if (parameters.has('stale') && parameters.has('consistent')) {
-      throw new BadRequest('Conflicting consistency: choose one of stale, consistent');
+      throw new BadRequest('Cannot specify ?stale with ?consistent: choose one');
     }
     waitMsOf(asked);
     const check = async (isUpToDate: boolean): Promise<void> => {

@@ -181,8 +181,7 @@ class Parser {
 
 /** Objects are never converted to text: users choose their keys, and one may be `toString`. */
 function isEqual(value: unknown, wanted: string): boolean {
-  const isScalar = (each: unknown): boolean => typeof each !== 'object' || each === null;
-  if (value === undefined) return false;
+  const isScalar = (each: unknown): boolean => ['string', 'number', 'boolean'].includes(typeof each);
   return (Array.isArray(value) ? value.every(isScalar) : isScalar(value)) && String(value) === wanted;
 }
 

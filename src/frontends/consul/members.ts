@@ -81,7 +81,8 @@ export class Members implements PathHandler {
         Version: consulVersion,
         Revision: `rollcall-${version}`,
       },
-      DebugConfig: {},
+      // Nomad reads these, and the tag `segment`.
+      DebugConfig: { ConnectEnabled: false, GRPCPort: -1 },
       Coord: {},
       Member: own === undefined ? {} : agentOf(own),
       Stats: { consul: { leader_addr: this.leaderAddress() } },
@@ -106,7 +107,7 @@ export class Members implements PathHandler {
 }
 
 function agentOf({ Address: address, Datacenter: datacenter, Node: name }: Node): object {
-  return { Name: name, Addr: address, Port: 8_301, Tags: { role: 'consul', dc: datacenter }, Status: 1 };
+  return { Name: name, Addr: address, Port: 8_301, Tags: { role: 'consul', dc: datacenter, segment: '' }, Status: 1 };
 }
 
 function hostOf(address: string): string {

@@ -144,7 +144,9 @@ export function entryOf(
             others.map((other) => [other.name ?? '', { Address: other.address ?? '', Port: other.port ?? 0 }]),
           )
         : {
-            ...(written.agent !== true || written.isAtNode === true ? {} : ownAddress(address, main?.port ?? 0)),
+            ...(written.agent !== true || written.isAtNode === true
+              ? {}
+              : ownAddress(written.address ?? address, main?.port ?? 0)),
             ...written.tagged,
           },
     Meta: { ...metaOf(instance), ...written?.meta },
@@ -169,7 +171,7 @@ export function entryOf(
     ServiceID: isOfNode ? '' : service.ID,
     ServiceName: isOfNode ? '' : service.Service,
     ServiceTags: isOfNode ? [] : service.Tags,
-    Type: others.type ?? '',
+    Type: others.type || (['HTTP', 'TCP', 'GRPC'].find((kind) => others.definition?.[kind])?.toLowerCase() ?? ''),
     Interval: others.interval ?? '',
     Timeout: others.timeout ?? '',
     ExposedPort: 0,

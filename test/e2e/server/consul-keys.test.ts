@@ -161,7 +161,8 @@ describe('a key', () => {
   it('rejects an invalid session and conflicting conditions', async () => {
     const id = await open();
     await put(`session/destroy/${id}`);
-    for (const session of [id, 'zz', '']) {
+    expect(await put('kv/x?acquire=')).toMatchObject({ status: 500, text: 'missing session' });
+    for (const session of [id, 'zz']) {
       expect(await put(`kv/x?acquire=${session}`)).toMatchObject({ status: 500, text: containing('invalid session') });
     }
     expect(await put(`kv/x?acquire=${id}&cas=0`)).toMatchObject({ status: 400, text: containing('acquire') });

@@ -146,6 +146,7 @@ const requests: Readonly<Record<string, Uint8Array>> = {
 function setUp() {
   const config = new ConfigDouble();
   const { replica } = config;
+  replica.driver.raiseLevel(9);
   const { clock, hub } = replica;
   const access = new Access({
     permissions,

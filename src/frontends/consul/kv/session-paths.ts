@@ -64,6 +64,8 @@ interface About {
   readonly node: string;
   readonly ttl: string;
   readonly nodeChecks: readonly string[];
+  /** The older field, which names checks of both kinds. */
+  readonly checks?: readonly string[];
   readonly serviceChecks: readonly { readonly ID: string; readonly Namespace: string }[];
 }
 
@@ -135,12 +137,14 @@ export class SessionPaths implements PathHandler {
     if (!['', 'release', 'delete'].includes(behavior)) {
       throw new ServerError(`Invalid Behavior setting '${behavior}': choose release or delete`);
     }
-    const checks = ['NodeChecks', 'Checks'].filter((name) => fields.isGiven(name));
+    const checks = fields.texts('Checks');
+    const hasDefault = !fields.isGiven('NodeChecks') && (checks.length > 0 || !fields.isGiven('Checks'));
     const about: About = {
       name: fields.text('Name'),
       node: fields.text('Node') || this.#nodeOf(asked),
       ttl: fields.text('TTL'),
-      nodeChecks: checks.length === 0 ? [serfHealth.id] : [...new Set(checks.flatMap((name) => fields.texts(name)))],
+      nodeChecks: hasDefault ? [serfHealth.id] : fields.texts('NodeChecks'),
+      ...(checks.some((id) => id !== serfHealth.id || !hasDefault) && { checks }),
       serviceChecks: fields.parts('ServiceChecks').map((each) => ({ ID: each.text('ID'), Namespace: '' })),
     };
     if (JSON.stringify(about).length > bounds.aboutLengthMax) {
@@ -162,9 +166,12 @@ export class SessionPaths implements PathHandler {
   }
 
   /** Rejects a session whose node or checks do not exist, or whose checks are critical. */
-  async #boundChecks({ node, nodeChecks, serviceChecks }: About, asked: ConsulRequest): Promise<readonly BoundCheck[]> {
+  async #boundChecks(
+    { checks = [], node, nodeChecks, serviceChecks }: About,
+    asked: ConsulRequest,
+  ): Promise<readonly BoundCheck[]> {
     const { members, replica, writer } = this.#options;
-    const ids = new Set([...nodeChecks, ...serviceChecks.map(({ ID }) => ID)]);
+    const ids = new Set([...checks, ...nodeChecks, ...serviceChecks.map(({ ID }) => ID)]);
     if (ids.size > bounds.checksMax) throw new BadRequest(`A session can name at most ${bounds.checksMax} checks`);
     await writer.caughtUp(asked.signal);
     const isImplicit = node === this.#nodeOf(asked) || members.withId(node) !== undefined;
@@ -198,7 +205,7 @@ export class SessionPaths implements PathHandler {
   }
 
   #shown({ about, createRevision, deletesKeys, leaseId, lockDelayMs }: OpenedKeySession): ShownSession {
-    const { name, node, nodeChecks, serviceChecks, ttl } = JSON.parse(about) as About;
+    const { checks, name, node, nodeChecks, serviceChecks, ttl } = JSON.parse(about) as About;
     const index = this.#waiting.at(createRevision);
     const shown = {
       ID: sessionIdOf(leaseId),
@@ -207,6 +214,7 @@ export class SessionPaths implements PathHandler {
       LockDelay: lockDelayMs * nanosecondsPerMs,
       Behavior: deletesKeys ? 'delete' : 'release',
       TTL: ttl,
+      Checks: checks,
       NodeChecks: nodeChecks,
       ServiceChecks: serviceChecks.length === 0 ? null : serviceChecks,
       CreateIndex: index,

@@ -45,5 +45,5 @@ export function serfMembersOf(
 
 function serfMemberOf({ address, name }: StoredNode, dc: string, isAlive: boolean): object {
   const Status = serfStatuses[isAlive ? 'alive' : 'failed'];
-  return { Name: name, Addr: address, Port: 8_301, Tags: { role: 'node', dc }, Status };
+  return { Name: name, Addr: address, Port: 8_301, Tags: { role: 'node', dc, segment: '' }, Status };
 }

@@ -55,5 +55,5 @@ export function registrationFor(
 }
 
 export function unknownId(kind: Lookup['kind'], id: string): NotFound {
-  return new NotFound(`Unknown ${kind} ID ${JSON.stringify(id)}: nothing is registered with it on this node`);
+  return new NotFound(`Unknown ${kind} ID ${JSON.stringify(id)}: it does not exist on this node`);
 }

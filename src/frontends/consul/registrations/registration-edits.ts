@@ -30,16 +30,20 @@ const agentCheck = {
 export function putService(draft: RegistrationDraft, definition: Definition): InstanceName {
   const { node } = definition;
   const name = instanceNameOf(draft, definition);
-  const former = draft.get(name);
-  const nodeMaintenance = maintenanceOfNode(draft, node.name);
-  const authorize = (check: DefinedCheck): DefinedCheck => authorizedCheck(draft, node.name, check);
-  draft.put(name, specOf(definition, { name, former, isSeparate: draft.isSeparate, nodeMaintenance, authorize }));
-  for (const { name: other } of draft.withId(node.name, draft.get(name)?.written.id ?? '')) {
+  const sameId = draft.withId(node.name, serviceIn(definition, draft.isSeparate).id).map((each) => each.name);
+  const replaced = sameId.filter((other) => {
     const isSelf = other.service === name.service && other.id === name.id;
     // A service may have the name of its node as its id.
     const isSameKind = (other.service === nodeService) === (name.service === nodeService);
-    if (!isSelf && isSameKind && draft.mayChange(other)) draft.remove(other);
-  }
+    return !isSelf && isSameKind && draft.mayChange(other);
+  });
+  // A service that is renamed through the catalog keeps its checks.
+  const [renamed] = definition.isOfAgent ? [] : replaced;
+  const former = draft.get(name) ?? (renamed && draft.get(renamed));
+  const nodeMaintenance = maintenanceOfNode(draft, node.name);
+  const authorize = (check: DefinedCheck): DefinedCheck => authorizedCheck(draft, node.name, check);
+  draft.put(name, specOf(definition, { name, former, isSeparate: draft.isSeparate, nodeMaintenance, authorize }));
+  for (const other of replaced) draft.remove(other);
   return name;
 }
 

@@ -89,11 +89,12 @@ export class Registrations {
     if (report !== undefined) await this.#restartTtl(report, by);
   }
 
-  /** @param reason Undefined ends the maintenance. */
+  /** @param reason Undefined ends the maintenance. As in Consul, a second reason does not replace the first. */
   setMaintenance(id: string, reason: string | undefined, by: AgentCaller): Promise<void> {
     return this.#write(by, (draft) => {
       const name = this.#withId(draft, id, by);
-      draft.edit(name, ({ checks, written }) => ({ checks, written: { ...written, maintenance: reason } }));
+      const maintenance = reason && (draft.get(name)?.written.maintenance ?? reason);
+      draft.edit(name, ({ checks, written }) => ({ checks, written: { ...written, maintenance } }));
     });
   }
 
@@ -109,7 +110,7 @@ export class Registrations {
       hasMore = draft.isFull;
     };
     await this.#write(by, (draft) => {
-      markNodeMaintenance(draft, putNode(draft, by.node), reason);
+      markNodeMaintenance(draft, putNode(draft, by.node), reason && (maintenanceOfNode(draft, by.node.name) ?? reason));
       spread(draft);
     });
     // A registration may have overtaken that command, and a large node needs several.
