@@ -70,13 +70,13 @@ export class ChannelResolver implements experimental.Resolver {
     this.#leave = undefined;
   }
 
-  #tell({ endpoints, isRouted = false, problem }: News, chooser?: FollowedService): void {
+  #tell({ endpoints, isRouted = false, problem, roles }: News, chooser?: FollowedService): void {
     const hasChooser = this.#parts.hasChooser || isRouted;
     const called = hasChooser ? endpoints : calledInTurn(endpoints);
     const childPolicy = hasChooser ? [{ [chooserName]: { chooser } }] : roundRobin(called.length);
     const config = serviceConfig(this.#programConfig, { problem, childPolicy, service: chooser });
     const list = called.map(
-      ({ address, id, port }): InstanceEndpoint => ({ id, addresses: [{ host: address, port }] }),
+      ({ address, id, port }): InstanceEndpoint => ({ id, role: roles?.get(id), addresses: [{ host: address, port }] }),
     );
     const listener = this.#listener;
     const tell = (): void => {

@@ -2,14 +2,19 @@ import type { experimental, Metadata } from '@grpc/grpc-js';
 import { isDeepStrictEqual } from 'node:util';
 import type { Outcome } from '../../base/balance/balancer.ts';
 import { must } from '../../base/assert.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
 import { connectFailure } from '../../base/net/connect-failure.ts';
 import { type BalancerArguments, endpointsOf, type Grpc } from './grpc-module.ts';
 import { readLoad } from './load-trailer.ts';
+import type { StandbyRole } from './standby.ts';
 
 export const chooserName = 'rollcall_chooser';
+/** How long the first calls wait for a preferred instance, although a standby one has connected. */
+const firstConnectionMsMax = 1_000;
 
 /** Chooses among the instances of a service, for all channels to it. */
 export interface Chooser {
+  readonly clock: Clock;
   /** @param except Instances without a connection. */
   choose(except: ReadonlySet<string>, metadata: Metadata): string | undefined;
   started(id: string): void;
@@ -21,6 +26,8 @@ export interface Chooser {
 /** An endpoint that grpc-js passes through from the resolver. */
 export interface InstanceEndpoint extends experimental.Endpoint {
   readonly id: string;
+  /** Undefined: it has priority 0. */
+  readonly role: StandbyRole | undefined;
 }
 
 export class ChooserConfig implements experimental.TypedLoadBalancingConfig {
@@ -51,7 +58,7 @@ interface Leaf {
 
 type Update = Parameters<experimental.LoadBalancer['updateAddressList']>;
 
-/** Keeps a connection to each instance, and lets a Chooser decide which one gets a call. */
+/** Keeps connections to the instances, and lets a Chooser decide which one gets a call. */
 export class ChoosingBalancer implements experimental.LoadBalancer {
   readonly #grpc: Grpc;
   readonly #helper: experimental.ChannelControlHelper;
@@ -61,6 +68,10 @@ export class ChoosingBalancer implements experimental.LoadBalancer {
   readonly #leaves = new Map<string, Leaf>();
   #chooser: Chooser | undefined;
   #isUpdating = false;
+  #preferred: readonly string[] = [];
+  #unused: readonly string[] = [];
+  #isStarting = true;
+  #startTimer: Timer | undefined;
   /** grpc-js before 1.14 does not report the error. */
   #lastError = 'no connection';
 
@@ -78,7 +89,10 @@ export class ChoosingBalancer implements experimental.LoadBalancer {
 
   /** The parent GuardedBalancer filters out errors and empty lists. */
   updateAddressList(...[result, config, ...others]: Update): boolean {
-    const endpoints = endpointsOf(result) as readonly InstanceEndpoint[];
+    const all = endpointsOf(result) as readonly InstanceEndpoint[];
+    const endpoints = all.filter(({ role }) => role !== 'unused');
+    this.#preferred = all.filter(({ role }) => role === undefined).map(({ id }) => id);
+    this.#unused = all.filter(({ role }) => role === 'unused').map(({ id }) => id);
     this.#chooser = (config as ChooserConfig).chooser;
     this.#isUpdating = true;
     const there = new Set(endpoints.map(({ id }) => id));
@@ -104,6 +118,7 @@ export class ChoosingBalancer implements experimental.LoadBalancer {
   resetBackoff(): void {}
 
   destroy(): void {
+    this.#startTimer?.cancel();
     this.#isUpdating = true;
     for (const id of this.#leaves.keys()) this.#remove(id);
   }
@@ -123,7 +138,7 @@ export class ChoosingBalancer implements experimental.LoadBalancer {
     const { CONNECTING, IDLE, READY, TRANSIENT_FAILURE } = this.#grpc.connectivityState;
     const { QueuePicker, UnavailablePicker } = this.#grpc.experimental;
     const ready = new Map<string, experimental.Picker>();
-    const others = new Set<string>();
+    const others = new Set(this.#unused);
     let isConnecting = false;
     for (const [id, { balancer }] of this.#leaves) {
       const state = balancer.getConnectivityState();
@@ -132,7 +147,7 @@ export class ChoosingBalancer implements experimental.LoadBalancer {
       if (state === TRANSIENT_FAILURE) this.#chooser?.unreachable(id);
       isConnecting ||= state === CONNECTING || state === IDLE;
     }
-    if (ready.size > 0) {
+    if (ready.size > 0 && !this.#awaitsPreferred()) {
       this.#helper.updateState(READY, { pick: (args) => this.#pick(ready, others, args) }, null);
     } else if (isConnecting) {
       this.#helper.updateState(CONNECTING, new QueuePicker(this), null);
@@ -142,6 +157,21 @@ export class ChoosingBalancer implements experimental.LoadBalancer {
     }
     // A connection that has ended is opened again before the next call needs it.
     for (const { balancer } of this.#leaves.values()) if (balancer.getConnectivityState() === IDLE) balancer.exitIdle();
+  }
+
+  /** Otherwise the fastest connection would get all waiting calls, even that of a version with a route of 0. */
+  #awaitsPreferred(): boolean {
+    if (!this.#isStarting) return false;
+    const { CONNECTING, READY } = this.#grpc.connectivityState;
+    const states = new Set(this.#preferred.map((id) => this.#leaves.get(id)?.balancer.getConnectivityState()));
+    this.#isStarting = states.has(CONNECTING) && !states.has(READY);
+    const giveUp = (): void => {
+      this.#isStarting = false;
+      this.#report();
+    };
+    if (this.#isStarting) this.#startTimer ??= this.#chooser?.clock.setTimer(firstConnectionMsMax, giveUp);
+    else this.#startTimer?.cancel();
+    return this.#isStarting;
   }
 
   #pick(

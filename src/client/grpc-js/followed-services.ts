@@ -1,6 +1,8 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { Metadata } from '@grpc/grpc-js';
 import type { Outcome } from '../../base/balance/balancer.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
+import { SystemRandom } from '../../base/system-random.ts';
 import type { RollcallClient } from '../client.ts';
 import { clientLimits } from '../limits.ts';
 import type { ResolverOptions } from '../resolve/resolver-types.ts';
@@ -9,6 +11,7 @@ import type { ResolvedEndpoint } from '../traffic/traffic-types.ts';
 import type { Chooser } from './choosing-balancer.ts';
 import type { ObservedService } from './observed-picker.ts';
 import type { RegisterOptions } from './register-options.ts';
+import { type StandbyRole, standbyRoles } from './standby.ts';
 
 /** A service update for channels. */
 export interface News {
@@ -17,6 +20,8 @@ export interface News {
   readonly problem: string;
   /** Routing applies, so round robin must not be used. Default false. */
   readonly isRouted?: boolean;
+  /** By id. Default: no endpoint is on standby. */
+  readonly roles?: ReadonlyMap<string, StandbyRole>;
 }
 
 type Listener = (news: News) => void;
@@ -85,6 +90,8 @@ export class FollowedService implements Chooser, ObservedService {
   readonly #listeners = new Set<Listener>();
   /** The timeout for the registry's first response. */
   readonly #patience: Timer;
+  /** Spreads programs over the standby targets. */
+  readonly #seed = `${new SystemRandom().below('standby', 2 ** 32)}`;
   #news: News | undefined;
   /** Built lazily for the first call after a change. */
   #byAddress: ReadonlyMap<string, ResolvedEndpoint> | undefined;
@@ -140,8 +147,14 @@ export class FollowedService implements Chooser, ObservedService {
   #look(): void {
     this.#byAddress = undefined;
     this.#patience.cancel();
-    const { isRouted, reachable: endpoints } = this.resolver;
-    this.#tell({ endpoints, isRouted, problem: endpoints.length === 0 ? this.resolver.noInstance().message : '' });
+    const { isRouted, reachable: endpoints, targets } = this.resolver;
+    const roles = standbyRoles(targets, this.#seed);
+    this.#tell({
+      endpoints,
+      isRouted,
+      roles,
+      problem: endpoints.length === 0 ? this.resolver.noInstance().message : '',
+    });
   }
 
   /** During an outage, calls keep going to the known instances. */
@@ -157,8 +170,9 @@ export class FollowedService implements Chooser, ObservedService {
 }
 
 /** Most changes of instances do not concern connections. */
-function isSame(old: News, { endpoints, isRouted, problem }: News): boolean {
+function isSame(old: News, { endpoints, isRouted, problem, roles }: News): boolean {
   if (old.problem !== problem || old.isRouted !== isRouted || old.endpoints.length !== endpoints.length) return false;
+  if (!isDeepStrictEqual(old.roles, roles)) return false;
   return endpoints.every((endpoint, i) => {
     const before = old.endpoints[i];
     return (['id', 'address', 'port', 'weight'] as const).every((field) => before?.[field] === endpoint[field]);

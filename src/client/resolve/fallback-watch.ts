@@ -6,6 +6,7 @@ import { clientLimits } from '../limits.ts';
 import type { WatchedSetOptions } from '../types.ts';
 import type { WatchedSet } from '../watch/watched-set.ts';
 import type { Candidate } from './choosable.ts';
+import { ClusterSignals } from './cluster-signals.ts';
 import { placesOf } from './fallback-places.ts';
 import type { ResolverOptions } from './resolver-types.ts';
 
@@ -25,6 +26,7 @@ const stepMs = 1_000;
 export class FallbackWatch {
   readonly #parts: FallbackParts;
   readonly #recovery = new Recovery();
+  readonly #signals = new ClusterSignals();
   #set: WatchedSet | undefined;
   #places: readonly RemoteSet<Candidate>[] = [];
   #atLeast = 0;
@@ -87,6 +89,11 @@ export class FallbackWatch {
     return this.#places.filter(({ isStale }) => isStale).map(({ cluster }) => cluster);
   }
 
+  /** Returns a signal that aborts when the cluster becomes unreachable; undefined if it already is. */
+  cutOf(cluster: string): AbortSignal | undefined {
+    return this.#signals.signalOf(cluster);
+  }
+
   close(): void {
     this.#failedMs = Number.POSITIVE_INFINITY;
     this.#timer?.cancel();
@@ -99,5 +106,6 @@ export class FallbackWatch {
     this.#atLeast = first?.elsewhere?.atLeast ?? 0;
     this.#places = this.#atLeast === 0 ? [] : placesOf(set.instances.values(), this.#parts.options);
     this.#parts.onChange();
+    this.#signals.update(this.staleClusters);
   }
 }

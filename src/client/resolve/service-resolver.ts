@@ -216,6 +216,11 @@ export class ServiceResolver {
     return this.#reachable;
   }
 
+  /** @internal */
+  get targets(): readonly RoutedEndpoint[] {
+    return this.#kept.targets();
+  }
+
   /** The number of endpoints currently avoided because of failed calls. */
   get avoided(): number {
     return this.#balancer.avoided(this.#parts.clock.monotonicMs()).length;

@@ -1,7 +1,9 @@
 // Tests routing in the client library and the CLI against a real member.
+import { createServer as createTcpServer } from 'node:net';
 import * as grpc from '@grpc/grpc-js';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
+import { standbyConnectionsMax } from '../../../src/client/grpc-js/standby.ts';
 import { register } from '../../../src/client/grpc.ts';
 import type { ResolverOptions } from '../../../src/client/resolve/resolver-types.ts';
 import type { ServiceResolver } from '../../../src/client/resolve/service-resolver.ts';
@@ -138,6 +140,28 @@ it("rollcall:/// prefers the client's zone", async () => {
   });
   await vi.waitFor(async () => expect(await caller.hello()).toBe('a'), 20_000);
   for (let i = 0; i < 50; i++) expect(await caller.hello()).toBe('a');
+});
+
+it('rollcall:/// fails over from a silent zone, to a limited number of standby instances', async () => {
+  const greeters = await Promise.all(
+    Array.from({ length: standbyConnectionsMax + 8 }, (_, i) => Greeter.start(`b${i}`)),
+  );
+  const silent = createTcpServer((socket) => socket.on('error', () => undefined).resume());
+  await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve));
+  const near = { port: (silent.address() as { port: number }).port, zone: 'a' };
+  await add('standby', [near, ...greeters.map(({ port }) => ({ port, zone: 'b' }))]);
+  const zoned = new RollcallClient({ servers: registry.address, zone: 'a' });
+  register(grpc, zoned);
+  const caller = new GreeterClient('rollcall:///standby', {});
+  onTestFinished(() => {
+    caller.close();
+    zoned.close();
+    silent.close();
+    for (const greeter of greeters) greeter.kill();
+  });
+  const called = new Set<string>();
+  for (let i = 0; i < 100 || called.size < standbyConnectionsMax; i++) called.add(await caller.hello());
+  expect(called.size).toBe(standbyConnectionsMax);
 });
 
 const run = (...args: readonly string[]) => cli(...args, '--server', registry.address);

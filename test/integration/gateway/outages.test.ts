@@ -67,7 +67,8 @@ describe.each(['gateway', 'library'])('the %s', (kind) => {
     }
     // It would get 30 calls. It gets 5, and a trial now and then.
     expect(bad).toBeLessThan(15);
-    const errors = async () => (await client.map()).arrows.flatMap(({ versions }) => versions).filter((each) => each.errorsPerMinute > 0);
+    const errors = async () =>
+      (await client.map()).arrows.flatMap(({ versions }) => versions).filter((each) => each.errorsPerMinute > 0);
     await vi.waitFor(async () => expect(await errors()).toMatchObject([{ version: 'bad' }]), 25_000);
   });
 });

@@ -16,10 +16,7 @@ steps:
       near: { zone: a }
   - link: { from: callers, roundTripMs: 80 }
   - rollcall: { args: discover web, via: callers, output: '(?:^.*\bfar\b.*\n){4999}.*\bnear\b' }
-  - callers: { start: &first [library-http, gateway, envoy, proxyless, dns, nginx, consul] }
-  - await: { feature: large services, callers: *first, to: { near+far: 100 } }
-  # These may open thousands of connections, which would delay the calls of the others.
-  - callers: { start: library-grpc }
-  - await: { feature: large services, callers: library-grpc, to: { near+far: 100 } }
+  - callers: { start: all }
+  - await: { feature: large services, to: { near+far: 100 } }
   - rollcall: drain web --zone b
   - await: { feature: large services, to: near }
