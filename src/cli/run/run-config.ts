@@ -58,7 +58,10 @@ export class RunConfig {
   readonly #client: RollcallClient;
   readonly #namespace: string;
   readonly #closed = new AbortController();
-  readonly #changes: AsyncIterator<{ readonly entries: ReadonlyMap<string, ConfigEntry> }>;
+  readonly #changes: AsyncIterator<{
+    readonly entries: ReadonlyMap<string, ConfigEntry>;
+    readonly lacksSecrets?: boolean;
+  }>;
   /** The settings that the command has now. */
   #present: Settings = new Map();
   #latest: Settings = new Map();

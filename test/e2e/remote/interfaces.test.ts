@@ -110,7 +110,7 @@ async function byFollow({ tags, ...query }: Query): Promise<Weights> {
 
 async function byResolve({ service, tags, zone }: Query): Promise<Weights> {
   const { endpoints } = await home.client.resolve(service, { zone, filter: { tags } });
-  return endpoints.filter(({ priority }) => priority === 0).map(({ port, share = 0 }) => [port, share]);
+  return endpoints.filter(({ priority }) => priority === 0).map(({ port, share }) => [port, share]);
 }
 
 async function byLibrary({ service, tags, zone }: Query): Promise<Weights> {
@@ -161,10 +161,10 @@ const portsOf = (weights: Weights): number[] => weights.map(([port]) => port).so
 function expectShares(found: Weights, expected: Weights, label: string): void {
   const shareOf = (weights: Weights, port: number): number =>
     (new Map(weights).get(port) ?? 0) / weights.reduce((sum, [, weight]) => sum + weight, 0);
-  expect(portsOf(expected), label).toEqual(expect.arrayContaining(portsOf(found)));
+  expect(portsOf(expected), `ports of ${label}`).toEqual(expect.arrayContaining(portsOf(found)));
   // Consul's weights have 256 steps, and the library's picks are counted.
   for (const [port] of expected)
-    expect(Math.abs(shareOf(found, port) - shareOf(expected, port)), label).toBeLessThan(0.02);
+    expect(Math.abs(shareOf(found, port) - shareOf(expected, port)), `share of ${port} in ${label}`).toBeLessThan(0.02);
 }
 
 /** Checks the local answer against the documented rules, so that the interfaces cannot agree on a wrong one. */
@@ -188,11 +188,13 @@ it.for(states)('all interfaces agree on $service', async (state) => {
     expectRules(local, state, query);
     for (const read of [byResolve, byXds, bySrv, byConsul]) {
       const [found, expected] = [await read(query), read === byConsul ? local : answer];
-      expect(portsOf(found), label(read.name)).toEqual(portsOf(expected));
+      expect(portsOf(found), `ports of ${label(read.name)}`).toEqual(portsOf(expected));
       expectShares(found, expected, label(read.name));
     }
     const addresses = await dns.resolve4(nameOf(query)).catch(noRecords);
-    expect(addresses.sort(), label('A')).toEqual(answer.map(([port]) => `127.0.1.${port}`).sort());
+    expect(new Set(addresses), `addresses of ${label('DNS')}`).toEqual(
+      new Set(answer.map(([port]) => `127.0.1.${port}`)),
+    );
     const inZone = { ...query, zone: 'a' };
     for (const read of [byResolve, byLibrary])
       expectShares(await read(inZone), await byFollow(inZone), label(read.name));

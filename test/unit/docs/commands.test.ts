@@ -82,6 +82,8 @@ function keyFaults(page: string, spans: readonly string[]): string[] {
 
 /** Checks the keys in a code block that holds a full or partial configuration. */
 function configFaults(block: string): string[] {
+  // Scenarios have `limits` too, and a schema of their own.
+  if (/^steps:/m.test(block)) return [];
   if (/^services:/m.test(block)) return faultsOfFile(block, gatewayConfigOf);
   if (/^registries:/m.test(block)) return faultsOfFile(block, syncConfigOf);
   if (!/^(?:memberId|dataDirectory|initialMembers|listen|raft|limits|storage|log):/m.test(block)) return [];
