@@ -11,7 +11,10 @@ export function* nearestFirst(
   node: string,
   list: () => Iterable<ServiceEntry | undefined>,
 ): Generator<ServiceEntry | undefined, void, undefined> {
-  if (node === '') return yield* list();
+  if (node === '') {
+    yield* list();
+    return;
+  }
   for (const isNear of [true, false]) {
     for (const entry of list()) yield (entry?.Node.Node === node) === isNear ? entry : undefined;
   }

@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -84,7 +85,7 @@ export class Datacenter {
         ? [`${agentCommands.consul} -server -bootstrap -hcl 'performance { raft_multiplier = 1 }'`, '127.0.0.1:8500']
         : ['rollcall serve --config member.yaml', web];
     await untilReady(server.start(`exec ${command}`), async () => {
-      expect((await server.http(host, 'GET /v1/kv/none')).status).toBe(404);
+      assert.equal((await server.http(host, 'GET /v1/kv/none')).status, 404);
     });
   }
 
@@ -94,7 +95,7 @@ export class Datacenter {
     this.#agents.set(name, agent);
     await untilReady(agent, async () => {
       const { body } = await machine.api(`GET health/node/${name}?filter=CheckID==serfHealth`);
-      expect(body).toMatchObject([{ Status: 'passing' }]);
+      assert.equal((body as { Status: string }[])[0]?.Status, 'passing');
     });
   }
 

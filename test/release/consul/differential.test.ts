@@ -56,6 +56,8 @@ it(`shows the same state after each random step (seed ${firstSeed})`, async () =
     history.push(`${i}. ${await steps.next()}`);
     await pair.expectSameState(history.slice(-5).join('\n'));
   }
+  // Two sides that reject everything would be equal too.
+  expect(history.filter((line) => line.endsWith(': 200')).length).toBeGreaterThan(history.length / 2);
 });
 
 it('shows the same state while a node is dead, and after it returns', async () => {
@@ -72,7 +74,7 @@ it('shows the same state while a node is dead, and after it returns', async () =
     for (const name of clients) {
       for (const path of ['catalog/nodes', 'catalog/service/web', 'health/checks/web', 'health/state/any']) {
         for (const { body } of await pair.send(name, `GET ${path}?near=_agent`)) {
-          expect(body, path).toHaveProperty('0.Node', name);
+          expect(body, `GET ${path}`).toHaveProperty('0.Node', name);
         }
       }
     }

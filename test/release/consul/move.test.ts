@@ -1,4 +1,5 @@
 // Follows docs/move.md from a real Consul and back. The tests are its steps, and run in order.
+import assert from 'node:assert/strict';
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { readText } from '../../kit/project/project.ts';
@@ -41,12 +42,12 @@ beforeAll(async () => {
   for (const machine of machines) await machine.api('PUT agent/service/register', cart);
   for (const key of keys) await server.api(`PUT kv/${encodeURI(key)}`, key);
   for (const service of Object.keys(ports)) {
-    await eventually(async () => expect(await server.dig(`${service}.service.consul`)).toHaveLength(2));
+    await eventually(async () => assert.equal((await server.dig(`${service}.service.consul`)).length, 2));
     callers.push(...machines.map((machine) => new Caller(machine, service)));
   }
 });
 
-afterEach(() => expect(new Set(callers.flatMap(({ failures }) => failures.splice(0)))).toEqual(new Set()));
+afterEach(() => assert.deepEqual(new Set(callers.flatMap(({ failures }) => failures.splice(0))), new Set()));
 
 afterAll(async () => {
   await Promise.all(callers.map((caller) => caller.stop()));
@@ -83,7 +84,7 @@ async function startSync(): Promise<void> {
   });
 }
 
-async function removeSync(unused: string): Promise<void> {
+async function expectSyncRemoved(unused: string): Promise<void> {
   await sync.interrupt();
   await server.outputOf(block('rollcall sync remove'));
   expect((await server.http(unused, 'GET /v1/catalog/services')).body).toEqual({ consul: [] });
@@ -129,7 +130,7 @@ it.each(clients)('moves %s while calls run', async (name) => {
   await expectKeys(datacenter.machines[name], keys);
 });
 
-it('leaves no copy in Consul', () => removeSync('127.0.0.1:8500'));
+it('leaves no copy in Consul', () => expectSyncRemoved('127.0.0.1:8500'));
 
 it('keeps the copied keys in exports and backups', async () => {
   const { alpha } = datacenter.machines;
@@ -155,4 +156,4 @@ it.each(clients)('moves %s back while calls run', async (name) => {
   await expectCallsFollowChecks();
 });
 
-it('leaves no copy in Rollcall', () => removeSync(member));
+it('leaves no copy in Rollcall', () => expectSyncRemoved(member));

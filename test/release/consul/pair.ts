@@ -1,4 +1,4 @@
-import { expect } from 'vitest';
+import assert from 'node:assert/strict';
 import { type Client, clients, type Datacenter, eventually } from './datacenter.ts';
 import type { HttpResponse } from './machine.ts';
 import { differences, normalForm } from './normal-form.ts';
@@ -76,7 +76,7 @@ export class Pair {
   /** Sends a write, and returns the status that both sides gave. */
   async write(from: Client, line: string, body?: unknown): Promise<number> {
     const responses = await this.send(from, line, body);
-    expect(this.compare(`${from}: ${line} ${JSON.stringify(body)}`, ...responses)).toEqual([]);
+    assert.deepEqual(this.compare(`${from}: ${line} ${JSON.stringify(body)}`, ...responses), []);
     return responses[0].status;
   }
 
@@ -90,7 +90,7 @@ export class Pair {
     await eventually(async () => {
       for (const name of alive) {
         for (const { ServiceID: id, Status: status, Type: type } of await this.list<Check>(name, 'agent/checks')) {
-          if (type === 'http') expect(status).toBe(this.health.get(`${name}/${id}`) ?? 'passing');
+          if (type === 'http') assert.equal(status, this.health.get(`${name}/${id}`) ?? 'passing');
         }
       }
       const found = await Promise.all([
@@ -98,7 +98,7 @@ export class Pair {
         ...alive.flatMap((name) => ['services', 'checks'].map((path) => this.differencesOf(name, `GET agent/${path}`))),
         this.#dnsDifferences(),
       ]);
-      expect(found.flat(), context).toEqual([]);
+      assert.equal(found.flat().length, 0, [context, ...found.flat()].join('\n'));
     }, 30_000);
   }
 

@@ -63,7 +63,7 @@ it('Vault stores deep paths and any names, and its DNS name follows a failover',
     expect(found).toHaveLength(1);
     const line = `${method} /v1/${encodeURI(path)}`;
     const response = await beta.http(`${found[0]}:8200`, line, body, { 'X-Vault-Token': token });
-    expect(response.status, JSON.stringify(response.body)).toBeLessThan(300);
+    expect(response.status, `${line}: ${JSON.stringify(response.body)}`).toBeLessThan(300);
     return response.body;
   };
   await callActive('POST', 'sys/mounts/one', { type: 'kv' });
