@@ -158,7 +158,7 @@ describe('a missing instance', () => {
     expect(states()).toEqual(['i1 passing']);
   });
 
-  it('is dropped by its id, by a callable instance at its address, by deregistration, and with the policy', async () => {
+  it('is dropped by its id, a callable instance at its address, deregistration, and with the policy', async () => {
     await expire([1, 2, 3, 4]);
     await register(9, 0, { id: 'i1' });
     await register(2, 0, { service: 'other', status: v1.InstanceStatus.INSTANCE_STATUS_STARTING });
