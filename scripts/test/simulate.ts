@@ -8,7 +8,7 @@ import { performance } from 'node:perf_hooks';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { SeededRandom } from '../../src/base/random.ts';
 import { regressionSeeds } from '../../test/kit/simulator/run/regression-seeds.ts';
-import { planRun, type ProfileName, profileNames } from '../../test/kit/simulator/run/profiles.ts';
+import { generalProfileNames, planRun, type ProfileName, profileNames } from '../../test/kit/simulator/run/profiles.ts';
 import { runSeed, type SeedReport, type SeedRun } from '../../test/kit/simulator/run/run-seed.ts';
 import { SeedPool, serveSeeds, workerEnvName } from '../../test/kit/simulator/run/seed-pool.ts';
 import { sameViolation, shrink } from '../../test/kit/simulator/run/shrink.ts';
@@ -259,10 +259,10 @@ function writeReport(path: string, first: number, seeds: number, profile: string
   writeFileSync(path, `${JSON.stringify(report, undefined, 1)}\n`);
 }
 
-/** With `all`, each seed gets one of the profiles, except the slow soak profile. */
+/** With `all`, each seed gets one of the general profiles, except the slow soak profile. */
 function profileOf({ profile }: Options, seed: number): ProfileName {
   if (profile !== 'all') return profile;
-  const short = profileNames.filter((name) => name !== 'soak');
+  const short = generalProfileNames.filter((name) => name !== 'soak');
   return short[seed % short.length] ?? 'mixed';
 }
 
@@ -292,7 +292,7 @@ function readOptions(): Options {
     .option('--minutes <minutes>', 'run seeds for so long', positive)
     .option('--first-seed <number>', 'the first of many seeds (default: by the clock)', whole(0, seedMax))
     .addOption(
-      new Option('--profile <name>', 'what a run is like; all: each in turn, without soak')
+      new Option('--profile <name>', 'what a run is like; all: each in turn, without soak and the focused ones')
         .choices([...profileNames, 'all'])
         .default('mixed'),
     )

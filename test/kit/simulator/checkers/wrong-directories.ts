@@ -4,6 +4,7 @@ import type { Observer, SimEvent } from '../types.ts';
 const kinds: ReadonlySet<string> = new Set([
   'emptied-directory',
   'emptied-among-lagging',
+  'emptied-before-failover',
   'swapped-directory',
   'old-directory',
 ]);

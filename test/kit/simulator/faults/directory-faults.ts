@@ -89,6 +89,43 @@ const emptiedAmongLagging: FaultKind = {
   },
 };
 
+/** Like `emptiedAmongLagging`, but the leader stays until the emptied member serves: a bootstrap needs all members. */
+export const emptiedBeforeFailover: FaultKind = {
+  name: 'emptied-before-failover',
+  area: 'directory',
+  weight: 3,
+  begin: (context) => {
+    const { cluster, world } = context;
+    const { leader } = cluster;
+    const followers = formed(context).filter((one) => one !== leader);
+    const [member, lagging] = context.sample(followers, 2);
+    if (member === undefined || lagging === undefined || leader === undefined) return undefined;
+    if (context.active.size > 0 || !mayLose(context, member)) return undefined;
+    const heal = context.cut(both([lagging.id], [leader.id]));
+    const lagMs = context.between(500, 1_500);
+    const awayMs = context.electionTimeouts(2, 3);
+    let emptying: StartedFault | undefined;
+    let timer = world.setTimer(lagMs, () => {
+      emptying = onOther(context, member, undefined, awayMs, '');
+      awaitServing();
+    });
+    const awaitServing = (): void => {
+      if (member.life?.replica?.phase === 'serving') cluster.kill(leader, false, false);
+      else timer = world.setTimer(2, awaitServing);
+    };
+    return {
+      text: `${member.id} runs on an empty directory in ${lagMs} ms, and ${leader.id} is killed if it serves`,
+      forMs: lagMs + awayMs,
+      mend: () => {
+        timer.cancel();
+        heal();
+        emptying?.mend?.();
+        cluster.start(leader);
+      },
+    };
+  },
+};
+
 const swapped: FaultKind = {
   name: 'swapped-directory',
   area: 'directory',

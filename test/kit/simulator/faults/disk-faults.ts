@@ -95,7 +95,7 @@ export function mayLose(context: FaultContext, member: SimMember): boolean {
  * Corrupts the directory of a stopped member and starts it. If it fails to start, as it should when the data matters,
  * the original directory is restored. Nothing has run on it meanwhile.
  */
-function damages(
+export function damages(
   name: string,
   weight: number,
   damage: (context: FaultContext, member: SimMember) => Promise<string | undefined>,

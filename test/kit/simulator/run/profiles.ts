@@ -6,8 +6,10 @@ import type { MemberSetup } from '../cluster/sim-member.ts';
 import { allFaults } from '../faults/all-faults.ts';
 import { consulFaults } from '../faults/consul-faults.ts';
 import type { FaultMix } from '../faults/fault-plan.ts';
+import { focusedFaults } from '../faults/focused-faults.ts';
+import { type Focus, type FocusName, focusedProfiles, isFocusName } from './focused-profiles.ts';
 
-export const profileNames = [
+export const generalProfileNames = [
   'mixed',
   'soak',
   'chaos',
@@ -19,7 +21,11 @@ export const profileNames = [
   'missing',
 ] as const;
 
-export type ProfileName = (typeof profileNames)[number];
+type GeneralName = (typeof generalProfileNames)[number];
+
+export type ProfileName = GeneralName | FocusName;
+
+export const profileNames = [...generalProfileNames, ...Object.keys(focusedProfiles).filter(isFocusName)];
 
 /** The amount of client activity and the weight of each kind. */
 export interface WorkMix {
@@ -84,7 +90,7 @@ const slowMixed: Shape = {
   work: { ...mixedWork, ttlScale: 6 },
 };
 
-const shapes: { readonly [Name in ProfileName]: Shape } = {
+const shapes: { readonly [Name in GeneralName]: Shape } = {
   mixed: { safetyMs: 90_000, tickMs: dense, actions: 1_200, faults: 28, weights: even, work: mixedWork },
   soak: {
     safetyMs: 3_600_000,
@@ -145,8 +151,31 @@ const shapes: { readonly [Name in ProfileName]: Shape } = {
   },
 };
 
-/** Draws a run's configuration. Most clusters have three members. Some have five, and some an extra thread. */
+/** Draws a run's configuration. */
 export function planRun(seed: number, profile: ProfileName, random: Random): RunPlan {
+  return isFocusName(profile) ? planFocused(seed, profile, random) : planGeneral(seed, profile, random);
+}
+
+/** The cluster's size and timing are fixed, so that every seed can reach the profile's state. */
+function planFocused(seed: number, profile: FocusName, random: Random): RunPlan {
+  const focus: Focus = focusedProfiles[profile];
+  const plan = planGeneral(seed, 'chaos', random);
+  return {
+    ...plan,
+    profile,
+    ids: ['a', 'b', 'c'],
+    beginsOlder: focus.beginsOlder ?? false,
+    safetyMs: focus.safetyMs,
+    setup: { ...plan.setup, times: replicaTimes(100, 2, 10, 20), twoThreads: false, ...focus.setup },
+    faults: { count: focus.faults, weights: even, names: new Set(focus.faultNames), extra: focusedFaults },
+    work: { ...plan.work, ...focus.work },
+    restartMsMax: 200,
+    syncMsMax: focus.syncMsMax,
+  };
+}
+
+/** Most clusters have three members. Some have five, and some an extra thread. */
+function planGeneral(seed: number, profile: GeneralName, random: Random): RunPlan {
   const shape = profile === 'mixed' && random.below('pace', 2) === 0 ? slowMixed : shapes[profile];
   const below = (limit: number): number => random.below('plan', limit);
   const pick = <T>(items: readonly [T, ...T[]]): T => items[below(items.length)] ?? items[0];
