@@ -1,3 +1,4 @@
+import { RollcallError } from '../../../../src/base/errors.ts';
 import type { SimMember } from '../cluster/sim-cluster.ts';
 import { emptiedBeforeFailover } from './directory-faults.ts';
 import { damages } from './disk-faults.ts';
@@ -101,20 +102,30 @@ const isolatedDuringChange: FaultKind = {
   begin: (context) => {
     const { cluster } = context;
     const { leader } = cluster;
-    if (leader === undefined || cluster.members.length >= 5 || context.active.size > 0) return undefined;
-    const { id } = cluster.join('learner');
-    let heal: (() => void) | undefined;
-    const disarm = cluster.arm(leader, 'afterConfAppend', 1, () => {
-      heal = context.cut(both([leader.id], cluster.ids));
+    const replica = leader?.life?.replica;
+    const learner = cluster.belonging.find(({ joins }) => joins === 'learner');
+    if (leader === undefined || replica?.phase !== 'serving' || learner === undefined) return undefined;
+    if (context.active.has('isolate-during-change')) return undefined;
+    const mend = context.cut(both([leader.id], cluster.ids));
+    // No retry: the same change by the successor would hide a leftover of this one.
+    replica.admin.changeMembership({ kind: 'remove', memberId: learner.id }, false).catch((error: unknown) => {
+      if (!(error instanceof RollcallError)) throw error;
     });
-    return {
-      text: `${id} joins, and ${leader.id} is cut off when it appends the change`,
-      forMs: context.electionTimeouts(2, 3),
-      mend: () => {
-        disarm();
-        heal?.();
-      },
-    };
+    return { text: `${leader.id} is cut off, and removes ${learner.id}`, forMs: context.electionTimeouts(2, 3), mend };
+  },
+};
+
+/** Too short for an election, so the same leader must account for the pause in its leases. */
+const briefPause: FaultKind = {
+  name: 'pause-leader-briefly',
+  area: 'process',
+  weight: 6,
+  begin: (context) => {
+    const { cluster } = context;
+    const { leader } = cluster;
+    if (leader === undefined || !cluster.freeze(leader, 'both')) return undefined;
+    const forMs = context.electionTimeouts(0.2, 0.4);
+    return { text: `${leader.id} is paused for ${forMs} ms`, forMs, mend: () => cluster.thaw(leader) };
   },
 };
 
@@ -145,5 +156,6 @@ export const focusedFaults: readonly FaultKind[] = [
   emptiedBeforeFailover,
   rivalCandidates,
   isolatedDuringChange,
+  briefPause,
   slowFollower,
 ];

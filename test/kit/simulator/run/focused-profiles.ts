@@ -21,7 +21,9 @@ export const focusedProfiles = {
     faults: 60,
     safetyMs: 60_000,
     syncMsMax: 2,
-    work: { ...unaryOnly, actions: 150 },
+    work: { ...unaryOnly, actions: 300, reads: 1 },
+    // A flushed state would reveal that the end of the log is missing.
+    setup: { flushIntervalMs: 3_000 },
   },
   'power-loss': {
     faultNames: ['die-catching-up', 'die-after-compaction', 'die-with-slow-disk'],
@@ -46,7 +48,7 @@ export const focusedProfiles = {
     work: { ...unaryOnly, actions: 300, reads: 1 },
   },
   membership: {
-    faultNames: ['order-in-trouble', 'order-remove', 'isolate-during-change'],
+    faultNames: ['join-learner', 'order-exchange', 'isolate-during-change'],
     faults: 12,
     safetyMs: 40_000,
     syncMsMax: 5,
@@ -61,7 +63,7 @@ export const focusedProfiles = {
     work: { ...unaryOnly, actions: 700, reads: 8 },
   },
   expiry: {
-    faultNames: ['pause-leader', 'wall-clock-jump'],
+    faultNames: ['pause-leader-briefly', 'wall-clock-jump'],
     faults: 14,
     safetyMs: 50_000,
     syncMsMax: 150,

@@ -193,9 +193,9 @@ function planGeneral(seed: number, profile: GeneralName, random: Random): RunPla
     profile,
     ids: below(8) === 0 ? ['a', 'b', 'c', 'd', 'e'] : ['a', 'b', 'c'],
     // Derived from the seed, so that it consumes no random draw.
-    beginsOlder: seed % 3 === 0,
-    // Consul's API needs level 8, and missing instances begin after it.
-    olderLevel: consul || missing ? 8 : 1,
+    beginsOlder: seed % 3 === 0 && !missing,
+    // Consul's API needs level 8.
+    olderLevel: consul ? 8 : 1,
     consulActions: consul ? 900 : 0,
     safetyMs: shape.safetyMs,
     setup: {
@@ -208,7 +208,7 @@ function planGeneral(seed: number, profile: GeneralName, random: Random): RunPla
       watchBacklogBytesMax: pick([2, 8, 64]) * 1024,
       bounds: {
         ...bounds,
-        ...(missing && { missingMax: pick([3, 5, 8]), missingPerServiceMax: pick([2, 4]) }),
+        ...(missing && { missingMax: pick([2, 3, 6]), missingPerServiceMax: pick([2, 4]) }),
         historyRevisionsMax: pick([40, 200, 100_000]),
       },
       twoThreads: below(6) === 0,
