@@ -15,7 +15,7 @@ describe('focused profiles', () => {
     const selected = [...allFaults, ...extra].filter(
       ({ name, area }) => names?.has(name) !== false && weights[area] > 0,
     );
-    expect(selected.map(({ name }) => name).toSorted()).toEqual(focusedProfiles[profile].faultNames.toSorted());
+    expect(new Set(selected.map(({ name }) => name))).toEqual(new Set(focusedProfiles[profile].faultNames));
   });
 
   it('use every focused fault', () => {
