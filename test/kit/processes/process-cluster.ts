@@ -33,6 +33,8 @@ export interface ProcessClusterOptions {
   readonly workingDirectory?: string;
   /** Gives each member its own process group, so that Ctrl-C reaches only the parent. Default: false. */
   readonly detached?: boolean;
+  /** Further environment variables of a member. */
+  readonly environmentOf?: (id: string) => NodeJS.ProcessEnv;
   /** Called whenever a member exits. */
   readonly onExit?: (id: string, code: number | null, signal: NodeJS.Signals | null) => void;
 }
@@ -132,7 +134,8 @@ export class ProcessCluster {
     );
     const cwd = this.#options.workingDirectory ?? this.#directory;
     const detached = this.#options.detached ?? false;
-    const child = spawn(...command, { stdio: ['ignore', log, log], cwd, detached });
+    const env = { ...process.env, ...this.#options.environmentOf?.(id) };
+    const child = spawn(...command, { stdio: ['ignore', log, log], cwd, detached, env });
     closeSync(log);
     this.#processes.set(id, child);
     killOnExit(child);

@@ -11,8 +11,26 @@ function cell({ error, verdicts }: Result, caller: string): string {
 }
 
 export function resultTable(results: readonly Result[], callers: readonly string[]): string {
-  const head = ['scenario', ...callers];
-  const rows = [head, ...results.map((result) => [result.scenario, ...callers.map((name) => cell(result, name))])];
+  const rows = results.map((result) => [result.scenario, ...callers.map((name) => cell(result, name))]);
+  return aligned(['scenario', ...callers], rows);
+}
+
+/** The results of the steps `measure`, if any ran. */
+export function lossTable(results: readonly Result[]): string | undefined {
+  const rows = new Map<string, Record<string, string>>();
+  for (const [caller, { limits, lostPercent }] of results.flatMap(({ verdicts }) => Object.entries(verdicts))) {
+    for (const [feature, percent] of Object.entries(lostPercent)) {
+      rows.set(feature, { ...rows.get(feature), [caller]: `${percent}${feature in limits ? ' (limit)' : ''}` });
+    }
+  }
+  if (rows.size === 0) return undefined;
+  const callers = [...new Set([...rows.values()].flatMap((row) => Object.keys(row)))];
+  const body = [...rows].map(([feature, row]) => [feature, ...callers.map((name) => row[name] ?? '-')]);
+  return aligned(['% of calls lost', ...callers], body);
+}
+
+function aligned(head: readonly string[], body: readonly (readonly string[])[]): string {
+  const rows = [head, ...body];
   const widths = head.map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
   return rows
     .map((row) =>

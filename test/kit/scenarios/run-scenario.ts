@@ -38,6 +38,7 @@ export async function runScenario(
 
 async function runSteps({ steps }: Scenario, world: World): Promise<void> {
   const { members, participants, setup } = world;
+  if (steps.some((step) => 'disk' in step)) members.disks.enable();
   await Promise.all(members.all.map((member) => members.start(member)));
   await members.cluster.leader(patienceMs);
   for (const [index, [name, action]] of steps.flatMap((step) => Object.entries(step)).entries()) {

@@ -14,6 +14,8 @@ export interface Expectation {
   readonly failed: number | 'all';
   /** The most times that one call may arrive. */
   readonly attempts?: number | undefined;
+  /** The most calls that one backend can serve. */
+  readonly capacity?: number | undefined;
 }
 
 /** The probability, on each side, that a correct random caller misses its range. */
@@ -55,12 +57,20 @@ export class Tally {
   }
 
   /** A violation that further calls cannot repair. */
-  violation({ attempts = Infinity, failed, to }: Expectation): string | undefined {
+  violation({ attempts = Infinity, capacity = Infinity, failed, to }: Expectation): string | undefined {
     const stray = [...this.#reached].find((name) => !to.some(({ backends }) => backends.includes(name)));
     if (stray !== undefined) return `${stray} must get no call`;
     if (this.#attempts > attempts) return `a call arrived ${this.#attempts} times`;
+    const [overloaded] = [...this.#served].find(([, count]) => count > capacity) ?? [];
+    if (overloaded !== undefined) return `${overloaded} can serve only ${capacity} calls`;
     if (failed === 'all') return this.failed < this.calls ? 'all calls must fail' : undefined;
     return this.failed > failed ? `at most ${failed} calls may fail` : undefined;
+  }
+
+  /** Counts the calls that failed, or that a wrong or overloaded backend served. */
+  lost({ capacity = Infinity, to }: Expectation): number {
+    const allowed = [...new Set(to.flatMap(({ backends }) => backends))];
+    return allowed.reduce((rest, name) => rest - Math.min(capacity, this.#servedBy([name])), this.calls);
   }
 
   /** Whether a share has had no call yet, and chance can still explain that. `some` counts as 5 %. */

@@ -15,6 +15,8 @@ export interface Verdict {
   readonly limits: Record<string, string | null>;
   /** The last sample of each step that counts calls. */
   readonly counts: Record<string, { readonly calls: number; readonly failed: number }>;
+  /** The percentage of lost calls in each step `measure`, by its feature. */
+  readonly lostPercent: Record<string, number>;
 }
 
 export interface Participant {
@@ -31,6 +33,8 @@ export interface Scope {
   readonly feature?: string | undefined;
   /** Repeat the check for this long, until it passes. */
   readonly patienceMs?: number | undefined;
+  /** The longest pause between two repetitions. */
+  readonly pauseMsMax?: number;
 }
 
 interface Setup {
@@ -57,13 +61,13 @@ export class World {
     this.participants = kinds.map((kind) => ({
       kind,
       workspace: new Workspace(join(setup.directory, kind.name)),
-      verdict: { limits: {}, counts: {} },
+      verdict: { limits: {}, counts: {}, lostPercent: {} },
     }));
   }
 
   /** Runs `check` for the callers side by side. One that fails it leaves the scenario, unless that is a known limit. */
   async judge(
-    { callers, feature = '', patienceMs = 0 }: Scope,
+    { callers, feature = '', patienceMs = 0, pauseMsMax }: Scope,
     check: (participant: Participant) => Promise<void> | void,
   ): Promise<void> {
     const run = async (participant: Participant): Promise<void> => {
@@ -72,7 +76,7 @@ export class World {
       // An expected failure gets one attempt, after caches have expired.
       if (isLimit && patienceMs > 0) await sleep(1_500 * dnsTtlSeconds);
       const timeoutMs = isLimit ? 0 : patienceMs;
-      const failure = await eventually(() => check(participant), timeoutMs).then(
+      const failure = await eventually(() => check(participant), timeoutMs, pauseMsMax).then(
         () => null,
         (error) => `${this.step}: ${messageOf(error)}`,
       );

@@ -13,6 +13,8 @@ export interface Target {
   readonly namespace: string;
   readonly zone?: string | undefined;
   readonly tag?: string | undefined;
+  /** The member whose responses reach dnsmasq first. */
+  readonly nearestMember?: string | undefined;
 }
 
 export interface CallerContext {

@@ -4,6 +4,7 @@ import { stringify } from 'yaml';
 import { must } from '../../../../src/base/assert.ts';
 import { freePorts } from '../../processes/free-ports.ts';
 import { type MemberPlan, ProcessCluster, waitFor } from '../../processes/process-cluster.ts';
+import { Disks } from './disks.ts';
 import { Relay } from './relay.ts';
 import { comesFrom } from './socket-owner.ts';
 import { patienceMs } from './waiting.ts';
@@ -28,12 +29,15 @@ export const local = (port: number): string => `127.0.0.1:${port}`;
 export class Members {
   readonly all: readonly Member[];
   readonly cluster: ProcessCluster;
+  readonly disks: Disks;
   #roles: Readonly<Record<string, Member | undefined>> | undefined;
 
   private constructor(directory: string, all: readonly Member[]) {
     this.all = all;
+    this.disks = new Disks(directory);
+    const environmentOf = (id: string): NodeJS.ProcessEnv => this.disks.environmentOf(id);
     // Detached like the callers: Linux shares processor time by session, so the callers would starve the members.
-    this.cluster = new ProcessCluster({ directory, members: all, detached: true });
+    this.cluster = new ProcessCluster({ directory, members: all, detached: true, environmentOf });
   }
 
   static async plan(directory: string, count: number, settings: Readonly<Record<string, object>>): Promise<Members> {

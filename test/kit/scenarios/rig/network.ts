@@ -1,5 +1,5 @@
 // The suite runs in its own network namespace where it can. There, each backend has its own address and host name.
-import { spawn, spawnSync } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -8,6 +8,7 @@ import { AUTHORITATIVE_ANSWER, decode, encode, RECURSION_AVAILABLE } from 'dns-p
 export const isIsolated = process.env['SCENARIOS_ISOLATED'] === '1';
 export const isolationHint = 'a network namespace (Linux, `unshare` and `ip`)';
 const nxdomain = 3;
+let canDropPackets = false;
 
 /** Runs this program again in a new namespace. Returns its exit code, or undefined if the system allows none. */
 export async function rerunIsolated(): Promise<number | undefined> {
@@ -26,6 +27,21 @@ export async function rerunIsolated(): Promise<number | undefined> {
 
 export function backendAddress(index: number): string {
   return isIsolated ? `127.1.${Math.floor(index / 250)}.${(index % 250) + 1}` : '127.0.0.1';
+}
+
+/** Drops all packets from a TCP port, as if its machine were off. Returns a function that ends this. */
+export function silence(address: string, port: number): () => void {
+  if (!isIsolated) throw new Error('dropping packets needs `isolated: true`');
+  const rule = (text: string): void => void execFileSync('ip', ['rule', ...text.split(' ')]);
+  if (!canDropPackets) {
+    // By default, local delivery precedes all other rules.
+    rule('add pref 2 lookup local');
+    rule('del pref 0');
+    canDropPackets = true;
+  }
+  const drop = `pref 1 from ${address} ipproto tcp sport ${port} blackhole`;
+  rule(`add ${drop}`);
+  return () => rule(`del ${drop}`);
 }
 
 export function hostNameOf(address: string): string {

@@ -5,7 +5,7 @@ import { freePortRange } from '../../processes/free-ports.ts';
 import type { Arrivals } from './arrivals.ts';
 import { Backend, checkPath } from './backend.ts';
 import { local, type Members } from './members.ts';
-import { backendAddress, hostNameOf, isIsolated } from './network.ts';
+import { backendAddress, hostNameOf, isIsolated, silence } from './network.ts';
 import { eventually, patienceMs } from './waiting.ts';
 
 export const providerSchema = z
@@ -24,6 +24,8 @@ export const providerSchema = z
     checkMs: z.int().default(1_000),
     deregisterAfter: z.string().optional(),
     hostName: z.boolean().default(false),
+    /** A backend that crashes, and leaves its address and port to this one. */
+    replaces: z.string().optional(),
     /** Further instances with their own addresses, all served by this backend. */
     copies: z.int().positive().optional(),
   })
@@ -50,6 +52,8 @@ export interface Provider {
   readonly spec: ProviderSpec;
   readonly instance: InstanceInput;
   session?: Session;
+  /** Set while its machine is off. */
+  powerOn?: (() => void) | undefined;
 }
 
 /** The backends of a scenario and their registrations. */
@@ -82,8 +86,11 @@ export class Providers {
   async add(name: string, spec: ProviderSpec): Promise<void> {
     if (this.#all.has(name)) throw new Error(`backend ${name} already exists`);
     if (spec.copies !== undefined && !isIsolated) throw new Error('copies need `isolated: true`');
-    const port = await freePortRange(1);
-    const backend = new Backend(name, this.#newAddress(port), port, (...call) => this.#arrivals.record(...call));
+    const former = spec.replaces === undefined ? undefined : this.get(spec.replaces);
+    const port = former?.backend.port ?? (await freePortRange(1));
+    const address = former?.backend.address ?? this.#newAddress(port);
+    if (former !== undefined) this.crash(former);
+    const backend = new Backend(name, address, port, (...call) => this.#arrivals.record(...call));
     const provider = { backend, spec, instance: instanceOf(name, backend.address, port, spec) };
     this.#all.set(name, provider);
     await this.start(provider);
@@ -97,6 +104,8 @@ export class Providers {
 
   async start(provider: Provider): Promise<void> {
     const { backend, instance, spec } = provider;
+    provider.powerOn?.();
+    provider.powerOn = undefined;
     await backend.listen(spec.copies === undefined ? backend.address : '0.0.0.0');
     if (spec.registration === 'persistent') await this.#client.register({ instance, lifetime: { persistent: true } });
     if (spec.registration === 'consul') await this.#consul('register', spec, consulServiceOf(provider));
@@ -111,6 +120,11 @@ export class Providers {
     backend.close();
   }
 
+  powerOff(provider: Provider): void {
+    provider.powerOn ??= silence(provider.backend.address, provider.backend.port);
+    this.crash(provider);
+  }
+
   async deregister({ backend: { name: id }, session, spec }: Provider): Promise<void> {
     if (spec.registration === 'consul') await this.#consul(`deregister/${id}`, spec, {});
     else if (session !== undefined && session.state !== 'ended') await session.close();
@@ -118,7 +132,10 @@ export class Providers {
   }
 
   close(): void {
-    for (const provider of this.#all.values()) this.crash(provider);
+    for (const provider of this.#all.values()) {
+      provider.powerOn?.();
+      this.crash(provider);
+    }
     this.#client.close();
   }
 

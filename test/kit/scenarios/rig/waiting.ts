@@ -6,9 +6,13 @@ import { sleep } from '../../processes/process-cluster.ts';
 export const patienceMs = 60_000;
 
 /** Repeats `check` until it does not throw. Pauses grow, so that a wrong caller has few chances of a lucky sample. */
-export async function eventually<T>(check: () => T | Promise<T>, timeoutMs: number = patienceMs): Promise<T> {
+export async function eventually<T>(
+  check: () => T | Promise<T>,
+  timeoutMs: number = patienceMs,
+  pauseMsMax: number = 5_000,
+): Promise<T> {
   const deadlineMs = performance.now() + timeoutMs;
-  for (let pauseMs = 100; ; pauseMs = Math.min(pauseMs * 1.6, 5_000)) {
+  for (let pauseMs = 100; ; pauseMs = Math.min(pauseMs * 1.6, pauseMsMax)) {
     const isLast = performance.now() >= deadlineMs;
     try {
       return await check();

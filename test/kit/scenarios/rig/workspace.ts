@@ -1,5 +1,5 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
-import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 const running = new Set<Workspace>();
@@ -43,6 +43,10 @@ export class Workspace {
     this.onClose(() => [child.stdout, child.stderr].forEach((pipe) => pipe.destroy()));
     running.add(this);
     return child;
+  }
+
+  deleteCache(): void {
+    rmSync(join(this.directory, 'cache'), { recursive: true, force: true });
   }
 
   onClose(cleanup: () => void): void {

@@ -28,6 +28,8 @@ export const backendSteps = {
   }),
 
   crash: forEach((provider, providers) => providers.crash(provider)),
+  powerOff: forEach((provider, providers) => providers.powerOff(provider)),
+  stopRenewing: forEach(({ backend, session }) => must(session, `the session of ${backend.name}`).abandon()),
   revive: forEach((provider, providers) => providers.start(provider)),
   deregister: forEach((provider, providers) => providers.deregister(provider)),
 

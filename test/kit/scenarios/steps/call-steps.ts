@@ -1,10 +1,12 @@
 import { z } from 'zod';
 import { must } from '../../../../src/base/assert.ts';
-import type { CallPlan } from '../callers/caller.ts';
-import { messageOf } from '../rig/waiting.ts';
+import { sleep } from '../../processes/process-cluster.ts';
+import { type CallPlan, isSelected } from '../callers/caller.ts';
+import { dnsTtlSeconds } from '../rig/members.ts';
+import { messageOf, patienceMs } from '../rig/waiting.ts';
 import { type Expectation, Tally } from '../tally.ts';
 import type { Participant, Scope, World } from '../world.ts';
-import { backendNames, expandNames, patience, scope, step } from './step.ts';
+import { backendNames, callerNames, expandNames, patience, scope, step } from './step.ts';
 
 const shares = z.union([
   backendNames.transform((names) => names.map((name) => ({ backends: [name], percent: 'some' as const }))),
@@ -27,6 +29,15 @@ const plan = {
 };
 
 const sample = { ...scope, ...expectation, ...plan, count: z.int().positive().max(10_000).default(40) };
+
+const measurement = z.strictObject({
+  ...sample,
+  feature: z.string(),
+  count: sample.count.default(100),
+  parallel: plan.parallel.default(10),
+  capacity: z.int().positive().optional(),
+  trials: z.strictObject({ callers: callerNames, failed: z.int().positive() }).optional(),
+});
 
 async function callUntil(
   { caller }: Participant,
@@ -58,6 +69,30 @@ function judgeCalls(
   });
 }
 
+function awaitCalls(world: World, args: Scope & Expectation & CallPlan & { readonly count: number }): Promise<void> {
+  const isDone = (tally: Tally): boolean =>
+    tally.violation(args) !== undefined || (tally.calls >= args.count && !tally.needsMoreCalls(args));
+  return judgeCalls(world, args, (participant) => callUntil(participant, args, isDone));
+}
+
+/** Lets the callers detect the fault, and then counts one new sample: the best of several would flatter them. */
+async function measureLoss(world: World, args: z.infer<typeof measurement>): Promise<void> {
+  const { count, feature, trials } = args;
+  const unlimited = world.participants
+    .filter(({ kind }) => isSelected(kind, args.callers) && !isSelected(kind, world.setup.limits[feature] ?? []))
+    .map(({ kind }) => kind.name);
+  // After a long pause, a caller would always be due to try an avoided instance again.
+  await awaitCalls(world, { ...args, callers: unlimited, count: Math.min(count, 40), patienceMs, pauseMsMax: 300 });
+  await sleep(1_500 * dnsTtlSeconds);
+  await world.judge(args, async (participant) => {
+    const { kind, verdict } = participant;
+    const tally = await callUntil(participant, args, ({ calls }) => calls >= count);
+    verdict.lostPercent[feature] = Math.ceil((100 * tally.lost(args)) / count);
+    world.setup.log(`  ${kind.name}, measured: ${tally.toString()}`);
+    tally.check(trials !== undefined && isSelected(kind, trials.callers) ? { ...args, failed: trials.failed } : args);
+  });
+}
+
 export const callSteps = {
   calls: step(z.strictObject(sample), (world, args) => {
     const isDone = (tally: Tally): boolean =>
@@ -65,11 +100,9 @@ export const callSteps = {
     return judgeCalls(world, args, (participant) => callUntil(participant, args, isDone));
   }),
 
-  await: step(z.strictObject({ ...sample, patienceMs: patience }), (world, args) => {
-    const isDone = (tally: Tally): boolean =>
-      tally.violation(args) !== undefined || (tally.calls >= args.count && !tally.needsMoreCalls(args));
-    return judgeCalls(world, args, (participant) => callUntil(participant, args, isDone));
-  }),
+  await: step(z.strictObject({ ...sample, patienceMs: patience }), awaitCalls),
+
+  measure: step(measurement, measureLoss),
 
   startCalls: step(
     z.strictObject({ callers: scope.callers, ...plan, pauseMs: z.int().positive().default(100) }),

@@ -16,6 +16,7 @@ const memberActions = {
 const callerActions = {
   start: (world, caller) => world.start(caller),
   kill: (world, caller) => world.kill(caller),
+  wipe: (world, caller) => world.kill(caller).then(() => caller.workspace.deleteCache()),
   restart: (world, caller) => world.kill(caller).then(() => world.start(caller)),
   freeze: async (_, { workspace }) => workspace.signal('SIGSTOP'),
   resume: async (_, { workspace }) => workspace.signal('SIGCONT'),
@@ -71,6 +72,10 @@ export const faultSteps = {
       }
     },
   ),
+
+  disk: step(z.strictObject({ of: memberNames, syncMs: z.int().nonnegative() }), async ({ members }, args) => {
+    for (const { id } of await members.select(args.of)) members.disks.delay(id, args.syncMs);
+  }),
 
   peerDelay: step(z.strictObject({ to, roundTripMs }), async ({ members }, args) => {
     for (const { peerRelay } of await members.select(args.to)) peerRelay.roundTripMs = args.roundTripMs;

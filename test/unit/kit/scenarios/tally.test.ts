@@ -59,3 +59,11 @@ it('sees the attempts that a retry hides from the program', () => {
   expect(tally.violation({ ...canary, failed: 'all' })).toBe('all calls must fail');
   expect(tally.violation({ to: [{ backends: ['b'], percent: 100 }], failed: 0 })).toBe('a must get no call');
 });
+
+it('counts calls to a wrong or overloaded backend as lost', () => {
+  const tally = tallyOf({ a: 30, c: 5 });
+  expect(tally.violation({ ...canary, capacity: 20 })).toBe('a can serve only 20 calls');
+  tally.add({ arrivals: [{ backend: 'd', isServed: true }], error: undefined });
+  tally.add({ arrivals: [], error: 'refused' });
+  expect([tally.lost(canary), tally.lost({ ...canary, capacity: 20 })]).toEqual([2, 12]);
+});

@@ -1,0 +1,17 @@
+description: Health checks time out at instances that callers can reach.
+callers: [library, gateway, dnsmasq, envoy-http, consul]
+limits:
+  checks reach 1 of 10: all
+steps:
+  - rollcall: fail-open web full
+  - backends: { w1..10: { check: true, checkMs: 3000 } }
+  - callers: { start: all }
+  - await: { to: w1..10 }
+  - startCalls: { pauseMs: 200 }
+  - respond: { backends: w1..10, checks: hang }
+  - listed: { failing: 10 }
+  - measure: { feature: checks reach no instance, to: w1..10, count: 300, capacity: 60 }
+  - respond: { backends: w1, checks: 200 }
+  - await: { to: w1 }
+  - measure: { feature: checks reach 1 of 10, to: w1..10, capacity: 20 }
+  - stopCalls: { to: { w1..10: 100 } }
