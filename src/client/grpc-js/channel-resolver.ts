@@ -74,7 +74,12 @@ export class ChannelResolver implements experimental.Resolver {
     const hasChooser = this.#parts.hasChooser || isRouted;
     const called = hasChooser ? endpoints : calledInTurn(endpoints);
     const childPolicy = hasChooser ? [{ [chooserName]: { chooser } }] : roundRobin(called.length);
-    const config = serviceConfig(this.#programConfig, { problem, childPolicy, service: chooser });
+    const config = serviceConfig(this.#programConfig, {
+      problem,
+      childPolicy,
+      isRoundRobin: !hasChooser,
+      service: chooser,
+    });
     const list = called.map(
       ({ address, id, port }): InstanceEndpoint => ({ id, role: roles?.get(id), addresses: [{ host: address, port }] }),
     );

@@ -1,4 +1,5 @@
 import type { experimental, LoadBalancingConfig, Metadata } from '@grpc/grpc-js';
+import { avoidingPicker } from './avoiding-picker.ts';
 import type { BalancerArguments, Grpc } from './grpc-module.ts';
 import { faultCodes, observedPicker, type ObservedService } from './observed-picker.ts';
 
@@ -9,6 +10,8 @@ export interface GuardOrders {
   readonly problem: string;
   /** The child balancer, as in a service config: the first one that grpc-js supports. */
   readonly childPolicy: readonly LoadBalancingConfig[];
+  /** The child balancer is the default one. */
+  readonly isRoundRobin: boolean;
   /** Undefined: the client cannot follow the service. */
   readonly service?: ObservedService | undefined;
 }
@@ -48,6 +51,7 @@ export class GuardedBalancer implements experimental.LoadBalancer {
   readonly #helper: experimental.ChannelControlHelper;
   readonly #child: experimental.LoadBalancer;
   #service: ObservedService | undefined;
+  #isRoundRobin = false;
 
   constructor(...[grpc, helper, ...rest]: BalancerArguments) {
     const { ChildLoadBalancerHandler, createChildChannelControlHelper } = grpc.experimental;
@@ -62,8 +66,9 @@ export class GuardedBalancer implements experimental.LoadBalancer {
   }
 
   updateAddressList(...[endpoints, config, ...rest]: Parameters<Update>): boolean {
-    const { childPolicy, problem, service } = (config as GuardConfig).orders;
+    const { childPolicy, isRoundRobin, problem, service } = (config as GuardConfig).orders;
     this.#service = service;
+    this.#isRoundRobin = isRoundRobin;
     const { selectLbConfigFromList, UnavailablePicker } = this.#grpc.experimental;
     const child = problem === '' ? selectLbConfigFromList([...childPolicy], true) : null;
     if (child !== null) {
@@ -95,7 +100,8 @@ export class GuardedBalancer implements experimental.LoadBalancer {
 
   #tell(...[state, picker, error]: Parameters<experimental.ChannelControlHelper['updateState']>): void {
     const service = this.#service;
-    this.#helper.updateState(state, service ? observedPicker(this.#grpc, picker, service) : picker, error);
+    const inner = service && this.#isRoundRobin ? avoidingPicker(picker, service) : picker;
+    this.#helper.updateState(state, service ? observedPicker(this.#grpc, inner, service) : picker, error);
   }
 }
 

@@ -29,13 +29,11 @@ export function roundRobin(instances: number): LoadBalancingConfig[] {
 }
 
 /** Extends the program's `grpc.service_config`, already validated: wraps its balancer, or ours, in the guard. */
-export function serviceConfig(program: string | undefined, { childPolicy, ...rest }: GuardOrders): ServiceConfig {
+export function serviceConfig(program: string | undefined, defaults: GuardOrders): ServiceConfig {
   const own = JSON.parse(program ?? '{}') as Partial<ServiceConfig>;
   const { loadBalancingConfig = [], methodConfig = [] } = own;
-  const orders: GuardOrders = {
-    ...rest,
-    childPolicy: loadBalancingConfig.length > 0 ? loadBalancingConfig : childPolicy,
-  };
+  const orders: GuardOrders =
+    loadBalancingConfig.length > 0 ? { ...defaults, childPolicy: loadBalancingConfig, isRoundRobin: false } : defaults;
   return { ...own, methodConfig: methodConfig.map(withDuration), loadBalancingConfig: [{ [guardName]: orders }] };
 }
 

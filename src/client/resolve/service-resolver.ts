@@ -226,6 +226,11 @@ export class ServiceResolver {
     return this.#balancer.avoided(this.#parts.clock.monotonicMs()).length;
   }
 
+  /** @internal */
+  isAvoided(id: string): boolean {
+    return this.#balancer.avoided(this.#parts.clock.monotonicMs()).some((target) => target.id === id);
+  }
+
   /**
    * With the option `withInstances`: all registered instances, callable or not, each with its selected endpoint.
    * @internal

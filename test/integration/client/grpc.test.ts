@@ -1,6 +1,7 @@
 import { setImmediate as pause } from 'node:timers/promises';
 import * as grpc from '@grpc/grpc-js';
 import { afterEach, describe, expect, it, vi } from 'vitest';
+import { SystemClock } from '../../../src/base/system-clock.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { register, type RegisterOptions } from '../../../src/client/grpc.ts';
 import { deadAddress, until } from '../../kit/doubles/fake-member.ts';
@@ -199,6 +200,19 @@ describe.each(balancers)('a target rollcall:///SERVICE with %s', (_name, options
     }, '100 calls to b and none to a');
     expect(load.errors).toContain('13 INTERNAL: refused by a');
     await load.stop();
+  });
+
+  it('avoids an instance after five failures in a row, whatever the call rate', async () => {
+    const registry = await registered(options);
+    const [a] = (await Promise.all(['a', 'b'].map((id) => greeter(registry, id)))) as [Greeter, Greeter];
+    const client = greeterClient();
+    await expect.poll(() => answers(client, 2), { timeout: 20_000 }).toEqual({ a: 1, b: 1 });
+    // The avoidance must not end on a slow machine.
+    const clock = vi.spyOn(SystemClock.prototype, 'monotonicMs').mockReturnValue(new SystemClock().monotonicMs());
+    closing.push(() => clock.mockRestore());
+    a.manners = { fail: grpc.status.DEADLINE_EXCEEDED };
+    await answers(client, 10);
+    expect(await answers(client, 10)).toEqual({ b: 10 });
   });
 });
 
