@@ -33,6 +33,8 @@ export interface DnsResponderOptions {
 }
 
 export interface DnsResult {
+  /** The query was refused only because another member has a newer state. */
+  readonly isSuperseded?: boolean;
   readonly code: ResponseCode;
   readonly bytes: Buffer;
 }
@@ -106,7 +108,8 @@ export class DnsResponder {
     try {
       const later = this.#retryInTime(attempt, trust.refresh());
       if (later !== undefined) return later;
-      if (trust.isSuperseded) return finished(response, 'SERVFAIL');
+      // dnsmasq would pass SERVFAIL on to its client, instead of waiting for another member.
+      if (trust.isSuperseded) return { ...finished(response, 'REFUSED'), isSuperseded: true };
       if (reversed !== undefined) return this.#ofReverseName(attempt, reversed);
       return this.#ofName(attempt, labels.slice(0, -domainLabels));
     } catch (error) {

@@ -18,7 +18,7 @@ export function reportFreshness(replica: Pick<Replica, 'ageMs' | 'onQuestion'>):
   replica.onQuestion('freshness', async () => Uint8Array.of(Number(replica.ageMs() <= freshMs)));
 }
 
-/** Decides when a member responds with SERVFAIL instead of its state, so that resolvers query another member. */
+/** Decides when a member responds with an error instead of its state, so that resolvers query another member. */
 export class StateTrust {
   readonly #replica: TrustedReplica;
   readonly #clock: Clock;

@@ -135,7 +135,7 @@ it('a member without a leader serves known names, and returns SERVFAIL instead o
   expect([ask(web).rcode, ask('db.service.consul').rcode]).toEqual(['NOERROR', 'SERVFAIL']);
 });
 
-it('a member without a leader returns SERVFAIL only while a peer has one', async () => {
+it('a member without a leader returns REFUSED only while a peer has one', async () => {
   const { clock, replica, resolve } = setUp(1);
   const { replica: peer } = setUp();
   reportFreshness(peer);
@@ -149,7 +149,7 @@ it('a member without a leader returns SERVFAIL only while a peer has one', async
     return (await resolve(web)).rcode;
   };
   expect(await codeAt(15_000, 0)).toBe('NOERROR');
-  expect(await codeAt(15_001, 0)).toBe('SERVFAIL');
+  expect(await codeAt(15_001, 0)).toBe('REFUSED');
   expect(await codeAt(15_001, 14_000)).toBe('NOERROR');
   replica.ask = () => new Promise(() => undefined);
   const withSilentPeer = codeAt(15_001, 0);

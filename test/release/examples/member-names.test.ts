@@ -82,7 +82,11 @@ it('a member that is cut from the leader sends DNS callers on, unless no peer ha
     for (const from of members.all) for (const to of members.all) members.setPeerLink(from, to, isCut(from, to));
     return outcome();
   };
-  await expect.poll(outcomeWhileCut, { timeout: 3 * stepMs, interval: 1_000 }).toContain('ESERVFAIL');
+  await expect.poll(outcomeWhileCut, { timeout: 3 * stepMs, interval: 1_000 }).toContain('EREFUSED');
+  // An agent gets an error, and so tries another member.
+  const body = encode({ type: 'query', questions: [{ name: 'a.node.consul', type: 'A' }] });
+  const forwarded = await fetch(`http://127.0.0.1:${follower.web}/v1/agent/rollcall/dns`, { method: 'PUT', body });
+  expect(await forwarded.text()).toContain('this member cannot resolve the name');
   for (const member of members.all) if (member !== follower) await members.kill(member);
   await expect.poll(outcome).toBe('127.0.0.1');
 }, 300_000);

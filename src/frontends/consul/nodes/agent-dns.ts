@@ -7,7 +7,7 @@ import type { ConsulRequest } from '../request.ts';
 export type ResolveDns = (
   query: Buffer,
   source: { readonly address: string; readonly isTcp: boolean; readonly ednsBytes: number | undefined },
-) => Promise<{ readonly code: string; readonly bytes: Buffer } | undefined>;
+) => Promise<{ readonly code: string; readonly bytes: Buffer; readonly isSuperseded?: boolean } | undefined>;
 
 /** A header and one question. */
 const queryBytesMax = 512;
@@ -27,6 +27,7 @@ export async function agentDnsResponse(
   });
   if (result === undefined) throw new BadRequest('The body must be a DNS query');
   // The agent then tries another member, or its cache.
-  if (result.code === 'SERVFAIL') throw new RollcallError('MEMBER_BEHIND', 'this member cannot resolve the name');
+  if (result.code === 'SERVFAIL' || result.isSuperseded)
+    throw new RollcallError('MEMBER_BEHIND', 'this member cannot resolve the name');
   return result.bytes;
 }
