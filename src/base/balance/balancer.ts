@@ -128,6 +128,12 @@ export class Balancer<T extends Target> {
     this.#sharesUntilMs = Number.NEGATIVE_INFINITY;
   }
 
+  /** Gives new instances their full share now. Those whose calls have failed still return slowly. */
+  endSlowStart(): void {
+    for (const server of this.#order) if (server.failures === 0) server.startedMs = Number.NEGATIVE_INFINITY;
+    this.#sharesUntilMs = Number.NEGATIVE_INFINITY;
+  }
+
   /** The instance for the next call; undefined if there is none besides those of `except`. */
   pick(nowMs: number, { except, key }: Wish = {}): T | undefined {
     if (this.#order.length === 0) return undefined;

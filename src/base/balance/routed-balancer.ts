@@ -82,6 +82,10 @@ export class RoutedBalancer<T extends GroupTarget> {
     });
   }
 
+  endSlowStart(): void {
+    for (const { balancer } of this.#lanes) balancer.endSlowStart();
+  }
+
   /** The instance for the next call; undefined if there is none besides those of `except`. */
   pick(nowMs: number, wish: Wish = {}): T | undefined {
     const [first] = this.#lanes;

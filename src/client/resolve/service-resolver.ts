@@ -301,6 +301,8 @@ export class ServiceResolver {
     const targets = this.#kept.targets();
     const isKeeping = this.#kept.size > 0;
     this.#balancer.update(targets, this.#parts.clock.monotonicMs());
+    // Fail-open returns warm instances. A slow start would overload the last one that stayed.
+    if (this.#answer?.degraded) this.#balancer.endSlowStart();
     this.#isRouted =
       isKeeping ||
       Boolean(this.#options.zone) ||

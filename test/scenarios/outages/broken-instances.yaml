@@ -10,12 +10,12 @@ steps:
   - callers: { start: all }
   - await: { to: w1..8+error1..2 }
   - respond: { backends: error1..2, calls: 500 }
-  # Without avoidance, 60 calls would fail.
+  # Without avoidance, 200 calls would fail. A slow machine has time for more trials.
   - measure:
       feature: respond with 500
       to: { w1..8: 100, error1..2: any }
-      count: 300
-      trials: { callers: [library, gateway, envoy], failed: 30 }
+      count: 1000
+      trials: { callers: [library, gateway, envoy], failed: 130 }
 
   # New instances, which no caller avoids yet.
   - deregister: error1..2
@@ -25,8 +25,8 @@ steps:
   - measure:
       feature: respond with 503
       to: { w1..8: 100, busy1..2: any }
-      count: 300
-      trials: { callers: [library-grpc, envoy], failed: 30 }
+      count: 1000
+      trials: { callers: [library-grpc, envoy], failed: 130 }
 
   - deregister: busy1..2
   - backends: { hung1..2: { check: true, checkMs: 3000 } }

@@ -8,10 +8,11 @@ steps:
   - callers: { start: all }
   - await: { to: w1..10 }
   - startCalls: { pauseMs: 200 }
-  - respond: { backends: w1..10, checks: hang }
-  - listed: { failing: 10 }
-  - measure: { feature: checks reach no instance, to: w1..10, count: 300, capacity: 60 }
-  - respond: { backends: w1, checks: 200 }
+  - respond: { backends: w2..10, checks: hang }
   - await: { to: w1 }
   - measure: { feature: checks reach 1 of 10, to: w1..10, capacity: 20 }
+  # The others return without a slow start.
+  - respond: { backends: w1, checks: hang }
+  - listed: { failing: 10 }
+  - measure: { feature: checks reach no instance, to: w1..10, count: 300, capacity: 60 }
   - stopCalls: { to: { w1..10: 100 } }

@@ -92,6 +92,15 @@ describe('a new instance', () => {
     expect(shares(from, 11_000)).toEqual({ a: 50, b: 50 });
   });
 
+  it('gets its full share when the slow start is ended, unless its calls have failed', () => {
+    const from = balancer({ slowStartMs: 10_000 });
+    from.update(named('a'), 0);
+    from.update(named('a', 'b', 'c'), 0);
+    fail(from, 'c', 0);
+    from.endSlowStart();
+    expect(shares(from, balancerBounds.avoidMsMin)).toEqual({ a: 48, b: 48, c: 5 });
+  });
+
   it('skips slow start if the caller has just started too', () => {
     const from = balancer({ slowStartMs: 10_000 });
     from.update(named('a', 'b'), 0);
