@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { decode, encode } from 'dns-packet';
 import { expect, it, onTestFinished } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
+import { agentHeaders } from '../../../src/frontends/consul/agent-protocol.ts';
 import { runCommand } from '../../kit/processes/command.ts';
 import { local, type Member, Members } from '../../kit/scenarios/rig/members.ts';
 import { stepMs } from './example-cluster.ts';
@@ -85,7 +86,16 @@ it('a member that is cut from the leader sends DNS callers on, unless no peer ha
   await expect.poll(outcomeWhileCut, { timeout: 3 * stepMs, interval: 1_000 }).toContain('EREFUSED');
   // An agent gets an error, and so tries another member.
   const body = encode({ type: 'query', questions: [{ name: 'a.node.consul', type: 'A' }] });
-  const forwarded = await fetch(`http://127.0.0.1:${follower.web}/v1/agent/rollcall/dns`, { method: 'PUT', body });
+  const headers = {
+    [agentHeaders.node]: 'one',
+    [agentHeaders.address]: '127.0.0.1',
+    [agentHeaders.key]: 'a'.repeat(64),
+  };
+  const forwarded = await fetch(`http://127.0.0.1:${follower.web}/v1/agent/rollcall/dns`, {
+    method: 'PUT',
+    headers,
+    body,
+  });
   expect(await forwarded.text()).toContain('this member cannot resolve the name');
   for (const member of members.all) if (member !== follower) await members.kill(member);
   await expect.poll(outcome).toBe('127.0.0.1');

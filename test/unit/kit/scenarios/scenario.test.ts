@@ -50,3 +50,18 @@ describe('the table of docs/interfaces.md', () => {
     }
   });
 });
+
+it('docs/outages.md has each measurement of the outage scenarios, with its known limits', () => {
+  const columns = ['typescript', 'typescript-grpc', 'gateway', 'envoy-http', 'dnsmasq', 'consul'];
+  const kinds = columns.flatMap((column) => allCallers.filter(({ name }) => name === column));
+  const measured = readScenarios()
+    .filter(({ name }) => name.startsWith('outages/'))
+    .flatMap(({ features, limits }) =>
+      features.map((feature) => [feature, kinds.map((kind) => isSelected(kind, limits[feature] ?? []))] as const),
+    );
+  const rows = [...readText('docs/outages.md').matchAll(/^\| [^|]*\*\*(.+?)\*\*[^|]*\|(.*)\|$/gm)].map(
+    ([, feature = '', cells = '']) =>
+      [feature.toLowerCase(), cells.split('|').map((cell) => cell.includes('limit'))] as const,
+  );
+  expect(Object.fromEntries(rows)).toEqual(Object.fromEntries(measured));
+});
