@@ -73,7 +73,9 @@ groups:
         labels: { severity: warning }
         annotations: { summary: The leader has changed several times in 15 minutes. }
       - alert: RollcallOverloaded
-        expr: sum by (job, instance) (rate(rollcall_grpc_calls_total{code="RESOURCE_EXHAUSTED"}[5m])) > 0
+        expr: |
+          sum by (job, instance) (rate(rollcall_grpc_calls_total{code="RESOURCE_EXHAUSTED"}[5m])) > 0
+          or sum by (job, instance) (rate(rollcall_quota_rejections_total[5m])) > 0
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} refuses calls because it has reached a limit." }

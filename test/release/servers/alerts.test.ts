@@ -130,6 +130,11 @@ const cases: readonly (readonly [string, Series, readonly string[]])[] = [
     ['RollcallOverloaded'],
   ],
   [
+    "Consul's blocking queries are rejected",
+    { [`rollcall_quota_rejections_total{${a},quota="consul_blocking_queries"}`]: '0+5x60' },
+    ['RollcallOverloaded'],
+  ],
+  [
     'a certificate expires',
     // The time of the tests begins at 0.
     { [`rollcall_certificate_expires_timestamp_seconds{${a}}`]: '86400x60' },
