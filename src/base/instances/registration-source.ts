@@ -1,3 +1,4 @@
+import { apiLimits } from '../limits/api-limits.ts';
 import type { Choosable } from './callable-set.ts';
 
 /** The native weight of an instance whose Consul weight is 1. */
@@ -33,7 +34,10 @@ export function sourceFields(registration: Registration): Pick<Choosable, 'owner
   return {
     source: 'consul',
     owner: typeof node?.name === 'string' ? node.name : undefined,
-    weight: (warning === true || warns) && isValid ? Math.round(warningWeight * consulWeightUnit) : weight,
+    weight:
+      (warning === true || warns) && isValid
+        ? Math.min(apiLimits.weightMax, Math.round(warningWeight * consulWeightUnit))
+        : weight,
   };
 }
 

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { isIPv4, isIPv6 } from 'node:net';
 import { nodeService } from '../../base/instances/placed-id.ts';
+import { consulWeightUnit } from '../../base/instances/registration-source.ts';
 import { type VisibleCheck, visibleChecks } from './visible-checks.ts';
 import {
   type Instance,
@@ -12,8 +13,6 @@ import {
 
 /** Consul's clients compare it to know what a server can do. */
 export const consulVersion = '1.14.11';
-
-const weightOfOne = 100;
 
 export interface Node {
   readonly ID: string;
@@ -152,7 +151,7 @@ export function entryOf(
     Meta: { ...metaOf(instance), ...written?.meta },
     Port: main?.port ?? 0,
     Weights: {
-      Passing: Math.max(1, Math.round((spec?.weight ?? weightOfOne) / weightOfOne)),
+      Passing: Math.max(1, Math.round((spec?.weight ?? consulWeightUnit) / consulWeightUnit)),
       Warning: written?.warningWeight ?? 1,
     },
     EnableTagOverride: written?.override ?? false,

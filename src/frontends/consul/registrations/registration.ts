@@ -1,5 +1,6 @@
 import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { placedId, nodeService } from '../../../base/instances/placed-id.ts';
+import { consulWeightUnit } from '../../../base/instances/registration-source.ts';
 import { isInstanceName } from '../../../core/state-machine/names.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import { Fields } from '../body.ts';
@@ -9,9 +10,6 @@ import { isShallow, nestingMax, type ConsulFields, type StoredNode } from './con
 import { translatedCheck } from './native-check.ts';
 import { hostIn, splitMeta, versionAndLocality } from './service-fields.ts';
 import { checksIn, continuedCheck, type Registration, type Spec, withChecks } from './stored-checks.ts';
-
-/** The native weight that corresponds to Consul's weight 1. */
-const weightOfOne = 100;
 
 export interface Definition {
   readonly fields: Fields;
@@ -122,7 +120,7 @@ function weightsIn(fields: Fields): { readonly weight?: number; readonly warning
   if (fields.entries('Weights').some(([, value]) => typeof value === 'number' && value < 0)) {
     throw new BadRequest('Invalid Weights: Passing must be greater than 0, and Warning at least 0');
   }
-  const weight = Math.min(weights.whole('Passing') * weightOfOne, apiLimits.weightMax);
+  const weight = Math.min(weights.whole('Passing') * consulWeightUnit, apiLimits.weightMax);
   return { weight, warningWeight: weights.whole('Warning') };
 }
 
