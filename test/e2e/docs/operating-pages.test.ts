@@ -24,8 +24,8 @@ const standalone = [
 ].map(pathOf);
 /** These pages assume a running cluster with one service. */
 const withCluster = ['metrics', 'several-clusters', 'troubleshooting', 'upgrades'].map(pathOf);
-/** test/release/scripts/membership-page.test.ts follows it, under load. */
-const followedElsewhere = pathOf('membership');
+/** By test/release/scripts/membership-page.test.ts, under load, and by pages.test.ts. */
+const followedElsewhere = [pathOf('membership'), pathOf('undo')];
 
 const installs = 'sudo apt install';
 const release = 'release-pages.test.ts follows it with the files of a release';
@@ -76,7 +76,7 @@ it.concurrent('the pages that expect a cluster work with one', async () => {
 
 it('every page with a code block is tested, and no block is hidden by indentation', () => {
   const withBlocks = allPages.filter((path) => readText(path).includes('```'));
-  expect(new Set(withBlocks)).toEqual(new Set([...standalone, ...withCluster, followedElsewhere]));
+  expect(new Set(withBlocks)).toEqual(new Set([...standalone, ...withCluster, ...followedElsewhere]));
   expect(allPages.filter((path) => /^ +```/m.test(readText(path)))).toEqual([]);
 });
 

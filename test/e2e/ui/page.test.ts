@@ -116,8 +116,8 @@ describe('the page', () => {
   });
 
   it("sets a route, shows each version's share, and removes the route", async () => {
-    const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port: 80 }];
-    for (const version of ['v1', '<b>v2']) {
+    for (const [i, version] of ['v1', '<b>v2'].entries()) {
+      const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port: 80 + i }];
       await post('registry/register', {
         instance: { service: 'routed', id: version, version, endpoints },
         persistent: true,
@@ -162,11 +162,11 @@ describe('the page', () => {
     await page.getByRole('link', { name: 'Configuration' }).click();
     await page.getByText('New key…').press('Enter');
     const name = page.getByRole('textbox', { name: 'Name', exact: true });
-    await name.fill('shop/grüße');
+    await name.fill('shop/a\tb');
     await page.getByRole('textbox', { name: 'Value' }).fill(script);
     await page.getByRole('textbox', { name: 'Reason' }).fill('new shop');
     await page.getByRole('button', { name: 'Create the key' }).press('Enter');
-    await page.getByRole('alert').getByText('must consist of printable ASCII characters').waitFor();
+    await page.getByRole('alert').getByText('control characters').waitFor();
     expect(await name.getAttribute('aria-invalid')).toBe('true');
     await name.fill('shop/greeting');
     await expectText(`rollcall config set shop/greeting '${script}' --if-absent --reason 'new shop'`);
