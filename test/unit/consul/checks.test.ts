@@ -165,6 +165,18 @@ it('keeps the format of feature level 8 there, and converts it at the next write
   expect(callable(cluster)).toEqual([name.id]);
 });
 
+it('leaves a registration of feature level 8 unchanged until its node fails', async () => {
+  const old = await ConsulCluster.started({ level: 8 });
+  await register(old, { Checks: [ttl('beat', '1h')] });
+  await registerNatively(specIn(old));
+  await put(cluster, 'agent/check/register', ttl('disk', '1h'));
+  await cluster.run(1_000);
+  expect(specIn(cluster).consul).toBe(specIn(old).consul);
+  await put(cluster, 'agent/check/fail/disk');
+  await cluster.run(1_000);
+  expect(callable(cluster)).toEqual([]);
+});
+
 describe('a definition', () => {
   it('reaches the probe with its timeout, credentials and Host header', async () => {
     const Header = { Host: ['x.example:81'], Connection: ['close'] };

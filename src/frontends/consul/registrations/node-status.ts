@@ -1,5 +1,6 @@
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import { instanceFailure, nodeStateOf } from './check-state.ts';
+import { consulFieldsOf } from './consul-fields.ts';
 import type { RegistrationDraft } from './registration-draft.ts';
 
 // Each service holds a copy of its node's status, so that node checks count on interfaces that know no nodes.
@@ -28,6 +29,8 @@ export function updateNodeStatus(draft: RegistrationDraft, name: InstanceName): 
   const { agentRuns, isNode, node, nodeDigest, nodeStatus } = instance.written;
   const record = isNode ? undefined : draft.recordOf(node.name);
   const state = record ? nodeStateOf(record) : { nodeStatus: agentRuns && ('lost' as const), nodeDigest: undefined };
+  // An upgrade leaves stored registrations unchanged while their node is healthy.
+  if (state.nodeStatus === undefined && consulFieldsOf(instance)?.separate !== true) return;
   const failure: number = instance.condition?.failure ?? 0;
   if (
     state.nodeDigest === nodeDigest &&
