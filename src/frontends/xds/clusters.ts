@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
 import type { TlsPolicy } from '../../core/state-machine/tables/policy-table.ts';
-import { any, configSource, joined, message, number, type Source, text, wrapped } from './fields.ts';
+import { any, configSource, double, joined, message, number, type Source, text, wrapped } from './fields.ts';
 import { concurrencyMax } from './limits.ts';
 import { type CallKind, plaintextMark } from './names.ts';
 import type { XdsNode } from './node.ts';
@@ -28,11 +28,13 @@ export function clusterOf(spec: ClusterSpec): Uint8Array {
   const thresholds = [2, 3, 4, 5].map((field) => wrapped(field, concurrencyMax));
   // Envoy would otherwise apply new weights up to a second after it has acknowledged them.
   const [localityWeights, noMergeWindow] = [message(3), wrapped(4, 0)];
+  // With our overprovisioning factor, Envoy panics only if every host is ejected. Calling them beats failing all calls.
+  const panicThreshold = message(1, double(1, 50));
   const settings = joined(
     number(2, byEndpointDiscovery),
     connectTimeout,
     message(10, message(1, thresholds)),
-    message(27, localityWeights, noMergeWindow),
+    message(27, panicThreshold, localityWeights, noMergeWindow),
     node.isEnvoy ? proxySettings(calls) : libraryOutlierDetection(),
     tls && transportSocket(tls, spec),
   );

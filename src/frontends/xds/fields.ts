@@ -55,3 +55,11 @@ export function configSource(field: number, { cluster, isDelta }: Source): Uint8
     cluster === '' ? message(3) : message(2, number(1, isDelta ? deltaGrpc : grpc), service, number(8, apiV3));
   return message(field, where, number(6, apiV3));
 }
+
+/** @param field At most 15. */
+export function double(field: number, value: number): Uint8Array {
+  const fixed64 = 1;
+  const bytes = Buffer.alloc(9, field * 8 + fixed64);
+  bytes.writeDoubleLE(value, 1);
+  return bytes;
+}

@@ -8,7 +8,8 @@ export type UsableInstances = ReadonlyMap<Candidate, readonly string[]>;
 
 /** Endpoints that get equal shares: gRPC obeys the weights of localities, but not those of endpoints. */
 export interface Locality {
-  readonly zone: string;
+  /** Envoy's statistics use it, so it is left out only if the endpoints are in several zones. */
+  zone: string;
   readonly subZone: string;
   /** That of the routing answer. */
   readonly priority: number;
@@ -37,8 +38,9 @@ export function localitiesOf(
     if (addresses.length === 0) continue;
     const subZone = `${version} weight ${weight}${addresses.length > 1 ? `/${addresses.length}` : ''}`.trimStart();
     const key = `${priority} ${zone.length} ${zone}${subZone}`;
-    const locality = localities.get(key) ?? { zone, subZone, priority, endpoints: [], share: 0 };
+    const locality = localities.get(key) ?? { zone: instance.zone, subZone, priority, endpoints: [], share: 0 };
     localities.set(key, locality);
+    if (locality.zone !== instance.zone) locality.zone = zone;
     locality.endpoints.push(...addresses.map((address) => ({ address, port })));
     locality.share += share;
   }
