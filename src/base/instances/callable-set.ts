@@ -3,8 +3,6 @@ import { type Addressed, addressKeyOf, distinctAddresses, replacedIds } from './
 
 /** The fields that decide whether and how often an instance is called. */
 export interface Choosable extends Addressed, Routed {
-  /** As the instance reports it; numbered as rollcall.v1.InstanceStatus. */
-  readonly status: number;
   /** The health check's rollcall.v1.CheckFailure; 0: not failing. */
   readonly failure: number;
   readonly drained: boolean;

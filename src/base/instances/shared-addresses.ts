@@ -2,6 +2,8 @@
 export interface Addressed {
   /** Unique within the service. */
   readonly id: string;
+  /** As the instance reports it; numbered as rollcall.v1.InstanceStatus. */
+  readonly status: number;
   readonly address?: string;
   readonly port?: number;
   /** Cached result of `addressKeyOf`. */
@@ -15,9 +17,14 @@ export interface Addressed {
 
 /** Copies and Consul registrations outlive their process. */
 const precedence = { copy: 0, consul: 1, native: 2 } as const;
+const statusDraining = 3;
 
 /** Undefined for an instance without a port. */
-export function addressKeyOf({ address = '', addressKey, port = 0 }: Omit<Addressed, 'id'>): string | undefined {
+export function addressKeyOf({
+  address = '',
+  addressKey,
+  port = 0,
+}: Omit<Addressed, 'id' | 'status'>): string | undefined {
   if (addressKey !== undefined || port === 0) return addressKey;
   // One IPv6 address has many notations.
   const isV6 = address.includes(':') && URL.canParse(`http://[${address}]`);
@@ -32,6 +39,8 @@ export function replacedIds(all: readonly Addressed[]): ReadonlySet<string> {
   const newest = newestByAddress(all);
   const isReplaced = (instance: Addressed): boolean => {
     const other = newest.get(addressKeyOf(instance)) ?? instance;
+    // A registration that is leaving hands the port back to one that still has a lease.
+    if (other.status === statusDraining && typeof instance.owner === 'number') return false;
     return compare(other, instance) > 0 && (other.owner === undefined || other.owner !== instance.owner);
   };
   return new Set(newest.size === all.length ? [] : all.filter(isReplaced).map(({ id }) => id));

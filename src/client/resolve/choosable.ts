@@ -6,7 +6,7 @@ import type { Endpoint, Instance, ResolvedEndpoint } from '../types.ts';
 import type { ResolverOptions } from './resolver-types.ts';
 
 /** Values of rollcall.v1.InstanceStatus. Every status other than `up` is not callable. */
-const status = { up: 2, other: 0xff };
+const status = { up: 2, draining: 3, other: 0xff };
 
 /**
  * Extracts the fields that determine whether an instance's endpoint gets traffic.
@@ -25,7 +25,7 @@ export function choosableOf(
     zone,
     version,
     route,
-    status: instance.status === 'up' ? status.up : status.other,
+    status: instance.status === 'up' || instance.status === 'draining' ? status[instance.status] : status.other,
     failure: condition?.failure === undefined ? 0 : 1,
     drained: condition?.drain !== undefined,
     idHash: idHashOf(id),

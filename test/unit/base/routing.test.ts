@@ -31,6 +31,13 @@ describe('registrations with the same address and port', () => {
     );
   });
 
+  it('return when the newest is leaving, if they still have a lease', () => {
+    const leaving = { port: 1, owner: 8, status: 3 };
+    expect(targets(service({ owner: 7 }, leaving))).toEqual(['i1']);
+    expect(targets(service({ source: 'consul', owner: 'node' }, leaving))).toEqual([]);
+    expect(targets(service({}, leaving))).toEqual([]);
+  });
+
   it('are hidden by a native one of any age', () => {
     expect(targets(service({}, { port: 1, source: 'consul' }, { port: 1, source: 'copy' }))).toEqual(['i1']);
   });
