@@ -112,10 +112,10 @@ describe('each check', () => {
   });
 
   it('accepts long outputs, and shortens them', async () => {
-    await register(cluster, { Checks: range(10).map((i) => ttl(`c${i}`, '1h')) });
-    for (const i of range(10))
+    await register(cluster, { Checks: range(11).map((i) => ttl(`c${i}`, '1h')) });
+    for (const i of range(11))
       await put(cluster, `agent/check/update/c${i}`, { Status: 'critical', Output: 'x'.repeat(50_000) });
-    expect(await checks(cluster, 'Output')).toMatchObject({ c0: 'x'.repeat(2_048), c9: 'x'.repeat(4_096) });
+    expect(await checks(cluster, 'Output')).toMatchObject({ c0: 'x'.repeat(2_048), c10: 'x'.repeat(4_096) });
   });
 });
 
