@@ -320,5 +320,8 @@ it('changing a state machine or command limit needs a feature level', () => {
     deletedKeysMax: 1_000,
     deletedKeyBytesMax: 33_554_432,
     locksReleasedMax: 200,
+    missingMax: 20_000,
+    missingPerServiceMax: 5_000,
+    missingBytesMax: 33_554_432,
   });
 });
