@@ -35,7 +35,8 @@ export function clusterOf(spec: ClusterSpec): Uint8Array {
     connectTimeout,
     message(10, message(1, thresholds)),
     message(27, panicThreshold, localityWeights, noMergeWindow),
-    node.isEnvoy ? proxySettings(calls) : libraryOutlierDetection(),
+    // With outlier detection, a call of gRPC for Java 1.85 can hang forever if it waits for a new connection.
+    node.isEnvoy ? proxySettings(calls) : !node.isJava && libraryOutlierDetection(),
     tls && transportSocket(tls, spec),
   );
   // Envoy waits for the endpoints of a changed cluster, but asks for them again only under a new name.

@@ -14,6 +14,7 @@ export interface XdsNode {
   readonly service: string | undefined;
   /** Otherwise it is a gRPC library. */
   readonly isEnvoy: boolean;
+  readonly isJava: boolean;
   readonly zone: string;
   /** The services that Envoy calls, deduplicated and in lower case. */
   readonly services: readonly string[];
@@ -44,6 +45,7 @@ export function parseNode(node: Uint8Array | undefined): XdsNode {
       service: own && serviceTarget(own),
       id: textIn(node, 1).slice(0, apiLimits.idBytesMax),
       isEnvoy: textIn(node, 6) === 'envoy',
+      isJava: textIn(node, 6) === 'gRPC Java',
       // No instance has a longer one.
       zone: zone.length > apiLimits.localityBytesMax ? '' : zone,
       services: servicesOf(settings.get('services')),

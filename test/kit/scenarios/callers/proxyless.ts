@@ -39,6 +39,9 @@ const node: CallerKind = {
   },
 };
 
+/** Several times the deadline of the examples' calls. */
+const silenceMsMax = 120_000;
+
 /** An unchanged example. It calls at its own pace, one call at a time, and prints a line for each. */
 function example(language: string, command: readonly string[], built: string): CallerKind {
   return {
@@ -54,7 +57,10 @@ function example(language: string, command: readonly string[], built: string): C
       const outcomes = new EventEmitter();
       const exited = new AbortController();
       child.on('close', () => exited.abort());
+      // A caller that hangs must fail the scenario instead of blocking it.
+      const silence = setTimeout(() => exited.abort(), silenceMsMax).unref();
       createInterface(child.stdout).on('line', (line) => {
+        silence.refresh();
         // The next call may already have arrived.
         const served = queue.findIndex(({ isServed }) => isServed);
         const isSuccess = line === 'SERVING';
