@@ -102,7 +102,7 @@ it('docs/spring-boot.md works as written', async (context) => {
       for (let i = 0; i < 6; i++) answers.add(await answerTo(command));
       expect(answers).toEqual(new Set(ports.map((port) => `hello from ${String(port)}`)));
     }, patiently);
-  const drain = ['drain', 'greeter', '--id', `greeter-${second}`];
+  const drain = ['drain', 'greeter', '--id', `greeter-${second}@127.0.0.1`];
   await rollcall(...drain);
   await untilAnswered(first);
   await rollcall(...drain, '--undo');
