@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { assert } from '../../../src/base/assert.ts';
 import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { encodeBatch, encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
+import { commandLimits } from '../../../src/core/state-machine/codecs/command-shapes.ts';
 import { RestoredState } from '../../../src/core/state-machine/persistence/restored-state.ts';
 import {
   allMissing,
@@ -9,6 +10,7 @@ import {
   encodeMissingCommand,
   missingTableName,
   type MissingUpdate,
+  missingUpdatesMax,
 } from '../../../src/core/state-machine/tables/missing-table.ts';
 import { encodePolicyCommand, policyTableName } from '../../../src/core/state-machine/tables/policy-table.ts';
 import type { CommandBody, StateMachineLimits } from '../../../src/core/state-machine/types.ts';
@@ -78,6 +80,34 @@ it('is limited by service, count and size', () => {
   for (const port of [1, 2, 3]) expire(driver, port);
   for (const port of [4, 5]) expire(driver, port, { service: 'worker' });
   expect([ids(driver), driver.state.counts().instances]).toEqual([['i1', 'i2', 'i4'], 0]);
+});
+
+it('applies the largest expiry, update and takeover', () => {
+  const driver = started();
+  const batch = (service: string, address: string) =>
+    Array.from({ length: commandLimits.itemsMax }, (_, i) => {
+      const name = nameOf(`i${i}`, service);
+      return { name, spec: v1.InstanceSpec.encode({ ...name, endpoints: [{ address, port: i + 1 }] }).finish() };
+    });
+  const expireAll = (all: ReturnType<typeof batch>): number => {
+    const items = all.map((item) => ({ ifAbsent: false, ifIncarnation: 0, keepEqual: false, ...item }));
+    const { result } = driver.apply({ kind: 'batch-register', lifetime: { kind: 'ttl', ttlMs: 1_000 }, items });
+    driver.apply({ kind: 'expire-lease', leaseId: driver.state.nextLeaseId - 1, epoch: 1, term: 1 });
+    return result.revision;
+  };
+  const workers = batch('worker', '10.0.0.2');
+  expireAll(batch('web', '10.0.0.1'));
+  const incarnation = expireAll(workers);
+  const updates = workers
+    .slice(0, missingUpdatesMax)
+    .map(({ name }) => ({ name, incarnation, state: 'dropped' }) as const);
+  driver.apply(results(1, ...updates));
+  expect(ids(driver)).toHaveLength(2 * commandLimits.itemsMax - missingUpdatesMax);
+  // Each item drops one missing instance by its id, and most drop another by its address.
+  const checked = { kind: 'put-checked', ifRevision: 0, failure: 0, isStatusOnly: false, term: 0 } as const;
+  driver.apply({ kind: 'change-instances', items: batch('web', '10.0.0.2').map((item) => ({ ...checked, ...item })) });
+  expect([ids(driver), driver.state.counts().instances]).toEqual([[], commandLimits.itemsMax]);
+  expect(reload(driver.flush(), driver.state.position).stateHash).toBe(driver.state.stateHash());
 });
 
 it('ignores results of another term or incarnation, and of unknown instances', () => {
