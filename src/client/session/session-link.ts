@@ -66,7 +66,7 @@ export class SessionLink {
   readonly #options: SessionLinkOptions;
   readonly #life: SessionLife;
   readonly #opening: SessionOpening;
-  readonly #patience: SessionPatience;
+  readonly #timeouts: SessionPatience;
   readonly #route: SessionRoute;
   #stream: SessionStream | undefined;
   /** A stream to another member, which takes over the session as soon as the stream is open. */
@@ -92,7 +92,7 @@ export class SessionLink {
     this.#route = new SessionRoute(start, routes.length, spread, random);
     this.#opening = new SessionOpening(clock, random, ttlMs);
     const life = (this.#life = new SessionLife(clock, random));
-    this.#patience = new SessionPatience({ clock, life, ttlMs, hasOthers: routes.length > 1 });
+    this.#timeouts = new SessionPatience({ clock, life, ttlMs, hasOthers: routes.length > 1 });
     this.#home = new SessionHome(clock, random);
     this.#move = new SessionMove({
       clock,
@@ -124,7 +124,7 @@ export class SessionLink {
   /** Sends a write, as one encoded SessionRequest, on an open stream. Only one at a time. */
   write(bytes: Uint8Array, waitMs: number = 0): void {
     must(this.#stream, 'stream of a session').send(bytes);
-    this.#patience.writing(waitMs);
+    this.#timeouts.writing(waitMs);
     this.#arm();
   }
 
@@ -183,7 +183,7 @@ export class SessionLink {
   #tryMember(route: number, slots: OpenSlots): void {
     if (!this.isOpen || this.#move.isUnderWay || route === this.#route.current) return;
     // If the current member is about to stop, there is little time, and other members are left.
-    const patienceMs = this.#triesLeft > 0 ? clientLimits.sessionMoveAnswerMs : this.#patience.openAnswerMs;
+    const patienceMs = this.#triesLeft > 0 ? clientLimits.sessionMoveAnswerMs : this.#timeouts.openAnswerMs;
     this.#move.begin(route, slots, patienceMs);
   }
 
@@ -224,7 +224,7 @@ export class SessionLink {
     if (opened !== undefined && opened !== null) return this.#takeOpened(stream, opened);
     if (!stream.opened) return 'a first message other than opened';
     if (written !== undefined && written !== null) {
-      this.#patience.written();
+      this.#timeouts.written();
       return listener.onWritten(written);
     }
     if (pong !== undefined && pong !== null) return this.#takePong(stream, pong);
@@ -250,7 +250,7 @@ export class SessionLink {
     if (stream === this.#move.stream) this.#switchTo(stream);
     stream.opened = true;
     this.#triesLeft = 0;
-    this.#patience.opened();
+    this.#timeouts.opened();
     this.#slot?.leave();
     this.#everOpened = true;
     this.#useless.clear();
@@ -341,7 +341,7 @@ export class SessionLink {
   #disconnect(): void {
     const stream = this.#stream;
     this.#stream = undefined;
-    this.#patience.left();
+    this.#timeouts.left();
     this.#judging?.cancel();
     this.#judging = undefined;
     this.#life.pause();
@@ -357,7 +357,7 @@ export class SessionLink {
 
   /** When to give up the current stream. */
   get #giveUpAtMs(): number {
-    return this.#stream === undefined ? never : this.#patience.giveUpAtMs(this.#stream);
+    return this.#stream === undefined ? never : this.#timeouts.giveUpAtMs(this.#stream);
   }
 
   /** Sets the single timer, unless it already fires early enough: it calls this again. */
@@ -405,7 +405,7 @@ export class SessionLink {
       this.#settle();
       return;
     }
-    const silence = this.#patience.judge(stream);
+    const silence = this.#timeouts.judge(stream);
     if (silence !== undefined) {
       this.#broken(stream, stream.brokenBy(silence));
       return;

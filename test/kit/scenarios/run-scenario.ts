@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { CallerKind } from './callers/caller.ts';
 import { Members } from './rig/members.ts';
-import { messageOf, patienceMs } from './rig/waiting.ts';
+import { messageOf, waitTimeoutMs } from './rig/waiting.ts';
 import type { Scenario } from './scenario.ts';
 import { type Verdict, World } from './world.ts';
 
@@ -40,7 +40,7 @@ async function runSteps({ steps }: Scenario, world: World): Promise<void> {
   const { members, participants, setup } = world;
   if (steps.some((step) => 'disk' in step)) members.disks.enable();
   await Promise.all(members.all.map((member) => members.start(member)));
-  await members.cluster.leader(patienceMs);
+  await members.cluster.leader(waitTimeoutMs);
   for (const [index, [name, action]] of steps.flatMap((step) => Object.entries(step)).entries()) {
     if (participants.every(({ verdict }) => verdict.failure !== undefined)) return;
     world.step = `step ${index + 1} (${name})`;

@@ -32,7 +32,7 @@ export interface Scope {
   readonly callers: readonly string[];
   readonly feature?: string | undefined;
   /** Repeat the check for this long, until it passes. */
-  readonly patienceMs?: number | undefined;
+  readonly waitTimeoutMs?: number | undefined;
   /** The longest pause between two repetitions. */
   readonly pauseMsMax?: number;
 }
@@ -67,15 +67,15 @@ export class World {
 
   /** Runs `check` for the callers side by side. One that fails it leaves the scenario, unless that is a known limit. */
   async judge(
-    { callers, feature = '', patienceMs = 0, pauseMsMax }: Scope,
+    { callers, feature = '', waitTimeoutMs = 0, pauseMsMax }: Scope,
     check: (participant: Participant) => Promise<void> | void,
   ): Promise<void> {
     const run = async (participant: Participant): Promise<void> => {
       const { kind, verdict } = participant;
       const isLimit = isSelected(kind, this.setup.limits[feature] ?? []);
       // An expected failure gets one attempt, after caches have expired.
-      if (isLimit && patienceMs > 0) await sleep(1_500 * dnsTtlSeconds);
-      const timeoutMs = isLimit ? 0 : patienceMs;
+      if (isLimit && waitTimeoutMs > 0) await sleep(1_500 * dnsTtlSeconds);
+      const timeoutMs = isLimit ? 0 : waitTimeoutMs;
       const failure = await eventually(() => check(participant), timeoutMs, pauseMsMax).then(
         () => null,
         (error) => `${this.step}: ${messageOf(error)}`,

@@ -15,7 +15,7 @@ const instancesPerService = 200;
 const leases = services.length * instancesPerService;
 /** The time for all registrations. Every lease ends when it is over. */
 const setupMs = 30_000 + 150_000 * scale;
-const patience = { timeout: 600_000, interval: 2_000 };
+const polling = { timeout: 600_000, interval: 2_000 };
 
 /** A port that passes TCP checks. */
 async function listen(): Promise<number> {
@@ -52,7 +52,7 @@ it(`${leases} leases that expire together cause no election`, { timeout: 1_500_0
   const { term } = await cluster.whole(60_000);
   expect(Math.max(...(await counts()))).toBe(leases);
 
-  await vi.waitFor(async () => expect(await counts()).toEqual([0, 0, 0]), patience);
+  await vi.waitFor(async () => expect(await counts()).toEqual([0, 0, 0]), polling);
   process.stdout.write(`all had expired ${Math.round(performance.now() - endMs)} ms after their deadline\n`);
   await vi.waitFor(async () => {
     let missing = 0;
@@ -62,7 +62,7 @@ it(`${leases} leases that expire together cause no election`, { timeout: 1_500_0
       missing += expiry?.missing ?? 0;
     }
     expect(missing).toBe(Math.min(leases, stateMachineLimits.missingMax));
-  }, patience);
+  }, polling);
   expect((await cluster.whole(60_000)).term).toBe(term);
   await cluster.converged(60_000);
 });

@@ -18,7 +18,7 @@ steps:
   - members: { start: a }
   - listed: { failing: 5 }
   # xDS waits a minute.
-  - await: { callers: envoy, failed: all, count: 5, patienceMs: 150000 }
+  - await: { callers: envoy, failed: all, count: 5, waitTimeoutMs: 150000 }
   - measure: { feature: nobody registers again, to: { new1..5: 100 } }
   - revive: new1..5
   - await: { to: new1..5 }

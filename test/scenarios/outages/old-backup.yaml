@@ -17,6 +17,6 @@ steps:
   # Calls to it show that a caller follows the new cluster. xDS waits a minute.
   - backends: { new11: { registration: session } }
   - holdMs: 45000
-  - await: { to: new1..11, patienceMs: 120000 }
+  - await: { to: new1..11, waitTimeoutMs: 120000 }
   - measure: { feature: old backup, to: { new1..11: 100 } }
   - stopCalls: { callers: [library, gateway, envoy], to: { new1..11: 100 } }

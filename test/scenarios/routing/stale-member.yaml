@@ -17,4 +17,4 @@ steps:
   - stopCalls: { to: new }
   - members: { start: [b, c] }
   - backends: { newest: {} }
-  - await: { to: [new, newest], count: 10, pauseMs: 20, patienceMs: 150000 }
+  - await: { to: [new, newest], count: 10, pauseMs: 20, waitTimeoutMs: 150000 }

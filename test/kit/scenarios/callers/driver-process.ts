@@ -1,7 +1,7 @@
 import type { ChildProcessWithoutNullStreams } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { z } from 'zod';
-import { patienceMs } from '../rig/waiting.ts';
+import { waitTimeoutMs } from '../rig/waiting.ts';
 
 const responseSchema = z.union([
   z.strictObject({ id: z.int(), result: z.record(z.string(), z.unknown()) }),
@@ -36,7 +36,7 @@ export class DriverProcess {
     this.#child.stdin.write(`${JSON.stringify({ id, op, args })}\n`);
     if (op === 'close') this.#child.stdin.end();
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => this.#fail(`the driver did not respond to ${op}`), patienceMs);
+      const timer = setTimeout(() => this.#fail(`the driver did not respond to ${op}`), waitTimeoutMs);
       this.#pending.set(id, (response) => {
         clearTimeout(timer);
         this.#pending.delete(id);

@@ -5,7 +5,7 @@ import { freePortRange } from '../../processes/free-ports.ts';
 import { launcher } from '../../processes/process-cluster.ts';
 import { readText } from '../../project/project.ts';
 import { blockStarting } from '../../support/docs/page-blocks.ts';
-import { listening, patienceMs } from '../rig/waiting.ts';
+import { listening, waitTimeoutMs } from '../rig/waiting.ts';
 import { adapt, type CallerKind, callerOf, firstMissing, locate } from './caller.ts';
 import { httpCall } from './http-call.ts';
 
@@ -47,7 +47,7 @@ export const nginx: CallerKind = {
       PATH: `${directory}:${process.env['PATH']}`,
       ROLLCALL_SERVER: members.addresses('callers').join(),
       ROLLCALL_NAMESPACE: namespace,
-      ROLLCALL_TIMEOUT: `${patienceMs}ms`,
+      ROLLCALL_TIMEOUT: `${waitTimeoutMs}ms`,
     });
     // A reload closes idle connections, which would race with their reuse.
     return callerOf(context, (request) => httpCall({ port, agent: false }, request));

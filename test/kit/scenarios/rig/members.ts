@@ -7,7 +7,7 @@ import { type MemberPlan, ProcessCluster, waitFor } from '../../processes/proces
 import { Disks } from './disks.ts';
 import { Relay } from './relay.ts';
 import { comesFrom } from './socket-owner.ts';
-import { patienceMs } from './waiting.ts';
+import { waitTimeoutMs } from './waiting.ts';
 
 export type Side = 'callers' | 'providers';
 export type LinkState = 'open' | 'cut' | 'refused';
@@ -67,7 +67,7 @@ export class Members {
     if (names.includes('all')) return this.all;
     const byId = (name: string): Member | undefined => this.all.find(({ id }) => id === name);
     if (this.#roles === undefined && !names.every(byId)) {
-      const leader = byId(await this.cluster.leader(patienceMs));
+      const leader = byId(await this.cluster.leader(waitTimeoutMs));
       const followers = this.all.filter((member) => member !== leader);
       this.#roles = { leader, ...Object.fromEntries(followers.map((member, i) => [`follower-${i + 1}`, member])) };
     }
@@ -77,7 +77,7 @@ export class Members {
   async start(member: Member): Promise<void> {
     this.cluster.start(member.id);
     await this.#updateRelays(member);
-    await waitFor(`member ${member.id} to start`, patienceMs, () => {
+    await waitFor(`member ${member.id} to start`, waitTimeoutMs, () => {
       if (!this.cluster.isRunning(member.id)) throw new Error(this.cluster.logTail(member.id, 3));
       return this.cluster.statusOf(member.id);
     });

@@ -6,7 +6,7 @@ import type { Arrivals } from './arrivals.ts';
 import { Backend, checkPath } from './backend.ts';
 import { local, type Members } from './members.ts';
 import { backendAddress, hostNameOf, isIsolated, silence } from './network.ts';
-import { eventually, patienceMs } from './waiting.ts';
+import { eventually, waitTimeoutMs } from './waiting.ts';
 
 export const providerSchema = z
   .strictObject({
@@ -69,7 +69,7 @@ export class Providers {
     this.#arrivals = arrivals;
     this.#client = new RollcallClient({
       servers: members.addresses('providers'),
-      callTimeoutMs: patienceMs,
+      callTimeoutMs: waitTimeoutMs,
       attemptTimeoutMs: 15_000,
     });
   }

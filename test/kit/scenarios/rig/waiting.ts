@@ -3,12 +3,12 @@ import { connect } from 'node:net';
 import { sleep } from '../../processes/process-cluster.ts';
 
 /** The limit of every wait for a condition. It ends a failing scenario, and is no promise of the product. */
-export const patienceMs = 60_000;
+export const waitTimeoutMs = 60_000;
 
 /** Repeats `check` until it does not throw. Pauses grow, so that a wrong caller has few chances of a lucky sample. */
 export async function eventually<T>(
   check: () => T | Promise<T>,
-  timeoutMs: number = patienceMs,
+  timeoutMs: number = waitTimeoutMs,
   pauseMsMax: number = 5_000,
 ): Promise<T> {
   const deadlineMs = performance.now() + timeoutMs;

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { must } from '../../../../src/base/assert.ts';
 import { type Provider, type Providers, providerSchema } from '../rig/providers.ts';
-import { patienceMs } from '../rig/waiting.ts';
+import { waitTimeoutMs } from '../rig/waiting.ts';
 import { type Action, backendNames, expandNames, step } from './step.ts';
 
 const behavior = z.literal([200, 500, 503, 'hang', 'reset']).optional();
@@ -38,7 +38,7 @@ export const backendSteps = {
     const session = must(provider.session, `the session of ${backend.name}`);
     await session.retire(
       { namespace: spec.namespace, service: spec.service, id: backend.name },
-      { drainTimeoutMs: patienceMs },
+      { drainTimeoutMs: waitTimeoutMs },
     );
     backend.close();
     await session.close();

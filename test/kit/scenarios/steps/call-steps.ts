@@ -3,10 +3,10 @@ import { must } from '../../../../src/base/assert.ts';
 import { sleep } from '../../processes/process-cluster.ts';
 import { type CallPlan, isSelected } from '../callers/caller.ts';
 import { dnsTtlSeconds } from '../rig/members.ts';
-import { messageOf, patienceMs } from '../rig/waiting.ts';
+import { messageOf, waitTimeoutMs } from '../rig/waiting.ts';
 import { type Expectation, Tally } from '../tally.ts';
 import type { Participant, Scope, World } from '../world.ts';
-import { backendNames, callerNames, expandNames, patience, scope, step } from './step.ts';
+import { backendNames, callerNames, expandNames, waitTimeout, scope, step } from './step.ts';
 
 const shares = z.union([
   backendNames.transform((names) => names.map((name) => ({ backends: [name], percent: 'some' as const }))),
@@ -82,7 +82,7 @@ async function measureLoss(world: World, args: z.infer<typeof measurement>): Pro
     .filter(({ kind }) => isSelected(kind, args.callers) && !isSelected(kind, world.setup.limits[feature] ?? []))
     .map(({ kind }) => kind.name);
   // After a long pause, a caller would always be due to try an avoided instance again.
-  await awaitCalls(world, { ...args, callers: unlimited, count: Math.min(count, 40), patienceMs, pauseMsMax: 300 });
+  await awaitCalls(world, { ...args, callers: unlimited, count: Math.min(count, 40), waitTimeoutMs, pauseMsMax: 300 });
   await sleep(1_500 * dnsTtlSeconds);
   await world.judge(args, async (participant) => {
     const { kind, verdict } = participant;
@@ -100,7 +100,7 @@ export const callSteps = {
     return judgeCalls(world, args, (participant) => callUntil(participant, args, isDone));
   }),
 
-  await: step(z.strictObject({ ...sample, patienceMs: patience }), awaitCalls),
+  await: step(z.strictObject({ ...sample, waitTimeoutMs: waitTimeout }), awaitCalls),
 
   measure: step(measurement, measureLoss),
 

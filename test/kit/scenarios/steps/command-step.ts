@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { z } from 'zod';
 import { killOnExit, launcher } from '../../processes/process-cluster.ts';
-import { eventually, patienceMs } from '../rig/waiting.ts';
+import { eventually, waitTimeoutMs } from '../rig/waiting.ts';
 import type { World } from '../world.ts';
 import { callerNames, scope, step, substitute } from './step.ts';
 
@@ -21,9 +21,9 @@ async function run({ members, setup }: World, { args, exit, output, via }: z.inf
   const servers = via === undefined ? members.cluster.clientAddresses : members.addresses(via);
   const child = spawn(process.execPath, [launcher, ...args], {
     cwd: setup.directory,
-    env: { ...process.env, ROLLCALL_SERVER: servers.join(), ROLLCALL_TIMEOUT: `${patienceMs}ms` },
+    env: { ...process.env, ROLLCALL_SERVER: servers.join(), ROLLCALL_TIMEOUT: `${waitTimeoutMs}ms` },
     stdio: ['ignore', 'pipe', 'pipe'],
-    timeout: 2 * patienceMs,
+    timeout: 2 * waitTimeoutMs,
   });
   killOnExit(child);
   const [stdout, stderr] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'exit')]);
@@ -37,9 +37,9 @@ export const commandStep = step(
   z.preprocess((value) => (typeof value === 'string' ? { args: value } : value), schema),
   (world, command) => {
     const { callers, feature } = command;
-    const timeoutMs = command.await ? patienceMs : 0;
+    const timeoutMs = command.await ? waitTimeoutMs : 0;
     const runFor = (caller: string): Promise<void> => run(world, substitute(command, world, caller));
     if (callers === undefined) return eventually(() => runFor('$caller'), timeoutMs);
-    return world.judge({ callers, feature, patienceMs: timeoutMs }, ({ kind }) => runFor(kind.name));
+    return world.judge({ callers, feature, waitTimeoutMs: timeoutMs }, ({ kind }) => runFor(kind.name));
   },
 );

@@ -1,9 +1,9 @@
 import { z } from 'zod';
 import { must } from '../../../../src/base/assert.ts';
 import type { DriverProcess } from '../callers/driver-process.ts';
-import { eventually, patienceMs } from '../rig/waiting.ts';
+import { eventually, waitTimeoutMs } from '../rig/waiting.ts';
 import type { Participant } from '../world.ts';
-import { callerNames, patience, scope, step, substitute } from './step.ts';
+import { callerNames, waitTimeout, scope, step, substitute } from './step.ts';
 
 const fields = z.record(z.string(), z.json());
 const libraries = { ...scope, callers: callerNames.default(['library']) };
@@ -36,7 +36,7 @@ function mismatch(actual: unknown, expected: unknown): Error {
 
 export const driverSteps = {
   driver: step(operation, (world, given) =>
-    world.judge({ ...given, patienceMs: given.await ? patienceMs : 0 }, async (participant) => {
+    world.judge({ ...given, waitTimeoutMs: given.await ? waitTimeoutMs : 0 }, async (participant) => {
       const { args, error, op, result = {} } = substitute(given, world, participant.kind.name);
       const driver = driverOf(participant);
       const response = await driver.send(op, args);
@@ -49,7 +49,7 @@ export const driverSteps = {
     }),
   ),
 
-  event: step(z.strictObject({ ...libraries, match: fields, patienceMs: patience }), (world, args) =>
+  event: step(z.strictObject({ ...libraries, match: fields, waitTimeoutMs: waitTimeout }), (world, args) =>
     world.judge(args, (participant) => {
       const { events } = driverOf(participant);
       const expected = substitute(args.match, world, participant.kind.name);

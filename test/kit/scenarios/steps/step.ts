@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { allCallers, selectorsOf } from '../callers/all-callers.ts';
-import { patienceMs } from '../rig/waiting.ts';
+import { waitTimeoutMs } from '../rig/waiting.ts';
 import type { World } from '../world.ts';
 
 export interface Action {
@@ -36,7 +36,7 @@ export const memberNames = listOf(z.string().regex(/^(?:[a-e]|all|leader|followe
 
 /** The fields of every step that judges callers. */
 export const scope = { callers: callerNames.default(['all']), feature: z.string().optional() };
-export const patience = z.int().positive().default(patienceMs);
+export const waitTimeout = z.int().positive().default(waitTimeoutMs);
 
 /** Replaces `$caller`, `$address(BACKEND)` and `$port(BACKEND)` in all strings. A port alone becomes a number. */
 export function substitute<T>(value: T, { providers }: World, caller: string): T {
