@@ -49,7 +49,7 @@ remotes: {}
 #    # The authority of its certificate. "": those of Node. Default: ""
 #    ca: us-gateway-ca.crt
 
-# Sends the spans of traced calls to a collector of OpenTelemetry. See docs/tracing.md.
+# Sends the spans of traced calls to a collector of OpenTelemetry. See docs/guides/tracing.md.
 tracing:
   # Where the collector takes OTLP over HTTP, such as "http://127.0.0.1:4318". "": no tracing. Default: ""
   endpoint: ""

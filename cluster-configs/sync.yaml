@@ -1,5 +1,5 @@
 # Copies instances between Rollcall and other registries: rollcall sync --config cluster-configs/sync.yaml
-# Options such as --server and --token-file say where Rollcall is. docs/move.md has an example for each registry.
+# Options such as --server and --token-file say where Rollcall is. docs/guides/move.md has an example for each registry.
 
 # host:port for metrics (/metrics) and health (/healthz). Empty: this port is off. Default: ""
 metrics: ""

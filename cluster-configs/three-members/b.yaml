@@ -98,7 +98,7 @@ auth:
   # address, or a file); ca and tokenFile are for the request to that address. Default: []
   jwt: []
 
-# Health checks of instances: see docs/health-checks.md.
+# Health checks of instances: see docs/guides/health-checks.md.
 checks:
   # This member checks its share of the instances. true or false. Default: true
   enabled: true
@@ -106,7 +106,7 @@ checks:
   # working. Empty: any. Default: []
   networks: []
 
-# What listen.dns answers: see docs/dns.md.
+# What listen.dns answers: see docs/guides/dns.md.
 dns:
   # The domains of the services, as in web.service.consul. Default: [rollcall, consul, cluster.local]
   domains: [rollcall, consul, cluster.local]
@@ -137,7 +137,7 @@ backup:
   # How many to keep; older ones are deleted. 1 to 1000. Default: 7
   keep: 7
 
-# Sends the spans of traced calls to a collector of OpenTelemetry. See docs/tracing.md.
+# Sends the spans of traced calls to a collector of OpenTelemetry. See docs/guides/tracing.md.
 tracing:
   # Where the collector takes OTLP over HTTP, such as "http://127.0.0.1:4318". "": no tracing. Default: ""
   endpoint: ""

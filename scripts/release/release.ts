@@ -14,7 +14,7 @@ const usage = `Usage: npm run release -- [options]
 
 Makes the npm package, and the executable for Linux x64 and arm64 as archive,
 Debian package and image. Adds checksums, a list of contents, and the notes.
-Needs Debian or Ubuntu; docs/releases.md names the packages.
+Needs Debian or Ubuntu; docs/architecture/releases.md names the packages.
 
   --repository URL   where the sources are, https://...; the package's links lead
                      there (default: the remote "origin")
@@ -132,13 +132,14 @@ async function release(native: Architecture): Promise<void> {
   const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as Manifest;
   const { version } = manifest;
   if (version.endsWith('-dev') && !values.development)
-    exitWithError(`${version} is a development version: see docs/releases.md`);
+    exitWithError(`${version} is a development version: see docs/architecture/releases.md`);
   const notes = notesOf(readFileSync(join(root, 'CHANGELOG.md'), 'utf8'), version);
   if (notes === undefined)
     exitWithError(`${version} is released, and CHANGELOG.md has newer changes: raise the version`);
   if (existsSync(out) && readdirSync(out).length > 0) exitWithError(`${out} is not empty`);
   const missing = architectures.find((each) => libraryFolderOf(each) === undefined);
-  if (missing !== undefined) exitWithError(`this machine has no libraries for ${missing}: see docs/releases.md`);
+  if (missing !== undefined)
+    exitWithError(`this machine has no libraries for ${missing}: see docs/architecture/releases.md`);
   const makerFolder = buildWithNode(native);
   pack(out, homepage);
   for (const architecture of architectures) {

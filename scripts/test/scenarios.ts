@@ -1,4 +1,5 @@
-// `npm run scenarios`: counts where the calls of real callers arrive while something fails. See docs/SCENARIOS.md.
+// `npm run scenarios`: counts where the calls of real callers arrive while something fails.
+// See docs/architecture/scenarios.md.
 import { setup as build } from '../../test/kit/processes/build.ts';
 import { isIsolated, rerunIsolated } from '../../test/kit/scenarios/rig/network.ts';
 import { exitWithError, integerOption, readOptions } from '../command-line.ts';

@@ -1,5 +1,5 @@
-// `npm run simulate`: whole clusters in one process, on virtual time, from seeds. docs/SIMULATION.md says how to read
-// what it prints.
+// `npm run simulate`: whole clusters in one process, on virtual time, from seeds.
+// docs/architecture/simulation.md says how to read what it prints.
 import { spawn } from 'node:child_process';
 import { closeSync, openSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
@@ -330,7 +330,7 @@ function readOptions(): Options {
         'A violation exits with 1 and prints the command that replays it. A nondeterministic seed and a situation',
         'that too few seeds reached also exit with 1. An interrupted run exits with 130 or 143.',
         'Faults are numbered as in the trace. Actions count from 0; #N in the trace is a call, not an action.',
-        'docs/SIMULATION.md says more.',
+        'docs/architecture/simulation.md says more.',
         '',
         'Examples:',
         '  npm run simulate -- --minutes 10',

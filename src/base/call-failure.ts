@@ -1,4 +1,4 @@
-/** Why a call to an instance has failed, and what to do. docs/why-did-my-call-fail.md begins with these texts. */
+/** Why a call has failed, and what to do. docs/guides/why-did-my-call-fail.md begins with these texts. */
 export interface CallFailure {
   readonly what: string;
   readonly next: string;

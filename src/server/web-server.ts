@@ -162,7 +162,7 @@ function consulRoute(agents: AgentDrain, options: ConsulOptions): Route {
   let loaded: Promise<ConsulFrontEnd> | undefined;
   return {
     path: '/v1/',
-    text: "Consul's HTTP API: docs/consul.md says what works",
+    text: "Consul's HTTP API: docs/guides/consul.md says what works",
     isPrefix: true,
     methods: ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'],
     tokenOf: consulToken,

@@ -47,7 +47,7 @@ export function CallMap(names: { readonly namespace: string; readonly service: s
           <h2>No calls are known</h2>
           <p>
             A program appears here while it follows a service. Give its client a <code>serviceName</code>: see
-            docs/tracing.md.
+            docs/guides/tracing.md.
           </p>
         </div>
       )}

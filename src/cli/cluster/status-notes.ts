@@ -52,7 +52,7 @@ export function omissionNotes(reports: readonly { readonly omittedInstances: rea
   return [...new Set(reports.flatMap(({ omittedInstances }) => omittedInstances))].map((text) => ({
     kind: 'instance-omitted',
     message: `DNS or xDS callers do not get instance ${text}`,
-    next: 'see "Host names" in docs/dns.md, or "TLS between services" in docs/xds.md',
+    next: 'see "Host names" in docs/guides/dns.md, or "TLS between services" in docs/guides/xds.md',
   }));
 }
 
@@ -60,7 +60,7 @@ export function limitationNotes(reports: readonly { readonly checkLimitations: r
   return [...new Set(reports.flatMap(({ checkLimitations }) => checkLimitations))].map((message) => ({
     kind: 'check-limited',
     message,
-    next: 'change the check, or run an agent on its machine; see docs/consul.md',
+    next: 'change the check, or run an agent on its machine; see docs/guides/consul.md',
   }));
 }
 

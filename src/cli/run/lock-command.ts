@@ -14,7 +14,7 @@ import { checkTtl, durationOption } from '../values.ts';
 const lockExamples = `
 The environment of CMD has the fencing token in ROLLCALL_FENCE, and the name of
 the lock in ROLLCALL_LOCK. A protected resource should reject a token that is
-smaller than the greatest it has seen: see docs/locks.md.
+smaller than the greatest it has seen: see docs/guides/locks.md.
 
 Examples:
   rollcall lock nightly-report -- ./report.sh

@@ -26,7 +26,7 @@ export function addAgentCommand(program: Command, io: CliIo): void {
     .summary("replace Consul's agent on this machine")
     .description(
       "Serves Consul's HTTP API and DNS to the programs of this machine, and runs their health checks. SIGHUP " +
-        'reloads the files. See docs/agent.md.',
+        'reloads the files. See docs/guides/agent.md.',
     )
     .addOption(
       new Option('--members <addresses>', 'listen.web of each member, separated by commas')
@@ -45,7 +45,7 @@ export function addAgentCommand(program: Command, io: CliIo): void {
       const flags = flagsOf(command, io);
       const { runAgent } = await import('../../agent/run-agent.ts');
       await runAgent(flags, (listener) => io.onSignal(listener)).catch((error: unknown) => {
-        if (error instanceof FileError) throw new CliError(exitCodes.usage, error.message, 'see docs/agent.md');
+        if (error instanceof FileError) throw new CliError(exitCodes.usage, error.message, 'see docs/guides/agent.md');
         const { message, syscall } = error as NodeJS.ErrnoException;
         if (syscall !== 'listen' && syscall !== 'bind') throw error;
         const next = "stop Consul's agent, or choose other addresses with --http and --dns";

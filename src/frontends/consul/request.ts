@@ -55,7 +55,7 @@ export class Unsupported extends Error {}
 
 /** @param what Completes "Rollcall does not answer". */
 export function unsupported(what: string): Unsupported {
-  return new Unsupported(`Rollcall does not answer ${what}; docs/consul.md lists what works`);
+  return new Unsupported(`Rollcall does not answer ${what}; docs/guides/consul.md lists what works`);
 }
 
 /** @param kind The path segment before the missing name. */

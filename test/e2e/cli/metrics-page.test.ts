@@ -30,7 +30,7 @@ it('the manual names each metric of members, gateways and syncs; alerts and dash
     expect(served.length).toBeGreaterThan(50);
     expect(new Set(metricsIn('docs/operating/metrics.md'))).toEqual(new Set(served));
     const ofSync = servedIn(await new SyncMetrics(new SystemClock()).text([]));
-    expect(new Set(metricsIn('docs/sync.md'))).toEqual(new Set(ofSync));
+    expect(new Set(metricsIn('docs/guides/sync.md'))).toEqual(new Set(ofSync));
     for (const [file, namedMin] of [
       ['alerts.yaml', 20],
       ['grafana.json', 15],

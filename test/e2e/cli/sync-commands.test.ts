@@ -105,7 +105,7 @@ describe('rollcall sync', () => {
     const metrics = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
     expect(metrics).toContain('rollcall_sync_writes_total{registry="both",direction="export"} 1\n');
     const names = (text: string): Set<string> => new Set(text.match(/rollcall_sync_\w+/g));
-    expect(names(readText('docs/sync.md'))).toEqual(names(metrics));
+    expect(names(readText('docs/guides/sync.md'))).toEqual(names(metrics));
     expect((await rollcall('explain', 'web')).stdout).toMatch(/old@both +yes .* a copy of web\/old in both, node n1/);
     const { instances: before } = await client.discover({ service: 'web' });
 

@@ -45,7 +45,7 @@ function selectCallers({ callers, driver, quick }: SuiteOptions): CallerKind[] {
 /** In CI, or if the user asked for it, something that cannot run is an error. */
 function canRun(name: string, missing: string | undefined, isRequested: boolean): boolean {
   if (missing === undefined) return true;
-  const problem = `${name} needs ${missing}; see docs/SCENARIOS.md`;
+  const problem = `${name} needs ${missing}; see docs/architecture/scenarios.md`;
   if (isRequested || process.env['CI']) throw new Error(problem);
   print(`skipped: ${problem}`);
   return false;

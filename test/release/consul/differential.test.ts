@@ -33,7 +33,7 @@ async function differencesOf({ body, line, newerStatus, words }: EdgeCase, label
   return found;
 }
 
-it('differs at limits and in rejections exactly as docs/consul.md lists', async () => {
+it('differs at limits and in rejections exactly as docs/guides/consul.md lists', async () => {
   const problems: string[] = [];
   const seen = new Set([ignoredFields]);
   for (const each of edgeCases) {
@@ -44,7 +44,7 @@ it('differs at limits and in rejections exactly as docs/consul.md lists', async 
     else seen.add(each.difference);
   }
   expect(problems).toEqual([]);
-  const [, section = ''] = readText('docs/consul.md').split('## What is different from Consul');
+  const [, section = ''] = readText('docs/guides/consul.md').split('## What is different from Consul');
   expect(new Set(section.match(/(?<=^- \*\*).+?(?=\.\*\*)/gm))).toEqual(seen);
 });
 

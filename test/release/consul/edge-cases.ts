@@ -5,7 +5,7 @@ export interface EdgeCase {
   readonly body?: unknown;
   /** Text that both rejections contain. */
   readonly words?: string;
-  /** The entry of docs/consul.md that describes how the responses differ. */
+  /** The entry of docs/guides/consul.md that describes how the responses differ. */
   readonly difference?: string;
   /** The status of Consul 1.14 in test/e2e/consul/recorded, where the version that runs here has another. */
   readonly newerStatus?: number;

@@ -1,4 +1,4 @@
-// Follows docs/move.md from a real Consul and back. The tests are its steps, and run in order.
+// Follows docs/guides/move.md from a real Consul and back. The tests are its steps, and run in order.
 import assert from 'node:assert/strict';
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
@@ -21,7 +21,7 @@ let server: Machine;
 let sync: TerminalCommand;
 let failing: Client | undefined;
 
-const block = (start: string): string => blockStarting('docs/move.md', start);
+const block = (start: string): string => blockStarting('docs/guides/move.md', start);
 
 beforeAll(async () => {
   datacenter = await Datacenter.open();

@@ -1,6 +1,6 @@
 import type { HttpResponse } from './machine.ts';
 
-/** The entry of docs/consul.md for the fields that are not compared. */
+/** The entry of docs/guides/consul.md for the fields that are not compared. */
 export const ignoredFields = 'Generated values';
 
 const generated: ReadonlySet<string> = new Set(['CreateIndex', 'ModifyIndex', 'ContentHash']);

@@ -25,7 +25,10 @@ const isPossible = process.arch === 'x64' && isInstalled('apt') && Sandbox.isPos
 const asRoot = (script: string): string => script.replaceAll('sudo ', '');
 
 // The pages name a release, while package.json has a version between two.
-const version = must(/rollcall-([\d.]+)-linux/.exec(readText('docs/install.md'))?.[1], 'a version in install.md');
+const version = must(
+  /rollcall-([\d.]+)-linux/.exec(readText('docs/guides/install.md'))?.[1],
+  'a version in install.md',
+);
 const release = new Scratch();
 /** Begins a script on the operator's own computer, which has the executable. */
 const computer = `PATH=${release.path}:$PATH\n`;
@@ -37,7 +40,7 @@ beforeAll(async () => {
   for (const path of repositoryPaths()) cpSync(join(root, path), join(sources, path));
   // This stands for `npm ci`.
   symlinkSync(join(root, 'node_modules'), join(sources, 'node_modules'));
-  const build = /`(\S+)`, on Linux \| `npm ci && (.+)`/.exec(readText('docs/install.md'));
+  const build = /`(\S+)`, on Linux \| `npm ci && (.+)`/.exec(readText('docs/guides/install.md'));
   const [, made = '', command = ''] = must(build, 'the command that makes the file in install.md');
   await promisify(execFile)('sh', ['-c', command], { cwd: sources });
   renameSync(join(sources, made), executable);
@@ -101,7 +104,8 @@ it('cluster.md installs the Debian package on three machines, whose members form
   if (!isInstalled('systemd-nspawn')) context.skip('needs systemd-nspawn');
   const page = 'docs/operating/cluster.md';
   const [install = '', ...configure] = commandsOf(blockStarting(page, 'sudo apt install'));
-  for (const other of ['docs/install.md', 'docs/operating/upgrades.md']) expect(readText(other)).toContain(install);
+  for (const other of ['docs/guides/install.md', 'docs/operating/upgrades.md'])
+    expect(readText(other)).toContain(install);
   await sandbox.outputOf(computer + blockStarting(page, 'rollcall init'));
 
   const follow = async (id: string, index: number) => {

@@ -29,7 +29,7 @@ function runChaos(): SpawnSyncReturns<string> {
   }
 }
 
-// docs/CHAOS.md has the command for more of it.
+// docs/architecture/chaos.md has the command for more of it.
 it('members survive a full and a failing disk, and lose nothing that was acknowledged', {
   timeout: runMsMax + 10_000,
 }, (context) => {

@@ -45,19 +45,19 @@ async function servicesOf({ web }: Addresses): Promise<string[]> {
   return services.filter((name) => name !== 'consul').sort();
 }
 
-it.concurrent.for(['docs/consul.md', 'docs/reference/http.md'])('%s works as written', async (path, context) => {
+it.concurrent.for(['docs/guides/consul.md', 'docs/reference/http.md'])('%s works as written', async (path, context) => {
   await expectPageWorks(path, await startMember(context));
 });
 
-it.concurrent('docs/dns.md works as written', async (context) => {
+it.concurrent('docs/guides/dns.md works as written', async (context) => {
   if (spawnSync('dig', ['-v']).status !== 0) context.skip('needs dig');
-  await expectPageWorks('docs/dns.md', await startMember(context));
+  await expectPageWorks('docs/guides/dns.md', await startMember(context));
 });
 
-it.concurrent('docs/sync.md copies both ways', async (context) => {
+it.concurrent('docs/guides/sync.md copies both ways', async (context) => {
   const [rollcall, consul] = await Promise.all([startMember(context), startMember(context)]);
   await Promise.all([register(rollcall, 'web'), register(consul, 'cart')]);
 
-  await expectPageWorks('docs/sync.md', rollcall, consul.web);
+  await expectPageWorks('docs/guides/sync.md', rollcall, consul.web);
   for (const side of [rollcall, consul]) expect(await servicesOf(side)).toEqual(['cart', 'web']);
 });

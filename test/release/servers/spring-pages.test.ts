@@ -1,4 +1,4 @@
-// Builds the program of docs/spring-boot.md with Maven, and runs it against a member.
+// Builds the program of docs/guides/spring-boot.md with Maven, and runs it against a member.
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { expect, it, onTestFinished, type TestContext, vi } from 'vitest';
@@ -57,11 +57,14 @@ async function startMember() {
   return { rollcall, env };
 }
 
-it('docs/spring-boot.md works as written', async (context) => {
+it('docs/guides/spring-boot.md works as written', async (context) => {
   const scratch = new Scratch();
   onTestFinished(() => scratch.remove());
   const [first, second] = await freePorts(2);
-  const page = readText('docs/spring-boot.md').replace(/\b808[12]\b/g, (port) => `${port === '8081' ? first : second}`);
+  const page = readText('docs/guides/spring-boot.md').replace(
+    /\b808[12]\b/g,
+    (port) => `${port === '8081' ? first : second}`,
+  );
   const [start = [], calls = [], ...further] = saveFiles(page, scratch).map(stepsOf);
   expect([start.length, calls.length, further]).toEqual([4, 2, []]);
   const [enter = '', make = '', ...programs] = start.map(({ command }) => command);

@@ -72,7 +72,11 @@ describe('--help', () => {
 
   it('of "run" names the settings that a systemd unit needs, as the pages for users do', async () => {
     // By default systemd signals the command before `run` has deregistered it.
-    const texts = [await helpOf({ path: 'run' }), readText('docs/register.md'), readText('docs/reference/cli.md')];
+    const texts = [
+      await helpOf({ path: 'run' }),
+      readText('docs/guides/register.md'),
+      readText('docs/reference/cli.md'),
+    ];
     for (const text of texts) {
       expect(text).toContain('KillMode=mixed');
       expect(text).toContain('SuccessExitStatus=143');

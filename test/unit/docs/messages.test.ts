@@ -25,14 +25,17 @@ describe('messages', () => {
 
   const operating = ['containers', 'membership', 'metrics', 'troubleshooting', 'upgrades'];
 
-  it.each([...operating.map((name) => `operating/${name}`), 'why-did-my-call-fail'])('in %s.md exist', (name) => {
-    const page = readText(`docs/${name}.md`).replaceAll(/^ *```.*?^ *```$/gms, '');
-    const spans = [...page.matchAll(/`([^`\n]+)`/g)].map(([, span = '']) => span);
-    const quoted = spans.filter(
-      (span) => span.split(' ').length > 3 && !/^(?:npx |docker |curl |(?:\S+\/)?rollcall )/.test(span),
-    );
-    expect(quoted.flatMap(unsaid)).toEqual([]);
-  });
+  it.each([...operating.map((name) => `operating/${name}`), 'guides/why-did-my-call-fail'])(
+    'in %s.md exist',
+    (name) => {
+      const page = readText(`docs/${name}.md`).replaceAll(/^ *```.*?^ *```$/gms, '');
+      const spans = [...page.matchAll(/`([^`\n]+)`/g)].map(([, span = '']) => span);
+      const quoted = spans.filter(
+        (span) => span.split(' ').length > 3 && !/^(?:npx |docker |curl |(?:\S+\/)?rollcall )/.test(span),
+      );
+      expect(quoted.flatMap(unsaid)).toEqual([]);
+    },
+  );
 
   it('are searched for, and a misquote is detected', () => {
     expect(unsaid('member ... was removed from cluster ... for good')).toEqual([]);

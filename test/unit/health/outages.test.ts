@@ -1,4 +1,4 @@
-// Reproduces the outages in docs/health-checks.md, and verifies which instances get calls.
+// Reproduces the outages in docs/guides/health-checks.md, and verifies which instances get calls.
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ServiceSets } from '../../../src/registry/api/traffic/service-sets.ts';
 import { matchAll } from '../../../src/core/filter/compile-filter.ts';
@@ -60,7 +60,7 @@ function called(service: Kind): string[] {
 
 /** The documented result of an outage: for each kind of check, whether the affected instance gets calls. */
 function promised(outage: string): Record<Kind, boolean> {
-  const row = readText('docs/health-checks.md')
+  const row = readText('docs/guides/health-checks.md')
     .split('\n')
     .find((line) => line.startsWith(`| ${outage}`));
   const [, , tcp = '', asked = '', ttl = ''] = row?.split('|').map((cell) => cell.trim()) ?? [];

@@ -10,7 +10,7 @@ const responseSchema = z.union([
 const lineSchema = z.union([responseSchema, z.looseObject({ event: z.string() })]);
 type Response = z.infer<typeof responseSchema>;
 
-/** The runner's end of the driver protocol in docs/SCENARIOS.md. */
+/** The runner's end of the driver protocol in docs/architecture/scenarios.md. */
 export class DriverProcess {
   /** The events that no step has consumed yet. */
   readonly events: object[] = [];

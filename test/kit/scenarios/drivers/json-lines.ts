@@ -6,7 +6,7 @@ export function print(line: object): void {
   process.stdout.write(`${JSON.stringify(line)}\n`);
 }
 
-/** The driver's end of the protocol in docs/SCENARIOS.md. */
+/** The driver's end of the protocol in docs/architecture/scenarios.md. */
 export function serve(operations: Readonly<Record<string, Operation>>): void {
   const respond = async (line: string): Promise<void> => {
     const { args, id, op } = JSON.parse(line) as { id: number; op: string; args: never };

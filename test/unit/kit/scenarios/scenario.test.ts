@@ -18,16 +18,18 @@ it.each([
   expect(() => parseScenario('sample', `description: Sample\n${text}`)).toThrow(message);
 });
 
-it('docs/SCENARIOS.md has a valid example, and names each step', () => {
-  expect(parseScenario('example', blockStarting('docs/SCENARIOS.md', 'description:')).features).toEqual(['routes']);
-  const page = readText('docs/SCENARIOS.md');
+it('docs/architecture/scenarios.md has a valid example, and names each step', () => {
+  expect(parseScenario('example', blockStarting('docs/architecture/scenarios.md', 'description:')).features).toEqual([
+    'routes',
+  ]);
+  const page = readText('docs/architecture/scenarios.md');
   expect(Object.keys(allSteps).filter((name) => !new RegExp(`\`${name}[\`:]`).test(page))).toEqual([]);
 });
 
-describe('the table of docs/interfaces.md', () => {
+describe('the table of docs/guides/interfaces.md', () => {
   const scenarios = readScenarios();
   const lines =
-    readText('docs/interfaces.md')
+    readText('docs/guides/interfaces.md')
       .toLowerCase()
       .match(/^\| .*/gm) ?? [];
   const [head = [], ...rows] = lines.map((line) => line.slice(2, -2).split(' | '));
@@ -51,7 +53,7 @@ describe('the table of docs/interfaces.md', () => {
   });
 });
 
-it('docs/outages.md has each measurement of the outage scenarios, with its known limits', () => {
+it('docs/guides/outages.md has each measurement of the outage scenarios, with its known limits', () => {
   const columns = ['typescript', 'typescript-grpc', 'gateway', 'envoy-http', 'dnsmasq', 'consul'];
   const kinds = columns.flatMap((column) => allCallers.filter(({ name }) => name === column));
   const measured = readScenarios()
@@ -59,7 +61,7 @@ it('docs/outages.md has each measurement of the outage scenarios, with its known
     .flatMap(({ features, limits }) =>
       features.map((feature) => [feature, kinds.map((kind) => isSelected(kind, limits[feature] ?? []))] as const),
     );
-  const rows = [...readText('docs/outages.md').matchAll(/^\| [^|]*\*\*(.+?)\*\*[^|]*\|(.*)\|$/gm)].map(
+  const rows = [...readText('docs/guides/outages.md').matchAll(/^\| [^|]*\*\*(.+?)\*\*[^|]*\|(.*)\|$/gm)].map(
     ([, feature = '', cells = '']) =>
       [feature.toLowerCase(), cells.split('|').map((cell) => cell.includes('limit'))] as const,
   );
