@@ -1,0 +1,70 @@
+import { join } from 'node:path';
+import { expect, onTestFailed, onTestFinished } from 'vitest';
+import { launcher } from '../../kit/processes/process-cluster.ts';
+import type { TerminalCommand } from '../../kit/support/docs/terminal.ts';
+import { eventually } from '../consul/datacenter.ts';
+import { quoted, Sandbox } from '../deployment/sandbox.ts';
+
+const rollcall = `${process.execPath} ${launcher}`;
+const tsx = join(import.meta.dirname, '../../../node_modules/tsx/dist/loader.mjs');
+
+/** Runs `rollcall-caller.ts`. */
+export const rollcallCaller = `${process.execPath} --import ${tsx} ${import.meta.dirname}/rollcall-caller.ts`;
+
+/** The command of an HTTP server that responds with its name. */
+export function httpServer(name: string, port: number): string {
+  const script = `http.createServer((_, out) => out.end('${name}')).listen(${port}, () => console.log('ready'))`;
+  return `${process.execPath} -e ${quoted(script)}`;
+}
+
+/** A member, a sync and the programs of one test, in a network that leads nowhere else. */
+export class Site {
+  readonly sandbox: Sandbox;
+  readonly #programs: TerminalCommand[] = [];
+
+  private constructor(sandbox: Sandbox) {
+    this.sandbox = sandbox;
+  }
+
+  /** Starts `rollcall dev` on its default ports. Everything ends with the test. */
+  static async open(): Promise<Site> {
+    const site = new Site(await Sandbox.open());
+    onTestFinished(() => site.sandbox.close());
+    onTestFailed(() => {
+      for (const { line, output } of site.#programs) {
+        process.stderr.write(`\n${line.slice(-100)}\n${output.replace(/^called .*\n/gm, '').slice(-2_500)}\n`);
+      }
+    });
+    await site.start(`${rollcall} dev --data member`, '7400');
+    return site;
+  }
+
+  /** Starts a program, and waits until it prints `ready`. */
+  async start(command: string, ready: string = 'ready'): Promise<TerminalCommand> {
+    const program = this.sandbox.start(`exec ${command}`);
+    this.#programs.push(program);
+    await program.until(`"${ready}"`, () => program.output.includes(ready), 300_000);
+    expect(program.isRunning, program.output.slice(-3_000)).toBe(true);
+    return program;
+  }
+
+  /** Runs a command of Rollcall, which must succeed. */
+  async rollcall(args: string): Promise<string> {
+    const command = this.sandbox.start(`exec ${rollcall} --timeout 60s ${args}`);
+    await command.until('its end', () => false, 180_000);
+    return command.outputAtEnd();
+  }
+
+  /** @param config The content of `sync.yaml`. */
+  async startSync(config: string | object): Promise<TerminalCommand> {
+    const text = typeof config === 'string' ? config : JSON.stringify(config);
+    await this.sandbox.outputOf(`printf %s ${quoted(text)} > sync.yaml`);
+    return this.start(`${rollcall} sync --config sync.yaml`, 'syncing this registry');
+  }
+
+  /** Waits until the output of `rollcall sync status` matches, whatever its exit code. */
+  async expectStatus(pattern: string | RegExp): Promise<void> {
+    const status = (): Promise<string> => this.sandbox.outputOf(`sleep 1; ${rollcall} sync status || true`);
+    await eventually(async () => expect((await status()).replace(/\s+/g, ' ')).toMatch(pattern), 90_000);
+  }
+}
