@@ -9,7 +9,8 @@ registries:
   consul:
     # Required. consul, kubernetes, eureka, nacos, zookeeper, dubbo or etcd.
     kind: consul
-    # Where it is. Several servers have commas between them. For Kubernetes, empty means the cluster of this pod.
+    # Where it is. Several servers have commas between them. For Kubernetes, empty means that of the kubeconfig
+    # or of this pod.
     url: http://127.0.0.1:8500
     # The part of the registry: a datacenter of Consul, a namespace of Kubernetes, NAMESPACE/GROUP of Nacos, the path
     # above the services in ZooKeeper, the prefix of the keys in etcd. Default: "", the usual one
@@ -30,6 +31,9 @@ registries:
     removalWait: 85s
     # How often Eureka and Nacos are asked. Default: 2s
     pollEvery: 2s
+    # How long `rollcall drain --wait` waits after an exported copy was withdrawn, for callers that poll or cache.
+    # Default: depends on the kind
+    # drainDelay: 30s
 
     # Files are relative to this one. A token for Consul, Kubernetes or Eureka. Default: ""
     tokenFile: ""
@@ -40,3 +44,20 @@ registries:
     ca: ""
     certificate: ""
     key: ""
+    # The name in the registry's certificate, such as server.dc1.consul. Default: "", the host of `url`
+    serverName: ""
+    # The URL of an HTTP proxy, or "none". Default: "", as HTTPS_PROXY, HTTP_PROXY and NO_PROXY say
+    proxy: ""
+
+    # Only for Consul Enterprise: the namespace and the admin partition. Default: "", those of the token
+    consulNamespace: ""
+    partition: ""
+
+    # Only for Kubernetes: the kubeconfig file and its context. Default: "", as for kubectl
+    kubeconfig: ""
+    context: ""
+    # The addresses to import: IPv4, IPv6, or both, which makes two instances of a dual-stack pod. Default: both
+    ipFamily: both
+    # The first port of each Service that the sync creates, such as `web: 80`, or `"*": 80` for all others.
+    # Default: {}, the port of the first instance
+    ports: {}

@@ -35,6 +35,8 @@ export interface DirectionStatus {
   readonly currentMs: number;
   /** Why nothing is copied now; '': all is well. */
   readonly problem: string;
+  /** What needs attention, although the sync goes on. */
+  readonly warnings: readonly string[];
   readonly waiting: readonly Waiting[];
   readonly leftOut: number;
   /** May be truncated. */
@@ -82,6 +84,7 @@ function directionIn(fields: Fields): DirectionStatus | undefined {
       serviceNames: listOf(serviceNames).map(textOf),
       currentMs: countOf(currentMs),
       problem: textOf(problem),
+      warnings: listOf(fields['warnings']).map(textOf),
       waiting: listOf(waiting)
         .map(fieldsOf)
         .flatMap((each) => {

@@ -1,5 +1,6 @@
 import { hostname } from 'node:os';
 import { dirname, resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import * as z from 'zod';
 import { listOf } from '../base/checked-list.ts';
 import { FileError } from '../base/text/file-text.ts';
@@ -20,6 +21,8 @@ const namesMax = 10_000;
 const registriesMax = 100;
 /** Valid in instance ids, Consul node names and Kubernetes labels. */
 const registryName = /^[a-z0-9](?:[a-z0-9-]{0,38}[a-z0-9])?$/;
+
+const portAdvice = 'write the name of a Service and a port from 1 to 65535, such as `web: 80`';
 
 const line = (instead: string) => matching(/^\P{Cc}{0,1024}$/u, instead);
 
@@ -47,12 +50,21 @@ const registrySchema = z.strictObject({
     .default({}),
   removalWait: duration('1s', '24h').default(85_000),
   pollEvery: duration('1s', '10m').default(2_000),
+  drainDelay: duration('0s', '10m').optional(),
   tokenFile: file().default(''),
   user: line('write the name of a user').default(''),
   passwordFile: file().default(''),
   ca: file().default(''),
   certificate: file().default(''),
   key: file().default(''),
+  serverName: matching(/^[\w.-]{0,253}$/, 'write a host name, such as "server.dc1.consul"').default(''),
+  proxy: line('write a URL or "none"').default(''),
+  consulNamespace: line('write the name of a namespace').default(''),
+  partition: line('write the name of an admin partition').default(''),
+  kubeconfig: file().default(''),
+  context: line('write the name of a context').default(''),
+  ipFamily: choice(['both', 'IPv4', 'IPv6']).default('both'),
+  ports: z.record(z.string(), z.int(portAdvice).min(1, portAdvice).max(65_535, portAdvice), portAdvice).default({}),
 });
 
 /** The configuration file of a sync. This is the only place for the defaults of optional keys. */
@@ -66,6 +78,10 @@ type CheckedRegistry = z.output<typeof registrySchema>;
 /** Another registry, and what is copied from and to it. Paths are absolute, '': none. Times are in ms. */
 export interface RegistryConfig extends CheckedRegistry {
   readonly name: string;
+  /** For proxies, and for the connection to Kubernetes. */
+  readonly environment: Environment;
+  /** Likely mistakes in the configuration of the import. */
+  readonly warnings: readonly string[];
 }
 
 export interface SyncConfig {
@@ -105,11 +121,13 @@ export function syncConfigOf(
   }
   // Paths are relative to the configuration file, so that the whole folder can be moved.
   const folder = dirname(resolve(workingDirectory, path));
+  const written = (raw as z.input<typeof syncSchema>).registries;
   const registries = entries.map(([name, each]) => {
-    const files = (['tokenFile', 'passwordFile', 'ca', 'certificate', 'key'] as const)
+    const files = (['tokenFile', 'passwordFile', 'ca', 'certificate', 'key', 'kubeconfig'] as const)
       .filter((key) => each[key] !== '')
       .map((key) => [key, resolve(folder, expandPath(each[key], environment))] as const);
-    return withDefaults({ ...each, ...Object.fromEntries(files), name });
+    const warnings = written[name]?.namespace === undefined ? mergedScopes(each, entries) : [];
+    return { ...each, ...Object.fromEntries(files), name, environment, warnings };
   });
   return { metrics: parsed.data.metrics, registries };
 }
@@ -122,27 +140,43 @@ export function syncConfigOf(
 export function givenRegistry(
   name: string,
   given: Readonly<Record<string, unknown>>,
+  environment: Environment = {},
 ): RegistryConfig | { readonly mistake: string; readonly key: string } {
   const parsed = registrySchema.safeParse(given);
   const [issue] = parsed.error?.issues ?? [];
   if (!parsed.success) return { key: String(issue?.path[0]), mistake: issue?.message ?? '' };
   const [[[key = ''], mistake] = [[], undefined]] = mistakesIn(name, parsed.data);
-  return mistake === undefined ? withDefaults({ ...parsed.data, name }) : { key, mistake };
+  return mistake === undefined ? { ...parsed.data, name, environment, warnings: [] } : { key, mistake };
 }
 
-/** The keys that each kind does not support. */
-const unusedKeys: Readonly<Record<Kind, readonly (keyof CheckedRegistry)[]>> = {
-  consul: [],
-  kubernetes: ['user'],
-  eureka: ['scope'],
-  nacos: ['tokenFile'],
-  etcd: ['tokenFile'],
-  zookeeper: ['tokenFile', 'ca', 'certificate'],
-  dubbo: ['tokenFile', 'ca', 'certificate'],
+const httpKinds: readonly Kind[] = ['consul', 'kubernetes', 'eureka', 'nacos', 'etcd'];
+
+/** The kinds that support a key. All kinds support the other keys. */
+const keyKinds: Readonly<Partial<Record<keyof CheckedRegistry, readonly Kind[]>>> = {
+  scope: kinds.filter((kind) => kind !== 'eureka'),
+  user: kinds.filter((kind) => kind !== 'kubernetes'),
+  tokenFile: ['consul', 'kubernetes', 'eureka'],
+  ca: httpKinds,
+  certificate: httpKinds,
+  serverName: httpKinds,
+  proxy: httpKinds,
+  consulNamespace: ['consul'],
+  partition: ['consul'],
+  kubeconfig: ['kubernetes'],
+  context: ['kubernetes'],
+  ipFamily: ['kubernetes'],
+  ports: ['kubernetes'],
 };
 
+function unsupportedKeys(registry: CheckedRegistry): readonly string[] {
+  const defaults = registrySchema.parse({ kind: registry.kind });
+  return (Object.keys(keyKinds) as (keyof CheckedRegistry)[]).filter(
+    (key) => keyKinds[key]?.includes(registry.kind) === false && !isDeepStrictEqual(registry[key], defaults[key]),
+  );
+}
+
 function mistakesIn(name: string, registry: CheckedRegistry): (readonly [key: readonly string[], text: string])[] {
-  const { certificate, key, kind, passwordFile, rename, scope, user } = registry;
+  const { certificate, key, kind, passwordFile, proxy, rename, scope, user } = registry;
   const isPath = kind === 'zookeeper' || kind === 'dubbo';
   const renamed = Object.values(rename);
   const wrongUrl = urlMistake(registry);
@@ -158,7 +192,12 @@ function mistakesIn(name: string, registry: CheckedRegistry): (readonly [key: re
     [new Set(renamed).size < renamed.length, 'rename', 'gives two services the same name; give each its own'],
     [(certificate === '') !== (key === ''), 'certificate', 'and `key` belong together; write both'],
     [(user === '') !== (passwordFile === ''), 'user', 'and `passwordFile` belong together; write both'],
-    ...unusedKeys[kind].map((each) => [registry[each] !== '', each, `has no effect for ${kind}; remove it`] as const),
+    [
+      !['', 'none'].includes(proxy) && !(/^https?:\/\//.test(proxy) && URL.canParse(proxy)),
+      'proxy',
+      'is not an http or https URL; write one such as "http://proxy:3128", or "none"',
+    ],
+    ...unsupportedKeys(registry).map((each) => [true, each, `has no effect for ${kind}; remove it`] as const),
   ];
   return checks.filter(([isWrong]) => isWrong).map(([, at, text]) => [at === '' ? [] : [at], text]);
 }
@@ -184,10 +223,16 @@ export function serversIn(url: string): readonly string[] {
   return url.split(',').map((each) => each.trim());
 }
 
-/** Applies the in-cluster defaults for the Kubernetes API server and credentials. */
-function withDefaults(config: RegistryConfig): RegistryConfig {
-  if (config.kind !== 'kubernetes' || config.url !== '') return config;
-  const account = '/var/run/secrets/kubernetes.io/serviceaccount';
-  const files = { tokenFile: config.tokenFile || `${account}/token`, ca: config.ca || `${account}/ca.crt` };
-  return { ...config, ...files, url: 'https://kubernetes.default.svc' };
+/** Two scopes are often two environments, whose services of one name must not share their calls. */
+function mergedScopes(own: CheckedRegistry, all: readonly (readonly [string, CheckedRegistry])[]): readonly string[] {
+  const scopeOf = (each: CheckedRegistry): string =>
+    JSON.stringify([each.scope, each.context, each.consulNamespace, each.partition]);
+  const others = all
+    .filter(([, each]) => each.kind === own.kind && each.namespace === own.namespace && each.import.length > 0)
+    .flatMap(([name, each]) => (scopeOf(each) === scopeOf(own) ? [] : name));
+  if (own.import.length === 0 || others.length === 0) return [];
+  return [
+    `the namespace ${own.namespace} also gets another scope, from ${others.join(', ')}, so services of one name ` +
+      'share their calls; give each registry a `namespace`, the same one if this is intended',
+  ];
 }

@@ -1,5 +1,6 @@
 // The interface between a sync and a registry, including Rollcall itself.
 import type { Endpoint } from '../client/types.ts';
+import { mapConcurrently } from './map-concurrently.ts';
 
 /** A source instance, named as in its own registry. */
 export interface Original {
@@ -24,7 +25,15 @@ export interface Unusable {
   readonly id: string;
   /** For display: the id of the original, if `id` is that of a copy. */
   readonly original?: string;
+  /** '': nothing is wrong, so the status does not list it. */
   readonly reason: string;
+  /** Its instances may still exist, so their copies count as missing from a list, and not as removed. */
+  readonly isUnreadable?: boolean;
+}
+
+/** For a target without statuses: an instance that must not be called has no copy. @param id That of the copy. */
+export function omitted(id: string): Unusable {
+  return { id, reason: '' };
 }
 
 export type SourceRecord = Original | Unusable;
@@ -39,6 +48,10 @@ export interface SourceUpdate {
    * - `events`: the source has reported each change of these services. An empty update is a heartbeat.
    */
   readonly kind: 'list' | 'list-after-restart' | 'events';
+  /** For the status, such as a scope that does not exist. Absent in `events`: as before. */
+  readonly warnings?: readonly string[];
+  /** Called once the target's callers no longer use what this update, or an earlier one, has withdrawn. */
+  readonly acknowledge?: () => void;
 }
 
 export const emptyUpdate: SourceUpdate = { kind: 'events', services: new Map() };
@@ -69,24 +82,65 @@ export interface RejectedCopy {
   readonly reason: string;
 }
 
-/** A registry that receives copies. Async methods reject if it fails. */
+export interface Renewal {
+  readonly everyMs: number;
+  /** Keeps the copies alive, also while the source fails. Resolves to those that the registry has forgotten. */
+  renew(copies: readonly Copy[], signal: AbortSignal): Promise<readonly Copy[]>;
+}
+
+/**
+ * A registry that receives copies. Async methods reject only if the registry fails: an error about one object is a
+ * RejectedCopy. Reads, writes, removals and renewals never overlap.
+ */
 export interface Target {
+  /** How long its callers may still use a withdrawn copy: the default of `drainDelay`. */
+  readonly drainDelayMs?: number;
+  /** For a registry whose records expire, or are lost in a restart. */
+  readonly renewal?: Renewal;
+  /** For the status. */
+  readonly warnings?: readonly string[];
+  /** Resolves once somebody else has changed what the last `read` saw. */
+  untilChanged?(signal: AbortSignal): Promise<void>;
   /** The copies of this sync, also those that cannot be called. */
   read(signal: AbortSignal): Promise<readonly Copy[]>;
   /** @param from The name of the service in the source. */
   copyOf(service: string, original: Original, from: string): Copy | Unusable;
   /** Creates or changes copies, and nothing else. */
   write(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]>;
-  remove(copies: readonly Copy[], signal: AbortSignal): Promise<void>;
+  remove(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]>;
   /** Whether the service has instances to call besides these copies. Absent: the target cannot say. */
   hasOthers?(service: string, signal: AbortSignal): Promise<boolean>;
   /** Removes the sync's auxiliary objects. */
   clear?(signal: AbortSignal): Promise<void>;
+  close?(): void;
 }
 
 /** A registry failed or rejected a request. The message gives advice and contains no secrets. */
 export class SyncError extends Error {
   override readonly name = 'SyncError';
+}
+
+/**
+ * Writes or removes copies concurrently.
+ *
+ * @param reasonOf Describes an error about one copy. Undefined: the registry has failed, and the error is rethrown.
+ */
+export async function changeEach(
+  copies: readonly Copy[],
+  change: (copy: Copy) => Promise<unknown>,
+  reasonOf: (error: unknown) => string | undefined,
+): Promise<readonly RejectedCopy[]> {
+  const results = await mapConcurrently(copies, async (copy) => {
+    try {
+      await change(copy);
+      return [];
+    } catch (error) {
+      const reason = reasonOf(error);
+      if (reason === undefined) throw error;
+      return [{ copy, reason }];
+    }
+  });
+  return results.flat();
 }
 
 export function isUnusable<T extends object>(found: T | Unusable): found is Unusable {

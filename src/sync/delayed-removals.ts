@@ -9,6 +9,8 @@ const manyShare = 0.1;
 interface Held {
   readonly reason: HoldReason;
   readonly untilMs: number;
+  /** The source has probably lost its data, so other instances are no sign of a deployment. */
+  readonly isFirm: boolean;
 }
 
 export interface RemovalContext {
@@ -36,17 +38,19 @@ export class DelayedRemovals {
   due(orphans: readonly Orphans[], circumstances: RemovalContext): readonly Copy[] {
     const { isAfterRestart, nowMs, servedByOthers } = circumstances;
     const before = this.#held;
-    const areMany = this.#areMany(orphans, circumstances.copies);
+    const loss = this.#lossOf(orphans, circumstances.copies);
+    const isFirm = isAfterRestart || loss === 'all';
     this.#held = new Map();
-    return orphans.flatMap(({ areLast, created, missing, removed, service }) => {
+    return orphans.flatMap(({ areLast, created, isServed, missing, removed, service }) => {
       const hasOthers = servedByOthers.has(service);
-      const isLast = areLast && !hasOthers;
-      const reason = isAfterRestart ? 'restart' : areMany ? 'many' : isLast ? 'last' : undefined;
-      const fresh: Held | undefined = reason && { reason, untilMs: nowMs + this.#waitMs };
+      const areMany = loss === 'all' || (loss === 'many' && !isServed);
+      const reason = isAfterRestart ? 'restart' : areMany ? 'many' : areLast ? 'last' : undefined;
+      const fresh: Held | undefined = reason && { reason, isFirm, untilMs: nowMs + this.#waitMs };
       const gone = missing.filter((copy) => {
-        const held = isAfterRestart ? fresh : (before.get(keyOf(copy)) ?? fresh);
+        // The wait counts from the first absence, or a source that often fails would keep the copy for ever.
+        const held = before.get(keyOf(copy)) ?? fresh;
         // Callers have a replacement, so keeping a dead address would only fail calls.
-        const isReplaced = held?.reason === 'last' && (created > 0 || hasOthers);
+        const isReplaced = held?.isFirm === false && (created > 0 || hasOthers);
         if (held === undefined || held.untilMs <= nowMs || isReplaced) return true;
         this.#held.set(keyOf(copy), held);
         return false;
@@ -66,7 +70,7 @@ export class DelayedRemovals {
   }
 
   /** Detects a mass removal. Replaced and uncallable instances do not count as losses. */
-  #areMany(orphans: readonly Orphans[], copies: number): boolean {
+  #lossOf(orphans: readonly Orphans[], copies: number): 'all' | 'many' | 'few' {
     const fresh = orphans
       .map(({ created, missing }) => ({ created, gone: missing.filter((copy) => !this.#held.has(keyOf(copy))) }))
       .filter(({ gone }) => gone.length > 0);
@@ -75,7 +79,7 @@ export class DelayedRemovals {
       (sum, { created, gone }) => sum + Math.max(0, gone.filter(({ isCallable }) => isCallable).length - created),
       0,
     );
-    return isEmptyAnswer || lost >= Math.max(manyMin, copies * manyShare);
+    return isEmptyAnswer ? 'all' : lost >= Math.max(manyMin, copies * manyShare) ? 'many' : 'few';
   }
 }
 

@@ -11,6 +11,8 @@ import {
 import type { ServiceNames } from './names.ts';
 import type { LeftOut } from '../format/sync-status.ts';
 
+const namedMax = 5;
+
 /** Copies of one service whose originals the source does not show. */
 export interface Orphans {
   readonly service: string;
@@ -20,6 +22,8 @@ export interface Orphans {
   readonly missing: readonly Copy[];
   /** The service has no other copy. */
   readonly areLast: boolean;
+  /** The source still lists a callable instance of the service. */
+  readonly isServed: boolean;
   /** The number of copies created since the last call to `orphans`. */
   readonly created: number;
 }
@@ -35,6 +39,8 @@ interface Mirrored {
   readonly refused: Map<string, RejectedCopy>;
   /** Ids of existing copies that can be removed immediately. */
   readonly removed: Set<string>;
+  /** Rejected removals, which are not tried again until the target is read again. */
+  readonly stuck: Map<string, RejectedCopy>;
   created: number;
 }
 
@@ -47,6 +53,7 @@ export class Differences {
   /** The names of services that may differ. */
   readonly #open = new Set<string>();
   #copies = 0;
+  #withdrawals = 0;
 
   constructor(names: ServiceNames, target: Pick<Target, 'copyOf'>) {
     this.#names = names;
@@ -55,6 +62,33 @@ export class Differences {
 
   get copies(): number {
     return this.#copies;
+  }
+
+  /** Counts the callable copies that were removed or made uncallable. */
+  get withdrawals(): number {
+    return this.#withdrawals;
+  }
+
+  get present(): readonly Copy[] {
+    return [...this.#services.values()].flatMap(({ present }) => [...present.values()]);
+  }
+
+  /** Copies whose removal the target rejects. */
+  get stuck(): readonly RejectedCopy[] {
+    return [...this.#open].flatMap((name) => [...this.#service(name).stuck.values()]);
+  }
+
+  /** Hints for selected services that the source lacks. */
+  get notFound(): readonly string[] {
+    const names = this.#names;
+    if (names.exact === undefined) {
+      const isEmpty = [...this.#services.values()].every(({ found }) => found.size === 0);
+      return isEmpty ? [`no instance of a selected service was found; check ${names.settings}`] : [];
+    }
+    const absent = names.exact.filter((name) => names.wants(name) && !this.#services.get(names.of(name))?.found.size);
+    if (absent.length === 0) return [];
+    const more = absent.length > namedMax ? ` and ${absent.length - namedMax} more` : '';
+    return [`no instance of ${absent.slice(0, namedMax).join(', ')}${more} was found; check ${names.settings}`];
   }
 
   /** The number of copies that the target should have. */
@@ -94,7 +128,8 @@ export class Differences {
 
   /** Replaces the known target state with these copies. */
   read(copies: readonly Copy[]): void {
-    for (const { present, refused } of this.#services.values()) {
+    for (const { present, refused, stuck } of this.#services.values()) {
+      stuck.clear();
       present.clear();
       refused.clear();
     }
@@ -102,6 +137,16 @@ export class Differences {
     this.#copies = copies.length;
     // Build all copies again: in Kubernetes they depend on the Services that the target has just read.
     for (const name of this.#services.keys()) this.#translate(name, false);
+  }
+
+  /** The target has lost these copies. */
+  forgotten(copies: readonly Copy[]): void {
+    for (const { id, service } of copies) {
+      const { present, stuck } = this.#service(service);
+      if (present.delete(id)) this.#copies -= 1;
+      stuck.delete(id);
+      this.#open.add(service);
+    }
   }
 
   toWrite(): readonly Copy[] {
@@ -113,31 +158,46 @@ export class Differences {
     });
   }
 
-  written(copies: readonly Copy[], refusals: readonly RejectedCopy[]): void {
+  /** @returns The copies that were accepted. */
+  written(copies: readonly Copy[], refusals: readonly RejectedCopy[]): readonly Copy[] {
     for (const refusal of refusals) this.#service(refusal.copy.service).refused.set(refusal.copy.id, refusal);
-    for (const copy of copies) {
+    const accepted = copies.filter((copy) => this.#service(copy.service).refused.get(copy.id)?.copy !== copy);
+    for (const copy of accepted) {
       const service = this.#service(copy.service);
-      if (service.refused.get(copy.id)?.copy === copy) continue;
       service.refused.delete(copy.id);
       if (!service.present.has(copy.id)) {
         service.created += 1;
         this.#copies += 1;
       }
+      if (service.present.get(copy.id)?.isCallable === true && !copy.isCallable) this.#withdrawals += 1;
       service.present.set(copy.id, copy);
     }
+    return accepted;
   }
 
   /** Call it after everything was written. */
   orphans(): readonly Orphans[] {
     return [...this.#open].flatMap((name) => {
       const service = this.#service(name);
-      const { created, found, present, removed, wanted } = service;
+      const { created, found, present, refused, removed, stuck, wanted } = service;
       service.created = 0;
-      const all = [...present.values()].filter(({ id }) => !wanted.has(id));
+      // If the target rejects the change that ends the calls, a removal ends them.
+      const isOutdated = ({ id, isCallable }: Copy): boolean =>
+        isCallable && refused.get(id)?.copy.isCallable === false;
+      const isOrphan = (copy: Copy): boolean => !wanted.has(copy.id) || isOutdated(copy);
+      for (const [id, { copy }] of stuck) if (!isOrphan(copy)) stuck.delete(id);
+      const all = [...present.values()].filter(isOrphan);
       if (all.length > 0) {
-        const certain = all.filter(({ id }) => removed.has(id));
-        const missing = all.filter(({ id }) => !removed.has(id));
-        return { service: name, removed: certain, missing, areLast: all.length === present.size, created };
+        const untried = all.filter(({ id }) => !stuck.has(id));
+        const isCertain = (copy: Copy): boolean => removed.has(copy.id) || isOutdated(copy);
+        return {
+          service: name,
+          removed: untried.filter(isCertain),
+          missing: untried.filter((copy) => !isCertain(copy)),
+          areLast: all.length === present.size,
+          isServed: [...present.values()].some((copy) => copy.isCallable && !isOrphan(copy)),
+          created,
+        };
       }
       removed.clear();
       this.#open.delete(name);
@@ -146,15 +206,24 @@ export class Differences {
     });
   }
 
-  removed(copies: readonly Copy[]): void {
-    for (const { id, service } of copies) if (this.#service(service).present.delete(id)) this.#copies -= 1;
+  /** @returns The copies that are gone. */
+  removed(copies: readonly Copy[], rejections: readonly RejectedCopy[]): readonly Copy[] {
+    for (const each of rejections) {
+      const { removed, stuck } = this.#service(each.copy.service);
+      stuck.set(each.copy.id, each);
+      removed.add(each.copy.id);
+    }
+    const gone = copies.filter(({ id, service }) => !this.#service(service).stuck.has(id));
+    this.#withdrawals += gone.filter(({ isCallable }) => isCallable).length;
+    this.forgotten(gone);
+    return gone;
   }
 
   #service(name: string): Mirrored {
     let service = this.#services.get(name);
     if (service === undefined) {
       const maps = { found: new Map(), wanted: new Map(), present: new Map(), refused: new Map() };
-      service = { ...maps, unusable: [], removed: new Set(), created: 0 };
+      service = { ...maps, unusable: [], removed: new Set(), stuck: new Map(), created: 0 };
       this.#services.set(name, service);
     }
     return service;
@@ -171,19 +240,20 @@ export class Differences {
     const rankOf = ({ copies, from }: (typeof candidates)[number]): number =>
       copies.some(({ id }) => present.has(id)) ? 0 : from === name ? 1 : 2;
     const [first, ...others] = candidates.sort((a, b) => rankOf(a) - rankOf(b) || (a.from < b.from ? -1 : 1));
-    const unusable = others.flatMap(({ copies, from }) => {
+    const unusable: Unusable[] = others.flatMap(({ copies, from }) => {
       const reason = `${from} and ${first?.from} both become ${name}; give one of them another name by \`rename\``;
       return copies.map((each) => ({ ...each, reason }));
     });
     const wanted = new Map<string, Copy>();
     for (const each of first?.copies ?? []) {
       if (isUnusable(each)) {
-        unusable.push(each);
+        if (each.reason !== '') unusable.push(each);
         removed.add(each.id);
       } else if (wanted.has(each.id)) unusable.push({ ...each, reason: 'another instance has the same id' });
       else wanted.set(each.id, each);
     }
-    if (isReported) for (const id of service.wanted.keys()) removed.add(id);
+    const isComplete = isReported && !unusable.some(({ isUnreadable }) => isUnreadable);
+    if (isComplete) for (const id of service.wanted.keys()) removed.add(id);
     for (const id of wanted.keys()) removed.delete(id);
     for (const [id, { copy }] of refused) if (wanted.get(id)?.content !== copy.content) refused.delete(id);
     Object.assign(service, { wanted, unusable });
@@ -198,4 +268,8 @@ export class Differences {
       return { ...this.#target.copyOf(name, each, from), original: each.id };
     });
   }
+}
+
+export function stuckText({ copy, reason }: RejectedCopy): string {
+  return `${copy.service}/${copy.id} cannot be removed${copy.isCallable ? ', and still gets calls' : ''}: ${reason}`;
 }

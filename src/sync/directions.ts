@@ -48,6 +48,7 @@ export interface SyncDirections {
   readonly import: SyncDirection & { readonly target: RollcallTarget };
   /** Undefined: Rollcall cannot write there. */
   readonly export: SyncDirection | undefined;
+  readonly http: Pick<RemoteHttp, 'url' | 'warnings'>;
   close(): Promise<void>;
 }
 
@@ -59,7 +60,7 @@ export function syncDirectionsOf({
   config,
   isPersistent,
 }: SyncDirectionsOptions): SyncDirections {
-  const http = new RemoteHttp(config);
+  const http = new RemoteHttp(config, clock);
   const names = new ServiceNames(config, 'import');
   const remote = { clock, cluster, config, http, names };
   const target = targets[config.kind]?.(remote);
@@ -73,9 +74,13 @@ export function syncDirectionsOf({
     export: target && {
       direction: 'export',
       names: new ServiceNames(config, 'export'),
-      source: new RollcallSource(client, config.namespace, cluster),
+      source: new RollcallSource(client, remote),
       target,
     },
-    close: () => http.close(),
+    http,
+    close: () => {
+      target?.close?.();
+      return http.close();
+    },
   };
 }

@@ -8,7 +8,8 @@ import type { Lock } from '../client/locks/lock-types.ts';
 import type { Logger } from '../daemon/telemetry/logger.ts';
 import type { RegistryConfig } from './config.ts';
 import type { Copy } from './connector.ts';
-import { Mirror, Owner } from './mirror.ts';
+import { Mirror, type SyncDirection } from './mirror.ts';
+import { Owner } from './owner.ts';
 import {
   type Direction,
   directions,
@@ -112,7 +113,7 @@ export class Link {
     const ways = syncDirectionsOf({ client, clock, config, cluster: header.clusterId, isPersistent: false });
     const owner = new Owner(header.clusterId, this.#takesOver);
     this.#mirrors = directions.flatMap((direction) => {
-      const way = ways[direction];
+      const way: SyncDirection | undefined = ways[direction];
       const former = before.find((each) => each.direction === direction);
       // A direction removed from the configuration keeps running until its copies are gone.
       if (way === undefined || (config[direction].length === 0 && (former?.copies ?? 0) === 0)) return [];
@@ -120,6 +121,8 @@ export class Link {
         ...way,
         clock,
         waitMs: config.removalWait,
+        drainDelayMs: config.drainDelay ?? way.target.drainDelayMs ?? 0,
+        warnings: () => [...(direction === 'import' ? config.warnings : []), ...ways.http.warnings],
         owner: direction === 'export' ? owner : new Owner(header.clusterId, false),
         before: former,
         onChanged: (written, removed) => this.#changed(direction, written, removed),
@@ -139,12 +142,12 @@ export class Link {
   /** Writes the status, and renews the lease of the copies. */
   async #report(ways: SyncDirections, signal: AbortSignal): Promise<void> {
     const { client, clock, config } = this.#options;
-    const { kind, name, namespace, url } = config;
+    const { kind, name, namespace } = config;
     let logged: readonly DirectionStatus[] = [];
     let written: { readonly essence: unknown; readonly untilMs: number } | undefined;
     let renewMs = 0;
     for (await pause(clock, linkTimes.lookMs, signal); !signal.aborted; await pause(clock, linkTimes.lookMs, signal)) {
-      const status: SyncStatus = { name, kind, url, namespace, directions: this.directions };
+      const status: SyncStatus = { name, kind, url: ways.http.url, namespace, directions: this.directions };
       for (const [i, each] of status.directions.entries()) this.#log(each, logged[i]);
       logged = status.directions;
       const nowMs = clock.monotonicMs();
@@ -175,6 +178,7 @@ export class Link {
       if (problem === '') logger.info({ direction }, 'sync resumed');
       else logger.warn({ direction, problem }, 'sync paused: nothing is copied or removed');
     }
+    for (const each of now.warnings) if (!before?.warnings.includes(each)) logger.warn({ direction }, each);
     for (const each of waiting) {
       const known = before?.waiting.find(({ reason }) => reason === each.reason)?.copies ?? 0;
       if (each.copies > known) logger.warn({ direction }, waitingText(each, clock.wallMs()));

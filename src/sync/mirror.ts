@@ -1,10 +1,12 @@
 import type { Clock } from '../base/clock.ts';
 import { pause } from '../client/connection/backoff.ts';
-import { type Copy, type SourceUpdate, type Source, SyncError, type Target } from './connector.ts';
-import { Differences, type Orphans } from './differences.ts';
+import type { Copy, Source, Target } from './connector.ts';
+import { Differences, type Orphans, stuckText } from './differences.ts';
 import { DelayedRemovals } from './delayed-removals.ts';
 import { mapConcurrently } from './map-concurrently.ts';
 import type { ServiceNames } from './names.ts';
+import type { Owner } from './owner.ts';
+import { problemOf, retryMs, SourceReader } from './source-reader.ts';
 import type { Direction, DirectionStatus } from '../format/sync-status.ts';
 
 /** One direction between Rollcall and another registry. */
@@ -19,6 +21,10 @@ export interface MirrorOptions extends SyncDirection {
   readonly clock: Clock;
   /** The delay for suspicious removals. */
   readonly waitMs: number;
+  /** How long the target's callers may still use a withdrawn copy. */
+  readonly drainDelayMs: number;
+  /** Those of the configuration and the connection. */
+  readonly warnings: () => readonly string[];
   readonly owner: Owner;
   /** The status written by the previous process. */
   readonly before: DirectionStatus | undefined;
@@ -28,64 +34,47 @@ export interface MirrorOptions extends SyncDirection {
 export const mirrorTimes = {
   /** Somebody may have changed or removed copies. */
   rereadTargetMs: 60_000,
-  /** An event may have been lost. */
-  relistSourceMs: 600_000,
-  retryMs: 1_000,
   tickMs: 1_000,
 } as const;
 
 const namedServicesMax = 200;
 const namedLeftOutMax = 50;
+const warningsMax = 20;
 const textUnitsMax = 300;
 /** The maximum number of `hasOthers` queries per step. */
-const askedMax = 100;
-
-/** Checks which cluster owns the copies, so that staging with production's config cannot remove production's. */
-export class Owner {
-  readonly #clusters: Set<string>;
-  #takesOver: boolean;
-
-  constructor(cluster: string, takesOver: boolean) {
-    this.#clusters = new Set([cluster]);
-    this.#takesOver = takesOver;
-  }
-
-  /** False once it has read the target. */
-  get takesOver(): boolean {
-    return this.#takesOver;
-  }
-
-  /** @returns True: some copies were taken over just now. @throws SyncError if another cluster has made one. */
-  check(copies: readonly Copy[]): boolean {
-    const others = new Set(copies.flatMap(({ cluster }) => cluster ?? []).filter((id) => !this.#clusters.has(id)));
-    const [other] = others;
-    if (other !== undefined && !this.#takesOver) {
-      throw new SyncError(
-        `the copies there belong to another cluster of Rollcall (${other}), so nothing was changed; ` +
-          'give this registry another name, or add --take-over if this cluster replaces that one',
-      );
-    }
-    // Only once: two clusters would take the copies from each other for ever.
-    this.#takesOver = false;
-    for (const id of others) this.#clusters.add(id);
-    return other !== undefined;
-  }
-}
+const queriesMax = 100;
 
 /** Keeps the copies in a target equal to the originals in a source. */
 export class Mirror {
   readonly #options: MirrorOptions;
   readonly #differences: Differences;
   readonly #held: DelayedRemovals;
+  readonly #reader: SourceReader;
+  /** Ends the pause between two rounds. */
+  #wake = new AbortController();
+  /** Ends the target's `untilChanged`. */
+  #targetWatch = new AbortController();
+  /** By the monotonic clock. */
+  readonly #dueMs = { read: 0, renewal: 0, retry: 0 };
+  /** The newest update that is not completely in the target. */
+  #acknowledge: (() => void) | undefined;
+  /** Updates that are in the target, by the time when its callers know them. */
+  readonly #delayed = new Map<number, () => void>();
+  #withdrawn = { count: 0, knownMs: 0 };
+  #sourceWarnings: readonly string[] = [];
+  /** The time of the last update; undefined before the first list. */
+  #updatedMs: number | undefined;
   #isAfterRestart = false;
   #hasRead = false;
   #currentMs: number;
-  #problem = '';
+  #failures = 0;
+  #targetProblem = '';
 
   constructor(options: MirrorOptions) {
     this.#options = options;
     this.#differences = new Differences(options.names, options.target);
     this.#held = new DelayedRemovals(options.waitMs);
+    this.#reader = new SourceReader(options.source, options.clock, () => this.#wake.abort());
     this.#currentMs = options.before?.currentMs ?? 0;
   }
 
@@ -102,123 +91,145 @@ export class Mirror {
         .slice(0, namedLeftOutMax)
         .map(({ id, reason, service }) => ({ service: short(service), id: short(id), reason: short(reason) })),
     };
+    const problem = this.#reader.problem || this.#targetProblem;
     return {
       ...(this.#hasRead ? counts : (before ?? counts)),
       direction,
       currentMs: this.#currentMs,
-      problem: this.#problem,
+      problem,
+      warnings: this.#warnings().slice(0, warningsMax).map(short),
       // Nothing is removed while there is a problem.
-      waiting: this.#problem === '' ? this.#held.waiting(clock.wallMs() - clock.monotonicMs()) : [],
+      waiting: problem === '' ? this.#held.waiting(clock.wallMs() - clock.monotonicMs()) : [],
     };
   }
 
   /** Retries after each failure. Resolves when the signal is aborted. */
   async run(signal: AbortSignal): Promise<void> {
+    const reading = this.#reader.run(signal);
+    const stop = (): void => this.#wake.abort();
+    signal.addEventListener('abort', stop);
     const { clock } = this.#options;
     while (!signal.aborted) {
-      const end = new AbortController();
-      const stop = (): void => end.abort();
-      signal.addEventListener('abort', stop);
-      try {
-        await this.#follow(end.signal);
-      } catch (error) {
-        if (!signal.aborted) this.#problem = error instanceof Error ? error.message : String(error);
-      }
-      signal.removeEventListener('abort', stop);
-      end.abort();
-      if (this.#problem !== '') await pause(clock, mirrorTimes.retryMs, signal);
+      this.#wake = new AbortController();
+      this.#takeUpdate();
+      if (clock.monotonicMs() >= this.#dueMs.retry) await this.#round(signal);
+      for (const [dueMs, acknowledge] of this.#delayed)
+        if (dueMs <= clock.monotonicMs() && this.#delayed.delete(dueMs)) acknowledge();
+      await pause(clock, mirrorTimes.tickMs, this.#wake.signal);
     }
+    signal.removeEventListener('abort', stop);
+    this.#targetWatch.abort();
+    await reading;
   }
 
-  /** Returns when it is time for a new list. */
-  async #follow(signal: AbortSignal): Promise<void> {
-    const { clock, source } = this.#options;
-    const stream = source.follow(signal)[Symbol.asyncIterator]();
-    const hear = (): Promise<SourceUpdate> => {
-      const heard = this.#next(stream, signal);
-      // Avoids an unhandled rejection if the target fails first.
-      heard.catch(() => undefined);
-      return heard;
-    };
-    const relistMs = clock.monotonicMs() + mirrorTimes.relistSourceMs;
-    let rereadMs = 0;
-    let next = hear();
-    // Nothing changes before the first complete list.
-    let news: SourceUpdate | undefined = await next;
-    for (;;) {
-      if (news !== undefined) this.#differences.take(news);
-      this.#isAfterRestart ||= news?.kind === 'list-after-restart';
-      if (clock.monotonicMs() >= rereadMs) {
-        await this.#readTarget(signal);
-        rereadMs = clock.monotonicMs() + mirrorTimes.rereadTargetMs;
-      }
-      await this.#step(signal);
-      if (news !== undefined) {
-        this.#currentMs = clock.wallMs();
-        this.#problem = '';
-        if (clock.monotonicMs() >= relistMs) return;
-        // Read on only now: this acknowledges a drain on a Rollcall watch, so the copy must already be drained.
-        next = hear();
-      }
-      news = await this.#newsOrTick(next);
-    }
+  #warnings(): readonly string[] {
+    const { target, warnings } = this.#options;
+    const isExplained = this.#updatedMs === undefined || this.#sourceWarnings.length > 0;
+    return [
+      ...warnings(),
+      ...this.#differences.stuck.map(stuckText),
+      ...(isExplained ? this.#sourceWarnings : this.#differences.notFound),
+      ...(target.warnings ?? []),
+    ];
   }
 
-  async #next(stream: AsyncIterator<SourceUpdate>, signal: AbortSignal): Promise<SourceUpdate> {
+  #takeUpdate(): void {
+    const update = this.#reader.take();
+    if (update === undefined) return;
+    this.#differences.take(update);
+    this.#isAfterRestart ||= update.kind === 'list-after-restart';
+    this.#sourceWarnings = update.warnings ?? (update.kind === 'events' ? this.#sourceWarnings : []);
+    this.#acknowledge = update.acknowledge;
+    this.#updatedMs = this.#options.clock.wallMs();
+  }
+
+  /** Without a current list, it only keeps the copies alive. It writes first, so that callers always have an instance. */
+  async #round(signal: AbortSignal): Promise<void> {
+    const { clock, target } = this.#options;
+    const updatedMs = this.#reader.problem === '' ? this.#updatedMs : undefined;
+    if (updatedMs === undefined && target.renewal === undefined) return;
     try {
-      const result = await stream.next();
-      if (result.done === true) throw new SyncError('the source has ended its answer');
-      return result.value;
+      if (clock.monotonicMs() >= this.#dueMs.read) await this.#readTarget(signal);
+      await this.#renew(signal);
+      await this.#write(signal);
+      if (updatedMs !== undefined) {
+        await this.#remove(signal);
+        this.#scheduleAcknowledgement();
+        this.#currentMs = updatedMs;
+      }
+      [this.#failures, this.#targetProblem] = [0, ''];
     } catch (error) {
-      this.#isAfterRestart ||= !signal.aborted;
-      throw error;
+      if (!signal.aborted) this.#targetProblem = problemOf(error);
+      // Some changes may have been made, and some of them may be withdrawals.
+      this.#dueMs.read = 0;
+      this.#withdrawn.count = -1;
+      this.#dueMs.retry = clock.monotonicMs() + retryMs(++this.#failures);
     }
-  }
-
-  #newsOrTick(next: Promise<SourceUpdate>): Promise<SourceUpdate | undefined> {
-    return new Promise((resolve, reject) => {
-      const timer = this.#options.clock.setTimer(mirrorTimes.tickMs, () => resolve(undefined));
-      void next.then(resolve, reject).finally(() => timer.cancel());
-    });
   }
 
   async #readTarget(signal: AbortSignal): Promise<void> {
-    const { owner, target } = this.#options;
+    const { clock, owner, target } = this.#options;
+    this.#targetWatch.abort();
     const copies = await target.read(signal);
     // The instances of a cluster that replaces another one may not have registered yet.
     if (owner.check(copies)) this.#isAfterRestart = true;
     this.#differences.read(copies);
     this.#hasRead = true;
+    const readMs = clock.monotonicMs();
+    this.#dueMs.read = readMs + mirrorTimes.rereadTargetMs;
+    const { signal: ended } = (this.#targetWatch = new AbortController());
+    const reread = (): void => {
+      if (ended.aborted) return;
+      this.#dueMs.read = Math.min(this.#dueMs.read, readMs + mirrorTimes.tickMs);
+      this.#wake.abort();
+    };
+    // If the watch has failed, the read reports the cause.
+    void target.untilChanged?.(ended).then(reread, reread);
   }
 
-  /** Writes before it removes, so that callers always have an instance. */
-  async #step(signal: AbortSignal): Promise<void> {
+  async #renew(signal: AbortSignal): Promise<void> {
+    const { clock, target } = this.#options;
+    const nowMs = clock.monotonicMs();
+    if (target.renewal === undefined || nowMs < this.#dueMs.renewal) return;
+    this.#differences.forgotten(await target.renewal.renew(this.#differences.present, signal));
+    this.#dueMs.renewal = nowMs + target.renewal.everyMs;
+  }
+
+  async #write(signal: AbortSignal): Promise<void> {
+    const { onChanged, target } = this.#options;
+    const changed = this.#differences.toWrite();
+    if (changed.length > 0) onChanged(this.#differences.written(changed, await target.write(changed, signal)), []);
+  }
+
+  async #remove(signal: AbortSignal): Promise<void> {
     const { clock, onChanged, target } = this.#options;
-    const differences = this.#differences;
-    const changed = differences.toWrite();
-    const refusals = changed.length === 0 ? [] : await target.write(changed, signal);
-    differences.written(changed, refusals);
-    const orphans = differences.orphans();
+    const orphans = this.#differences.orphans();
     const due = this.#held.due(orphans, {
       servedByOthers: await this.#servedByOthers(orphans, signal),
       nowMs: clock.monotonicMs(),
-      copies: differences.copies,
+      copies: this.#differences.copies,
       isAfterRestart: this.#isAfterRestart,
     });
     this.#isAfterRestart = false;
-    if (due.length > 0) await target.remove(due, signal);
-    differences.removed(due);
-    const refused = new Set(refusals.map(({ copy }) => copy));
-    const written = changed.filter((copy) => !refused.has(copy));
-    if (written.length + due.length > 0) onChanged(written, due);
+    if (due.length > 0) onChanged([], this.#differences.removed(due, await target.remove(due, signal)));
+  }
+
+  /** A drain waits for this acknowledgement. Further changes do not. */
+  #scheduleAcknowledgement(): void {
+    const { clock, drainDelayMs } = this.#options;
+    const { stuck, withdrawals: count } = this.#differences;
+    if (count !== this.#withdrawn.count) this.#withdrawn = { count, knownMs: clock.monotonicMs() + drainDelayMs };
+    if (this.#acknowledge === undefined || stuck.some(({ copy }) => copy.isCallable)) return;
+    this.#delayed.set(this.#withdrawn.knownMs, this.#acknowledge);
+    this.#acknowledge = undefined;
   }
 
   async #servedByOthers(orphans: readonly Orphans[], signal: AbortSignal): Promise<ReadonlySet<string>> {
     const { target } = this.#options;
-    const asked = orphans.filter(({ areLast, missing }) => areLast && missing.length > 0).slice(0, askedMax);
-    const answers = await mapConcurrently(asked, async ({ service }) =>
+    const unserved = orphans.filter(({ isServed, missing }) => !isServed && missing.length > 0).slice(0, queriesMax);
+    const served = await mapConcurrently(unserved, async ({ service }) =>
       (await target.hasOthers?.(service, signal)) === true ? [service] : [],
     );
-    return new Set(answers.flat());
+    return new Set(served.flat());
   }
 }

@@ -23,6 +23,11 @@ export class ServiceNames {
     return this.#wanted.some((name) => name.endsWith('*')) ? undefined : this.#wanted;
   }
 
+  /** For advice: the keys that select the services. */
+  get settings(): string {
+    return this.#direction === 'import' ? '`import`, `url` and `scope`' : '`export` and `namespace`';
+  }
+
   /** @param service As the source names it. */
   wants(service: string): boolean {
     const name = service.toLowerCase();

@@ -2,10 +2,11 @@
 import { SystemClock } from '../base/system-clock.ts';
 import type { RollcallClient } from '../client/client.ts';
 import type { RegistryConfig } from './config.ts';
-import { type Copy, SyncError } from './connector.ts';
-import { Differences } from './differences.ts';
+import { type Copy, SyncError, type Target } from './connector.ts';
+import { Differences, stuckText } from './differences.ts';
 import { lockRegistry } from './link.ts';
-import { Owner } from './mirror.ts';
+import type { SyncDirection } from './mirror.ts';
+import { Owner } from './owner.ts';
 import { type Direction, directions, type LeftOut, syncNamespace } from '../format/sync-status.ts';
 import { type SyncDirections, syncDirectionsOf } from './directions.ts';
 
@@ -24,17 +25,20 @@ export interface Copied {
   /** Copies from before whose originals are gone. */
   readonly orphans: readonly Copy[];
   readonly leftOut: readonly LeftOut[];
+  readonly warnings: readonly string[];
 }
 
 /** The copies stay until somebody removes them. @param prunes Remove the orphans. */
 export function copyOnce(options: OnceOptions, direction: Direction, prunes: boolean): Promise<Copied> {
   return withDirections(options, async (ways, owner, signal) => {
-    const way = ways[direction];
+    const way: SyncDirection | undefined = ways[direction];
     if (way === undefined) throw new SyncError(`Rollcall cannot write to ${options.config.kind}`);
     const { names, source, target } = way;
     const differences = new Differences(names, target);
+    const warnings = direction === 'import' ? [...options.config.warnings] : [];
     for await (const list of source.follow(signal)) {
       differences.take(list);
+      warnings.push(...(list.warnings?.length ? list.warnings : differences.notFound));
       break;
     }
     const present = await target.read(signal);
@@ -42,16 +46,15 @@ export function copyOnce(options: OnceOptions, direction: Direction, prunes: boo
     differences.read(present);
     const changed = differences.toWrite();
     const refusals = options.isDryRun ? [] : await target.write(changed, signal);
-    differences.written(changed, refusals);
+    const written = differences.written(changed, refusals);
     // Orphans of other services may belong to another run.
     const orphans = differences
       .orphans()
       .filter(({ service }) => names.mayGive(service))
       .flatMap(({ missing, removed }) => [...missing, ...removed]);
-    if (prunes && !options.isDryRun) await target.remove(orphans, signal);
-    const refused = new Set(refusals.map(({ copy }) => copy));
-    const written = changed.filter((copy) => !refused.has(copy));
-    return { written, unchanged: differences.wanted - changed.length, orphans, leftOut: differences.leftOut };
+    if (prunes && !options.isDryRun) await removeAll(target, orphans, signal);
+    warnings.push(...(target.warnings ?? []));
+    return { written, unchanged: differences.wanted - changed.length, orphans, leftOut: differences.leftOut, warnings };
   });
 }
 
@@ -66,12 +69,18 @@ export function removeCopies(options: OnceOptions): Promise<Readonly<Record<Dire
     owner.check(found.export);
     if (isDryRun) return found;
     for (const direction of directions) {
-      await ways[direction]?.target.remove(found[direction], signal);
-      await ways[direction]?.target.clear?.(signal);
+      const target: Target | undefined = ways[direction]?.target;
+      if (target !== undefined) await removeAll(target, found[direction], signal);
+      await target?.clear?.(signal);
     }
     await client.config.delete(config.name, { namespace: syncNamespace, signal });
     return found;
   });
+}
+
+async function removeAll(target: Target, copies: readonly Copy[], signal: AbortSignal): Promise<void> {
+  const [rejected] = await target.remove(copies, signal);
+  if (rejected !== undefined) throw new SyncError(stuckText(rejected));
 }
 
 async function withDirections<Result>(

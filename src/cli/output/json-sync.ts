@@ -7,6 +7,7 @@ import { count, document, flag, list, part, text } from './json-parts.ts';
 const name = text('registry name, used to label the copies');
 const direction = z.enum(directions).describe('into Rollcall, or out of it');
 const dryRun = flag('nothing was changed');
+const warnings = list(z.string(), 'what needs attention, such as a scope without services');
 const copyKey = { service: text('as the target names it'), id: text('id of the copy') };
 const copy = part('copy', copyKey);
 const leftOut = part('left-out', { ...copyKey, id: text('id of the original'), reason: text('why there is no copy') });
@@ -24,6 +25,7 @@ const directionStatus = part('sync-direction', {
   serviceNames: list(z.string(), 'the first 200'),
   currentMs: count('when both sides were last known to be in sync, Unix milliseconds; 0: never'),
   problem: text('why nothing is copied now; empty: all is well'),
+  warnings,
   waiting: list(waiting, 'copies that stay for now, although their originals are missing'),
   leftOut: count('instances without a copy'),
   leftOutInstances: list(leftOut, 'the first 50'),
@@ -54,6 +56,7 @@ export const syncDocuments = {
     written: list(copy, 'created or changed'),
     unchanged: count('copies that were right already'),
     leftOut: list(leftOut, 'instances without a copy'),
+    warnings,
     orphans: list(copy, 'earlier copies whose originals are gone'),
     pruned: flag('`--prune` has removed the orphans'),
   }),

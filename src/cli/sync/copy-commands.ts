@@ -54,7 +54,7 @@ export function addExportCommand(program: Command, io: CliIo): void {
     .command('export')
     .summary('copy instances to another registry, once')
     .description(
-      `Copies instances to another registry, once. Its kind is ${targetKinds.join(' or ')}. The copies do not ` +
+      `Copies instances to another registry, once. Its kind is one of ${targetKinds.join(', ')}. The copies do not ` +
         'change until you export again.',
     )
     .option('--to <registry>', 'KIND=URL, or with --config a name in the file')
@@ -81,11 +81,19 @@ async function copy(context: CliContext, direction: Direction, flags: CopyFlags)
   const copied = await workOnce(context, config, flags, (options) =>
     copyOnce(options, direction, flags.prune === true),
   );
-  if (output.format === 'table')
+  const { leftOut, orphans, unchanged, warnings, written } = copied;
+  if (output.format === 'table') {
+    for (const each of warnings) output.message(printable(`warning: ${each}`));
     return output.lines(linesOf(copied, directionText(config.name, direction), flags).map(printable));
-  const { leftOut, orphans, unchanged, written } = copied;
+  }
   const done = { written: keysOf(written), unchanged, leftOut, orphans: keysOf(orphans), pruned: flags.prune === true };
-  return output.json('rollcall.copy.v1', { name: config.name, direction, dryRun: flags.dryRun === true, ...done });
+  return output.json('rollcall.copy.v1', {
+    name: config.name,
+    direction,
+    dryRun: flags.dryRun === true,
+    ...done,
+    warnings,
+  });
 }
 
 async function registryOf(context: CliContext, direction: Direction, flags: CopyFlags): Promise<RegistryConfig> {
@@ -106,7 +114,7 @@ async function registryOf(context: CliContext, direction: Direction, flags: Copy
   const [kind = '', ...url] = given.split('=');
   const { givenRegistry } = await import('../../sync/config.ts');
   const fields = { kind, url: url.join('='), scope, namespace: context.namespace, [direction]: service ?? ['*'] };
-  const config = givenRegistry(name ?? kind, fields);
+  const config = givenRegistry(name ?? kind, fields, context.io.environment);
   if (!('mistake' in config)) return config;
   const { key, mistake } = config;
   if (['kind', 'url', 'export'].includes(key) && !mistake.includes('"*"'))

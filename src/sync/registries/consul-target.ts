@@ -95,10 +95,11 @@ export class ConsulTarget implements Target {
     return results.flat();
   }
 
-  async remove(copies: readonly Copy[], signal: AbortSignal): Promise<void> {
+  async remove(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
     await mapConcurrently(copies, (copy) =>
       this.#change('deregister', { Node: this.#nodeOf(copy), ServiceID: copy.id }, signal),
     );
+    return [];
   }
 
   async hasOthers(service: string, signal: AbortSignal): Promise<boolean> {

@@ -105,11 +105,12 @@ export class KubernetesTarget implements Target {
     return results.flat();
   }
 
-  async remove(copies: readonly Copy[], signal: AbortSignal): Promise<void> {
+  async remove(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
     await mapConcurrently(copies, async ({ id }) => {
       await this.#delete(`${slicesPath(this.#remote)}/${id}`, signal);
       this.#versions.delete(id);
     });
+    return [];
   }
 
   /** Deletes the sync's Services. Empty ones are kept until now, because a recreated one gets a new address. */

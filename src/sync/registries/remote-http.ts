@@ -1,11 +1,19 @@
 import { setMaxListeners } from 'node:events';
-import { readFile } from 'node:fs/promises';
-import { Agent, type Dispatcher, request } from 'undici';
+import { pipeline } from 'node:stream';
+import { isDeepStrictEqual } from 'node:util';
+import { createGunzip } from 'node:zlib';
+import { Agent, type Dispatcher, ProxyAgent, request } from 'undici';
 import type * as z from 'zod';
 import type { Clock } from '../../base/clock.ts';
-import { type RegistryConfig, serversIn } from '../config.ts';
+import { SystemClock } from '../../base/system-clock.ts';
+import type { RegistryConfig } from '../config.ts';
 import { SyncError } from '../connector.ts';
 import type { ServiceNames } from '../names.ts';
+import { configuredConnection, type Connection } from './connection.ts';
+import { proxyFor } from './proxy.ts';
+import { Throttle } from './throttle.ts';
+
+export { secretIn } from './connection.ts';
 
 /** Another registry, for the modules that read and write it. */
 export interface Remote {
@@ -33,11 +41,12 @@ export interface Call {
   readonly waitMs?: number;
 }
 
-const credentialsAdvice = '; check the credentials of the sync, and their rights';
+const credentialsAdvice = '; check the credentials of the sync, and their permissions';
 const advices: ReadonlyMap<number, string> = new Map([
   [401, credentialsAdvice],
   [403, credentialsAdvice],
   [404, "; check `url`: Eureka's usually ends in /eureka, and that of Nacos in /nacos"],
+  [429, "; raise the registry's rate limit, or copy fewer services"],
 ]);
 
 /** The registry returned an error status. */
@@ -66,6 +75,10 @@ export const remoteHttpLimits = {
   /** The size limit per response, or per line of a stream. */
   answerBytesMax: 256 * 1024 * 1024,
   connectMs: 3_000,
+  /** For one request under a rate limit. */
+  attemptsMax: 8,
+  /** Tokens and certificates are read again after this time, and after a failure. */
+  credentialsMs: 10_000,
   silentMsMax: 15_000,
   /** The long-poll duration. A dead connection is detected after this plus `silentMsMax`. */
   watchMs: 20_000,
@@ -73,27 +86,57 @@ export const remoteHttpLimits = {
 
 const detailUnitsMax = 200;
 
-/** Reads a secret. Called for each request, since programs such as Kubernetes rotate it. */
-export async function secretIn(file: string): Promise<string> {
-  return (await fileOf(file)).trim();
+interface OpenResponse {
+  /** For messages. Without the query, which may have a token. */
+  readonly what: string;
+  readonly status: number;
+  readonly headers: Dispatcher.ResponseData['headers'];
+  readonly chunks: AsyncIterable<Buffer>;
 }
 
-function fileOf(file: string): Promise<string> {
-  return readFile(file, 'utf8').catch((error: NodeJS.ErrnoException) => {
-    throw new SyncError(`${file} cannot be read (${error.code}); correct the path in the configuration, or its rights`);
-  });
-}
-
-/** Calls a registry over HTTP. After a failure it goes to the next server. It follows no redirect. */
+/**
+ * Calls a registry over HTTP. It repeats a request that hits a rate limit, and goes to the next server after a failure.
+ * It follows no redirect.
+ */
 export class RemoteHttp {
   readonly #config: RegistryConfig;
-  readonly #servers: readonly string[];
+  readonly #clock: Clock;
+  readonly #throttle: Throttle;
+  /** The index of the current server. */
   #at = 0;
-  #agent: Promise<Agent> | undefined;
+  #url: string;
+  #connection: { readonly value: Promise<Connection>; readonly untilMs: number } | undefined;
+  #agent: { readonly value: Dispatcher; readonly settings: unknown } | undefined;
 
-  constructor(config: RegistryConfig) {
+  constructor(config: RegistryConfig, clock: Clock = new SystemClock()) {
     this.#config = config;
-    this.#servers = serversIn(config.url).map((url) => url.replace(/\/+$/, ''));
+    this.#clock = clock;
+    this.#throttle = new Throttle(clock);
+    this.#url = config.url;
+  }
+
+  /** For display. If the configuration has none, it is known after the first request. */
+  get url(): string {
+    return this.#url;
+  }
+
+  get warnings(): readonly string[] {
+    return this.#throttle.isLimited ? ['the registry reports a rate limit, so the sync has slowed its requests'] : [];
+  }
+
+  connection(): Promise<Connection> {
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#connection === undefined || nowMs >= this.#connection.untilMs) {
+      const value = configuredConnection(this.#config);
+      this.#connection = { value, untilMs: nowMs + remoteHttpLimits.credentialsMs };
+      value.catch(() => (this.#connection = undefined));
+    }
+    return this.#connection.value;
+  }
+
+  /** For a response that is empty, or not JSON. */
+  async text(call: Call): Promise<string> {
+    return (await bodyOf(await this.#open(call))).toString();
   }
 
   /** @param shape Validates the response, so that a proxy's error page cannot count as an empty list. */
@@ -101,19 +144,14 @@ export class RemoteHttp {
     call: Call,
     shape: Shape,
   ): Promise<{ readonly value: z.output<Shape>; readonly headers: Dispatcher.ResponseData['headers'] }> {
-    const { chunks, headers, what } = await this.#open(call);
-    const parts: Buffer[] = [];
-    let bytes = 0;
-    for await (const chunk of chunks) {
-      checkSize(what, (bytes += chunk.length));
-      parts.push(chunk);
-    }
-    return { value: shaped(what, Buffer.concat(parts), shape), headers };
+    const response = await this.#open(call);
+    return { value: shaped(response.what, await bodyOf(response), shape), headers: response.headers };
   }
 
   /** Reads a JSON Lines response, yielding the values of each chunk. */
   async *lines<Shape extends z.ZodType>(call: Call, shape: Shape): AsyncGenerator<readonly z.output<Shape>[]> {
-    const { chunks, what } = await this.#open(call);
+    // Compression may hold back the lines of a stream.
+    const { chunks, what } = await this.#open({ ...call, headers: { 'accept-encoding': 'identity', ...call.headers } });
     let parts: Buffer[] = [];
     let bytes = 0;
     for await (const chunk of chunks) {
@@ -130,82 +168,114 @@ export class RemoteHttp {
   }
 
   async close(): Promise<void> {
-    const agent = await this.#agent?.catch(() => undefined);
-    await agent?.destroy();
+    await this.#agent?.value.destroy();
   }
 
-  async #open({ body, headers, method = 'GET', path, query = {}, signal, waitMs = 0 }: Call) {
-    const at = this.#at;
-    const url = `${this.#servers[at]}${path}`;
-    // Without the query, which may have a token.
-    const what = `${method} ${url}`;
+  async #open(call: Call): Promise<OpenResponse> {
+    setMaxListeners(0, call.signal);
+    for (let attempt = 1; ; attempt++) {
+      const sentMs = await this.#throttle.turn(call.signal);
+      const connection = await this.connection();
+      const { length: servers } = connection.servers;
+      const at = this.#at % servers;
+      const moveOn = (): void => {
+        if (at === this.#at) this.#at = (at + 1) % servers;
+        this.#connection = undefined;
+      };
+      const response = await this.#send(call, connection, at, moveOn);
+      const { chunks, headers, status, what } = response;
+      if (status < 300) return response;
+      let text = '';
+      for await (const chunk of chunks) if ((text += chunk.toString()).length > 64 * 1024) break;
+      const retryAfter = String(headers['retry-after'] ?? '');
+      const isLimited = status === 429 || (status === 503 && retryAfter !== '');
+      if (isLimited) this.#throttle.rejected(sentMs, retryAfter);
+      if (status >= 500 || [401, 403, 429].includes(status)) moveOn();
+      // A Eureka server answers 403 while it starts.
+      const attemptsMax = isLimited ? remoteHttpLimits.attemptsMax : status === 403 ? servers : 1;
+      if (attempt >= attemptsMax) throw new StatusError(what, status, detailOf(text));
+    }
+  }
+
+  async #send(call: Call, connection: Connection, at: number, onFailed: () => void): Promise<OpenResponse> {
+    const { body, method = 'GET', path, query = {}, signal, waitMs = 0 } = call;
+    const server = connection.servers[at]?.replace(/\/+$/, '') ?? '';
+    this.#url = this.#config.url || server;
+    const proxy = proxyFor(server, connection.proxy, this.#config.environment);
     const failed = (error: unknown): never => {
-      if (at === this.#at && !signal.aborted) this.#moveOn();
-      if (error instanceof SyncError) throw error;
-      const { code, message } = error as NodeJS.ErrnoException;
-      throw new SyncError(`${this.#servers[at]} does not answer: ${message || code}`, { cause: error });
+      if (!signal.aborted) onFailed();
+      throw unreachable(server, proxy !== '', error as NodeJS.ErrnoException);
     };
     const pairs = Object.entries(query).map(([name, value]): [string, string] => [name, String(value)]);
     const search = new URLSearchParams(pairs.filter(([, value]) => value !== '')).toString();
     const isForm = body instanceof URLSearchParams;
     const type = isForm ? 'application/x-www-form-urlencoded' : 'application/json';
-    setMaxListeners(0, signal);
-    const answer = await request(search === '' ? url : `${url}?${search}`, {
-      dispatcher: await (this.#agent ??= this.#newAgent()).catch(failed),
+    const response = await request(`${server}${path}${search === '' ? '' : `?${search}`}`, {
+      dispatcher: this.#agentFor(connection, proxy),
       method,
       signal,
       headers: {
         accept: 'application/json',
+        'accept-encoding': 'gzip',
         ...(body && { 'content-type': type }),
-        ...(await this.#login()),
-        ...headers,
+        ...connection.headers,
+        ...call.headers,
       },
       body: body === undefined ? null : isForm ? body.toString() : JSON.stringify(body),
       headersTimeout: waitMs + remoteHttpLimits.silentMsMax,
       bodyTimeout: waitMs + remoteHttpLimits.silentMsMax,
     }).catch(failed);
+    const { headers, statusCode: status } = response;
     async function* chunksOf(): AsyncGenerator<Buffer> {
+      const isPacked = headers['content-encoding'] === 'gzip' && headers['content-length'] !== '0' && status !== 204;
       try {
-        yield* answer.body as AsyncIterable<Buffer>;
+        const stream = isPacked ? pipeline(response.body, createGunzip(), () => undefined) : response.body;
+        yield* stream as AsyncIterable<Buffer>;
       } catch (error) {
         failed(error);
       }
     }
-    if (answer.statusCode < 300) return { what, headers: answer.headers, chunks: chunksOf() };
-    let text = '';
-    for await (const chunk of chunksOf()) if ((text += chunk.toString()).length > 64 * 1024) break;
-    const error = new StatusError(what, answer.statusCode, detailOf(text));
-    throw answer.statusCode >= 500 ? failed(error) : error;
+    return { what: `${method} ${server}${path}`, status, headers, chunks: chunksOf() };
   }
 
-  /** Switches to the next server, and reloads certificates in case they were renewed. */
-  #moveOn(): void {
-    this.#at = (this.#at + 1) % this.#servers.length;
-    void this.#agent?.then((agent) => agent.close()).catch(() => undefined);
-    this.#agent = undefined;
+  /** Replaces the agent when a certificate was renewed, or the next server has another proxy. */
+  #agentFor({ tls }: Connection, proxy: string): Dispatcher {
+    const settings = { tls, proxy };
+    if (this.#agent !== undefined && isDeepStrictEqual(this.#agent.settings, settings)) return this.#agent.value;
+    if (proxy !== '' && !URL.canParse(proxy))
+      throw new SyncError('the proxy is not a URL; correct HTTPS_PROXY or HTTP_PROXY, or write `proxy: none`');
+    void this.#agent?.value.close().catch(() => undefined);
+    const timeout = remoteHttpLimits.connectMs;
+    const connect = { timeout, ...tls };
+    const value =
+      proxy === ''
+        ? new Agent({ connect })
+        : new ProxyAgent({ uri: proxy, requestTls: connect, proxyTls: { timeout }, proxyTunnel: false });
+    this.#agent = { value, settings };
+    return value;
   }
+}
 
-  async #newAgent(): Promise<Agent> {
-    const { ca, certificate, key } = this.#config;
-    const connect = {
-      timeout: remoteHttpLimits.connectMs,
-      ...(ca === '' ? {} : { ca: await fileOf(ca) }),
-      ...(certificate === '' ? {} : { cert: await fileOf(certificate), key: await fileOf(key) }),
-    };
-    return new Agent({ connect });
-  }
+function unreachable(server: string, hasProxy: boolean, error: NodeJS.ErrnoException): SyncError {
+  const { code, message } = error;
+  const advice =
+    code === 'ERR_TLS_CERT_ALTNAME_INVALID'
+      ? '; write a name of its certificate as `serverName`'
+      : /SELF_SIGNED|UNABLE_TO_(?:VERIFY|GET_ISSUER)/.test(String(code))
+        ? '; write the file of its certificate authority as `ca`'
+        : '';
+  const route = hasProxy ? ' through the proxy' : '';
+  return new SyncError(`${server} does not answer${route}: ${message || code}${advice}`, { cause: error });
+}
 
-  /** Builds the authentication headers. The etcd and Nacos modules exchange the password for a token themselves. */
-  async #login(): Promise<Readonly<Record<string, string>>> {
-    const { kind, passwordFile, tokenFile, user } = this.#config;
-    const headers: Record<string, string> = {};
-    if (user !== '' && kind !== 'etcd' && kind !== 'nacos') {
-      headers['authorization'] = `Basic ${Buffer.from(`${user}:${await secretIn(passwordFile)}`).toString('base64')}`;
-    }
-    if (tokenFile === '') return headers;
-    const token = await secretIn(tokenFile);
-    return { ...headers, ...(kind === 'consul' ? { 'x-consul-token': token } : { authorization: `Bearer ${token}` }) };
+async function bodyOf({ chunks, what }: OpenResponse): Promise<Buffer> {
+  const parts: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of chunks) {
+    checkSize(what, (bytes += chunk.length));
+    parts.push(chunk);
   }
+  return Buffer.concat(parts);
 }
 
 function checkSize(what: string, bytes: number): void {

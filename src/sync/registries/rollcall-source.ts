@@ -9,6 +9,7 @@ import { choosableOf } from '../../client/resolve/choosable.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { Instance, TrafficPolicy, WatchBatch } from '../../client/types.ts';
 import { type SourceRecord, type SourceUpdate, type Source, SyncError } from '../connector.ts';
+import type { Remote } from './remote-http.ts';
 
 /** Rollcall: the instances of one namespace. */
 export class RollcallSource implements Source {
@@ -16,16 +17,16 @@ export class RollcallSource implements Source {
   readonly #namespace: string;
   readonly #cluster: string;
 
-  /** @param cluster The id that the copies get. */
-  constructor(client: RollcallClient, namespace: string, cluster: string) {
+  constructor(client: RollcallClient, { cluster, config }: Remote) {
     this.#client = client;
-    this.#namespace = namespace;
+    this.#namespace = config.namespace;
     this.#cluster = cluster;
   }
 
   async *follow(signal: AbortSignal): AsyncGenerator<SourceUpdate> {
     const options = { namespace: this.#namespace, progressIntervalMs: 5_000, firstBatchTimeoutMs: 60_000, signal };
     const watch = this.#client.watch(options);
+    watch.ackLimit = 0;
     const services = new Map<string, Map<string, Instance>>();
     const changed = new Set<string>();
     let kind: SourceUpdate['kind'] = 'events';
@@ -47,6 +48,7 @@ export class RollcallSource implements Source {
         foundIn([...(services.get(name)?.values() ?? [])], failOpenIn(policies, name));
       yield {
         kind,
+        acknowledge: () => void (watch.ackLimit = batch.to),
         services: new Map([...changed].map((name) => [name, records(name)])),
       };
       changed.clear();

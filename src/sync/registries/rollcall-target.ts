@@ -5,8 +5,7 @@ import { ClientError, type ClientReason } from '../../client/client-error.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { InstanceInput, Lifetime } from '../../client/types.ts';
 import type { RegistryConfig } from '../config.ts';
-import type { Copy, Original, RejectedCopy, Target, Unusable } from '../connector.ts';
-import { mapConcurrently } from '../map-concurrently.ts';
+import { changeEach, type Copy, type Original, type RejectedCopy, type Target, type Unusable } from '../connector.ts';
 import { copyInRollcall, copyOfInstance } from './rollcall-copies.ts';
 
 /** If the sync dies, there is a day to repair it, and nothing stays for ever. */
@@ -78,22 +77,21 @@ export class RollcallTarget implements Target {
     const refusals: RejectedCopy[] = [];
     for (const batch of batchesOf(copies.filter((copy) => !isChange(copy))))
       await this.#register(batch, refusals, signal);
-    await mapConcurrently(changes, async (copy) => {
+    const update = async (copy: Copy): Promise<void> => {
       const incarnation = this.#registered.get(keyOf(copy))?.incarnation ?? 0;
       try {
         await this.#client.update({ instance: this.#instanceOf(copy), incarnation, signal });
       } catch (error) {
-        if (!(error instanceof ClientError) || error.reason !== 'UNKNOWN_INSTANCE')
-          return void refusals.push(refusalOf(copy, error));
+        if (!(error instanceof ClientError) || error.reason !== 'UNKNOWN_INSTANCE') throw error;
         this.#registered.delete(keyOf(copy));
         await this.#register([copy], refusals, signal);
       }
-    });
-    return refusals;
+    };
+    return [...(await changeEach(changes, update, reasonOf)), ...refusals];
   }
 
-  async remove(copies: readonly Copy[], signal: AbortSignal): Promise<void> {
-    await mapConcurrently(copies, async (copy) => {
+  remove(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
+    const deregister = async (copy: Copy): Promise<void> => {
       const { incarnation } = this.#registered.get(keyOf(copy)) ?? {};
       if (incarnation === undefined) return;
       const key = { namespace: this.#namespace, service: copy.service, id: copy.id };
@@ -103,7 +101,8 @@ export class RollcallTarget implements Target {
           if (!(error instanceof ClientError) || error.reason !== 'SUPERSEDED') throw error;
         });
       this.#registered.delete(keyOf(copy));
-    });
+    };
+    return changeEach(copies, deregister, reasonOf);
   }
 
   async hasOthers(service: string, signal: AbortSignal): Promise<boolean> {
@@ -154,8 +153,9 @@ export class RollcallTarget implements Target {
         this.#registered.set(keyOf(copy), { incarnation: results[i]?.incarnation ?? 0, leaseId });
       }
     } catch (error) {
-      const refusal = refusalOf(batch[0] as Copy, error);
-      if (batch.length === 1) return void refusals.push(refusal);
+      const reason = reasonOf(error);
+      if (reason === undefined) throw error;
+      if (batch.length === 1) return void refusals.push({ copy: batch[0] as Copy, reason });
       const middle = Math.floor(batch.length / 2);
       for (const half of [batch.slice(0, middle), batch.slice(middle)]) await this.#register(half, refusals, signal);
     }
@@ -166,10 +166,10 @@ export class RollcallTarget implements Target {
   }
 }
 
-/** Rethrows errors that are not specific to this copy. */
-function refusalOf(copy: Copy, error: unknown): RejectedCopy {
-  if (!(error instanceof ClientError) || !reasons.has(error.reason)) throw error;
-  return { copy, reason: reasons.get(error.reason) || `Rollcall refuses it: ${error.message}` };
+/** Undefined: the error is not about one copy. */
+function reasonOf(error: unknown): string | undefined {
+  if (!(error instanceof ClientError) || !reasons.has(error.reason)) return undefined;
+  return reasons.get(error.reason) || `Rollcall rejects it: ${error.message}`;
 }
 
 function batchesOf(copies: readonly Copy[]): readonly (readonly Copy[])[] {

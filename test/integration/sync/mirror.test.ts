@@ -2,8 +2,18 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type Copy, type SourceUpdate, type Original, SyncError, type Target } from '../../../src/sync/connector.ts';
-import { Mirror, mirrorTimes, Owner } from '../../../src/sync/mirror.ts';
+import {
+  type Copy,
+  omitted,
+  type Renewal,
+  type SourceUpdate,
+  type Original,
+  SyncError,
+  type Target,
+} from '../../../src/sync/connector.ts';
+import { Mirror, mirrorTimes } from '../../../src/sync/mirror.ts';
+import { Owner } from '../../../src/sync/owner.ts';
+import { relistSourceMs, retryMsMax } from '../../../src/sync/source-reader.ts';
 import { ServiceNames } from '../../../src/sync/names.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
@@ -29,6 +39,9 @@ class MemoryTarget implements Target {
   readonly log: string[] = [];
   readonly others = new Set<string>();
   readonly refused = new Set<string>();
+  readonly irremovable = new Set<string>();
+  renewal?: Renewal;
+  untilChanged?: () => Promise<void>;
   isDown = false;
 
   get names(): readonly string[] {
@@ -55,11 +68,15 @@ class MemoryTarget implements Target {
     );
   }
 
-  remove(copies: readonly Copy[]): Promise<void> {
-    return this.#answer(() => {
-      for (const { id, service } of copies)
-        if (this.copies.delete(`${service}/${id}`)) this.log.push(`-${service}/${id}`);
-    });
+  remove(copies: readonly Copy[]) {
+    return this.#answer(() =>
+      copies.flatMap((copy) => {
+        const name = `${copy.service}/${copy.id}`;
+        if (this.irremovable.has(name)) return [{ copy, reason: 'forbidden' }];
+        if (this.copies.delete(name)) this.log.push(`-${name}`);
+        return [];
+      }),
+    );
   }
 
   hasOthers(service: string): Promise<boolean> {
@@ -75,13 +92,16 @@ class World {
   readonly clock = new ManualClock();
   readonly target = new MemoryTarget();
   readonly mirror: Mirror;
-  /** The number of updates requested from the source. */
-  asked = 0;
+  /** How often the source was opened. */
+  follows = 0;
+  /** The number of the last acknowledged `report`. */
+  acknowledged = 0;
+  #reports = 0;
   /** The initial list of the next `follow`; undefined makes it fail. */
   listed: readonly string[] | undefined;
   #tell: ((news: SourceUpdate | Error) => void) | undefined;
 
-  constructor(present: readonly string[], { cluster = 'ours', fields = {}, takesOver = false } = {}) {
+  constructor(present: readonly string[], { cluster = 'ours', drainDelayMs = 0, fields = {}, takesOver = false } = {}) {
     for (const [service, all] of newsOf('list', present).services) {
       for (const each of all)
         this.target.copies.set(`${service}/${each.id}`, this.target.copyOf(service, each as Original, '', cluster));
@@ -93,6 +113,8 @@ class World {
       names: new ServiceNames(registry(fields), 'import'),
       clock: this.clock,
       waitMs,
+      drainDelayMs,
+      warnings: () => [],
       owner: new Owner('ours', takesOver),
       before: undefined,
       onChanged: () => undefined,
@@ -111,6 +133,11 @@ class World {
     await this.tell(newsOf(kind, names));
   }
 
+  async report(...names: readonly string[]): Promise<void> {
+    const number = ++this.#reports;
+    await this.tell({ ...newsOf('events', names), acknowledge: () => void (this.acknowledged = number) });
+  }
+
   async tell(news: SourceUpdate | Error): Promise<void> {
     if (news instanceof Error) this.listed = undefined;
     this.#tell?.(news);
@@ -125,10 +152,10 @@ class World {
   }
 
   async *#follow(): AsyncGenerator<SourceUpdate> {
+    this.follows += 1;
     if (this.listed === undefined) throw new SyncError('the source is down');
     yield newsOf('list', this.listed);
     for (;;) {
-      this.asked += 1;
       const news = await new Promise<SourceUpdate | Error>((resolve) => (this.#tell = resolve));
       if (news instanceof Error) throw news;
       yield news;
@@ -160,14 +187,46 @@ describe('a mirror', () => {
     expect(world.mirror.status).toMatchObject({ problem: 'the source is down', currentMs: 0 });
   });
 
-  it('reads the next update only after writing, so that a drain waits for the target', async () => {
+  it('rewrites the copies that the target has forgotten, also while the source fails', async () => {
+    const world = new World([]);
+    const { target } = world;
+    const isLost = ({ id, service }: Copy): boolean => !target.copies.has(`${service}/${id}`);
+    target.renewal = { everyMs: 5_000, renew: (copies) => Promise.resolve(copies.filter(isLost)) };
+    await world.start(['web/1', 'web/2']);
+    await world.tell(new SyncError('cut'));
+    target.copies.delete('web/2');
+    await world.pass(5_000);
+    expect(target.log).toEqual(['+web/1', '+web/2', '+web/2']);
+  });
+
+  it('reads a target again when it reports a change', async () => {
+    const world = new World([]);
+    let report = (): void => undefined;
+    world.target.untilChanged = () => new Promise((resolve) => (report = resolve));
+    await (await world.start(['web/1'])).pass(1_000);
+    world.target.copies.clear();
+    report();
+    await nextTurn();
+    expect(world.target.names).toEqual(['web/1']);
+  });
+
+  it('removes an omitted copy at once, and does not report it', async () => {
     const world = await inStep(['web/1']);
-    world.target.isDown = true;
+    (world.target as Target).copyOf = (_, { id }) => omitted(id);
     await world.list(['web/1!']);
-    expect([world.asked, world.mirror.status.problem]).toEqual([1, 'the target is down']);
-    world.target.isDown = false;
-    await world.pass(1_000);
-    expect([world.asked, world.mirror.status.problem, world.target.names]).toEqual([2, '', ['web/1!']]);
+    expect(world.mirror.status).toMatchObject({ copies: 0, leftOut: 0 });
+  });
+
+  it("warns if it finds nothing, and prefers the source's explanation", async () => {
+    const world = await inStep([]);
+    expect(world.mirror.status.warnings).toEqual([expect.stringMatching(/^no instance .* `scope`/)]);
+    await world.tell({ ...newsOf('list', []), warnings: ['no such path'] });
+    await world.tell(newsOf('events', []));
+    expect(world.mirror.status.warnings).toEqual(['no such path']);
+    await world.list(['web/1']);
+    expect(world.mirror.status.warnings).toEqual([]);
+    const named = await new World([], { fields: { import: ['web', 'bd'] } }).start(['WEB/1', 'db/1']);
+    expect(named.mirror.status.warnings).toEqual([expect.stringContaining('no instance of bd was')]);
   });
 
   it('repairs copies that were removed or changed externally', async () => {
@@ -181,7 +240,7 @@ describe('a mirror', () => {
   it('recovers from a missed event by relisting', async () => {
     const world = await inStep(['web/1']);
     world.listed = ['web/1', 'web/2'];
-    await world.pass(mirrorTimes.relistSourceMs);
+    await world.pass(relistSourceMs);
     await world.tell(newsOf('events', []));
     expect(world.target.names).toEqual(['web/1', 'web/2']);
   });
@@ -206,6 +265,46 @@ describe('a mirror', () => {
     ]);
     const renamed = await new World([], { fields: { rename: { 'A:B': 'c' } } }).start(['a:b/1', 'a-b/2']);
     expect(renamed.target.names).toEqual(['a-b/2', 'c/1']);
+  });
+});
+
+describe('the acknowledgement of a drain', () => {
+  it('waits for a failing target, while the source stays open', async () => {
+    const world = await inStep(['web/1']);
+    world.target.isDown = true;
+    await world.pass(relistSourceMs);
+    await world.report('web/1!');
+    await world.pass(retryMsMax);
+    expect([world.acknowledged, world.mirror.status.problem]).toEqual([0, 'the target is down']);
+    world.target.isDown = false;
+    await world.pass(retryMsMax);
+    expect([world.acknowledged, world.follows, world.target.names]).toEqual([1, 1, ['web/1!']]);
+  });
+
+  it('waits for the drain delay, which holds back no other change', async () => {
+    const world = await new World([], { drainDelayMs: 30_000 }).start(['web/1']);
+    await world.report('db/1');
+    await world.report('web/1!');
+    await world.pass(29_000);
+    await world.report('db/2');
+    expect([world.acknowledged, world.target.names]).toEqual([1, ['db/2', 'web/1!']]);
+    await world.pass(1_000);
+    expect(world.acknowledged).toBe(2);
+    await world.pass(29_000);
+    expect(world.acknowledged).toBe(3);
+  });
+
+  it('waits until a copy that cannot be changed is removed, while other services stay current', async () => {
+    const world = await inStep(['web/1', 'db/1']);
+    world.target.refused.add('web/1');
+    world.target.irremovable.add('web/1');
+    await world.report('web/1!');
+    await world.report('db/2');
+    expect([world.acknowledged, world.target.names]).toEqual([0, ['db/2', 'web/1']]);
+    expect(world.mirror.status.warnings).toEqual(['web/1 cannot be removed, and still gets calls: forbidden']);
+    world.target.irremovable.clear();
+    await world.pass(mirrorTimes.rereadTargetMs);
+    expect([world.acknowledged, world.target.names, world.mirror.status.warnings]).toEqual([2, ['db/2'], []]);
   });
 });
 
@@ -243,10 +342,22 @@ describe('a removal', () => {
     [19, 200, false],
     [20, 200, true],
   ])('of %i of %i instances is delayed: %s', async (gone, all, waits) => {
-    const world = await inStep(many(all));
-    await world.list(many(all - gone));
+    const rest = many(all - gone).map((name) => `other-${name}`);
+    const world = await inStep([...many(gone), ...rest.slice(1), 'big/1!']);
+    await world.list([...rest.slice(1), 'big/1!']);
     expect(world.target.names).toHaveLength(waits ? all : all - gone);
     expect(world.mirror.status.waiting).toMatchObject(waits ? [{ reason: 'many', copies: gone }] : []);
+  });
+
+  it('of many instances is immediate while others serve, in the source or in the target', async () => {
+    const world = await inStep(many(24));
+    await world.list(many(12));
+    expect(world.target.names).toEqual(many(12));
+    await world.list([]);
+    expect(world.target.names).toEqual(many(12));
+    world.target.others.add('big');
+    await world.pass(1_000);
+    expect(world.target.names).toEqual([]);
   });
 
   it('of many instances is immediate if they were replaced or not callable', async () => {
@@ -279,15 +390,19 @@ describe('a removal', () => {
     expect(world.target.log).toEqual(['-web/3']);
   });
 
-  it('never happens while the source is failing, and its delay restarts afterwards', async () => {
+  it('never happens while the source is failing, and its delay counts from the first absence', async () => {
     const world = await inStep(['web/1', 'web/2', 'db/1']);
     await world.list(['web/1', 'web/2']);
     await world.tell(new SyncError('cut'));
     await world.pass(3 * waitMs);
-    world.listed = ['web/1'];
-    await world.pass(waitMs);
     expect(world.target.log).toEqual([]);
-    await world.pass(1_000);
+    for (let failures = 0; failures < 8; failures++) {
+      await world.tell(new SyncError('cut'));
+      world.listed = ['web/1'];
+      await world.pass(10_000);
+    }
+    expect(world.target.log).toEqual(['-db/1']);
+    await world.pass(10_000);
     expect(world.target.names).toEqual(['web/1']);
   });
 });
@@ -334,7 +449,7 @@ it('converges after any updates and failures, and never removes a copy whose ori
       const { names = [] } = steps.at(-1) ?? {};
       world.target.isDown = false;
       await world.list(names);
-      await world.pass(waitMs + 2_000);
+      await world.pass(waitMs + 2 * retryMsMax);
       expect([world.target.names, world.mirror.status.copies]).toEqual([names.toSorted(), names.length]);
     }),
     { numRuns: cases(200), seed: firstSeed },

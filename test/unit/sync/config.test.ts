@@ -12,19 +12,32 @@ it('the example has every key of a registry, with its default', () => {
   const [example] = syncConfigOf(text, 'sync.yaml', '/', {}).registries;
   const least = 'kind: consul, url: "http://127.0.0.1:8500", import: ["*"], export: ["*"]';
   expect(example).toEqual(configOf(least, 'consul').registries[0]);
-  const { registries } = parse(text) as { registries: { consul: object } };
+  const { registries } = parse(text.replace('# drainDelay:', 'drainDelay:')) as { registries: { consul: object } };
   expect(Object.keys(registries.consul)).toEqual(Object.keys(syncSchema.shape.registries.valueType.shape));
 });
 
-it('paths are relative to the configuration file, with in-cluster defaults for Kubernetes', () => {
+it('paths are relative to the configuration file', () => {
   expect(configOf('kind: consul, url: "https://c", tokenFile: t').registries).toMatchObject([{ tokenFile: '/etc/t' }]);
-  expect(configOf('kind: kubernetes').registries).toMatchObject([
-    { url: 'https://kubernetes.default.svc', ca: '/var/run/secrets/kubernetes.io/serviceaccount/ca.crt' },
-  ]);
+  expect(configOf('kind: kubernetes, kubeconfig: k').registries).toMatchObject([{ kubeconfig: '/etc/k' }]);
+});
+
+it.each([
+  ['scope: prod', 'scope: staging', [1, 1]],
+  ['context: prod', 'context: staging', [1, 1]],
+  ['scope: prod', 'scope: prod', [0, 0]],
+  ['scope: prod', 'scope: staging, namespace: staging', [0, 0]],
+  ['scope: a, namespace: default', 'scope: b, namespace: default', [0, 0]],
+])('imports from {%s} and {%s} get %j warnings of merged scopes', (a, b, counts) => {
+  const common = 'kind: kubernetes, import: ["*"]';
+  const { registries } = syncConfigOf(`registries: {a: {${common}, ${a}}, b: {${common}, ${b}}}`, 'sync.yaml', '/', {});
+  expect(registries.map(({ warnings }) => warnings.length)).toEqual(counts);
 });
 
 it.each([
   ['kind: consol', /registries\.a\.kind.* one of consul/],
+  ['kind: kubernetes, ports: {web: 0}', /ports\.web.* a port from 1 to 65535/],
+  ['kind: kubernetes, proxy: "me:secret@p"', /^(?!.*secret).*proxy.* is not an http or https URL/s],
+  ['kind: consul, url: "http://c", ports: {web: 80}', /ports.* has no effect for consul/],
   ['kind: consul', /registries\.a\.url.* is not an http or https URL/],
   ['kind: consul, url: "http://c", imports: []', /imports.* import/],
   ['kind: consul, url: "http://c", import: web', /import.* write a list/],
