@@ -3,6 +3,7 @@ import type { ClientTlsOptions } from '../daemon/net/tls.ts';
 import { encodeConfigBatch } from '../registry/api/methods/config.ts';
 import { responseLimits } from '../registry/api/response-limits.ts';
 import { ServiceCounts } from '../registry/api/registry/service-counts.ts';
+import { ViewCache } from '../registry/api/views/view-cache.ts';
 import { ClientIdentities } from '../registry/auth/connections.ts';
 import { Credentials, type JwtVerifier } from '../registry/auth/credentials.ts';
 import type { Clock } from '../base/clock.ts';
@@ -67,6 +68,7 @@ export function webServer(options: WebServerOptions): HttpServer {
   const connections = tls && new ClientIdentities(tls, clock);
   const credentials = new Credentials({ access, connections, jwt });
   const counts = new ServiceCounts({ replica, access, clock });
+  const views = new ViewCache({ replica, access, clock });
   const countedCaller = callerCounter(options, credentials);
   const calls = localCalls(options, credentials);
   const streams = {
@@ -88,7 +90,7 @@ export function webServer(options: WebServerOptions): HttpServer {
     routes: [
       ...pageRoutes(),
       ...serviceMetricsRoutes({ counts, traffic, credentials, clock }),
-      prometheusTargetsRoute(calls),
+      prometheusTargetsRoute({ ...calls, views, callerOf: (request) => callerOf(request, credentials) }),
       ...jsonRoutes({ ...calls, ...streams, files: fileDescriptors }),
       consulRoute(options.agents, {
         access,
@@ -104,6 +106,7 @@ export function webServer(options: WebServerOptions): HttpServer {
         resolveDns: options.resolveDns,
         trustedProxies: options.trustedProxies,
         view,
+        views,
         version,
         writes,
         callerOf: (request, token) => countedCaller('consul', request, token),

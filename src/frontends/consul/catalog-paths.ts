@@ -5,15 +5,15 @@ import { filterFor } from './filter.ts';
 import { chained, firstOccurrence, LazyJson } from './responses/lazy-json.ts';
 import type { Members } from './members.ts';
 import type { RegisteredInstances } from './registrations/registered.ts';
-import { nodeTest, type ServiceReads } from './service-reads.ts';
-import { catalogOf, isOfService, type Node, sample, type Service, type ServiceEntry } from './shapes.ts';
-import type { BlockingQueries } from './blocking-queries.ts';
+import type { ServiceReads } from './service-reads.ts';
+import { catalogOf, isOfService, sample, type Service, type ServiceEntry } from './shapes.ts';
+import type { NamespaceLists } from './lists/namespace-lists.ts';
 
 export interface CatalogParts {
+  readonly lists: NamespaceLists;
   readonly members: Members;
   readonly registered: RegisteredInstances;
   readonly services: ServiceReads;
-  readonly waiting: BlockingQueries;
   readonly writes: CatalogWrites;
 }
 
@@ -39,7 +39,7 @@ export class CatalogPaths implements PathHandler {
 
   /** Checks of a node, and of the services on it. */
   async checksOnNode(asked: ConsulRequest, name: string): Promise<ConsulResponse> {
-    const index = await this.#untilChanged(asked);
+    const index = await this.#parts.lists.untilChanged(asked);
     const filter = filterFor(asked.parameters, sample.Checks[0]);
     // Each service repeats the checks of its node.
     const isNew = firstOccurrence();
@@ -51,22 +51,22 @@ export class CatalogPaths implements PathHandler {
 
   /** Rollcall has no service mesh. */
   async none(asked: ConsulRequest): Promise<ConsulResponse> {
-    return { index: await this.#untilChanged(asked), body: [] };
+    return { index: await this.#parts.lists.untilChanged(asked), body: [] };
   }
 
   #readOf(kind: string): ((asked: ConsulRequest, name: string) => Promise<ConsulResponse>) | undefined {
-    const { services } = this.#parts;
+    const { lists, services } = this.#parts;
     switch (kind) {
       case 'datacenters':
         return async () => ({ body: services.datacenters() });
       case 'services':
-        return (asked) => services.services(asked);
+        return (asked) => lists.services(asked);
       case 'service/':
         return (asked, name) => services.instances(asked, name, catalogOf);
       case 'connect/':
         return (asked) => this.none(asked);
       case 'nodes':
-        return async (asked) => ({ index: await this.#untilChanged(asked), body: this.#nodes(asked) });
+        return (asked) => lists.nodes(asked);
       case 'node/':
         return (asked, name) => this.#node(asked, name, 'object');
       case 'node-services/':
@@ -77,7 +77,7 @@ export class CatalogPaths implements PathHandler {
   }
 
   async #node(asked: ConsulRequest, name: string, shape: 'object' | 'array'): Promise<ConsulResponse> {
-    const index = await this.#untilChanged(asked);
+    const index = await this.#parts.lists.untilChanged(asked);
     const [first] = this.#entriesOn(asked, name);
     if (first === undefined) return { index, body: shape === 'object' ? null : { Node: null, Services: null } };
     const filter = filterFor(asked.parameters, sample.Service);
@@ -90,21 +90,6 @@ export class CatalogPaths implements PathHandler {
     return { index, body: LazyJson.object([{ Node: first.Node, Services: services }], Object.entries) };
   }
 
-  /** The members, and every node that a client of Consul has named. */
-  #nodes(asked: ConsulRequest): LazyJson {
-    const { members, registered, services } = this.#parts;
-    const ofMembers = new Map(members.nodes(asked).map((node) => [node.Node, node]));
-    const firsts = new Map(registered.nodes(asked.namespace).map(({ name, node }) => [node, [name]]));
-    const hasMeta = nodeTest(asked.parameters);
-    const filter = filterFor(asked.parameters, sample.Node);
-    const nodeOf = (name: string): Node | undefined =>
-      ofMembers.get(name) ?? [...services.own(firsts.get(name) ?? [], asked.caller)][0]?.Node;
-    const names = [...ofMembers.keys(), ...firsts.keys()].sort();
-    return LazyJson.array(new Set([services.nearNode(asked), ...names]), (name) =>
-      [nodeOf(name)].filter((node) => node !== undefined && hasMeta(node) && filter(node)),
-    );
-  }
-
   /** The node itself comes first, if it has a record. */
   #entriesOn(asked: ConsulRequest, given: string): Iterable<ServiceEntry> {
     const { members, registered, services } = this.#parts;
@@ -115,12 +100,5 @@ export class CatalogPaths implements PathHandler {
     const others = names.filter(({ service }) => service !== nodeService);
     const ofMember = members.entries(asked).filter((entry) => entry.Node.Node === node);
     return chained(services.own(records, asked.caller), ofMember, services.own(others, asked.caller));
-  }
-
-  async #untilChanged(asked: ConsulRequest): Promise<number> {
-    const { registered, services, waiting } = this.#parts;
-    const index = await waiting.until(asked, services.allServices(asked));
-    await registered.whole(asked.signal);
-    return index;
   }
 }

@@ -33,6 +33,7 @@ import { CatalogWrites } from './registrations/catalog-writes.ts';
 import { consulToken } from './consul-token.ts';
 import { KeyChanges } from './kv/key-changes.ts';
 import { KeyPaths, type KeysOptions } from './kv/key-paths.ts';
+import { NamespaceLists, type NamespaceListsOptions } from './lists/namespace-lists.ts';
 import { Members, type MembersOptions } from './members.ts';
 import { BadRequest, Parameters } from './parameters.ts';
 import { RegistrationWriter } from './registrations/registration-writer.ts';
@@ -51,6 +52,7 @@ export interface ConsulOptions
     RegistrationsOptions,
     Omit<ServiceReadsOptions, 'members' | 'nodeOf' | 'registered'>,
     BlockingQueriesOptions,
+    Pick<NamespaceListsOptions, 'views'>,
     Pick<KeysOptions, 'keys'> {
   /** Defaults to the value in `consulResponseLimits`. */
   readonly retainedBytesMax?: number;
@@ -88,18 +90,14 @@ export class ConsulFrontEnd {
     const nodes = new CallerNodes(members, registered, trustedProxies);
     const nodeOf = (request: ConsulRequest): string => nodes.of(request).node.name;
     const services = new ServiceReads({ ...options, members, nodeOf, registered }, waiting);
-    const catalog = new CatalogPaths({
-      members,
-      registered,
-      services,
-      waiting,
-      writes: new CatalogWrites(members, writer),
-    });
+    const lists = new NamespaceLists({ ...options, members, registered, services, waiting });
+    const writes = new CatalogWrites(members, writer);
+    const catalog = new CatalogPaths({ lists, members, registered, services, writes });
     const sync = new AgentSync(options, writer);
     this.#areas = new Map<string, PathHandler>([
       ['agent', new Agent({ members, nodes, registered, registrations, resolveDns, services, sync })],
       ['catalog', catalog],
-      ['health', { answer: (asked, path) => healthResponse(asked, path, services, catalog) }],
+      ['health', { answer: (asked, path) => healthResponse(asked, path, services, catalog, lists) }],
       ['kv', new KeyPaths(options, waiting, changes)],
       ['session', new SessionPaths({ ...options, changes, members, nodeOf, writer }, waiting)],
       ['status', members],
@@ -215,13 +213,19 @@ const otherPaths =
   /^(?:agent\/(?:connect|force-leave|host|join|leave|metrics|monitor|reload|token|version)|catalog\/gateway-services)\b/;
 
 /** Serves `health/`. */
-async function healthResponse(asked: ConsulRequest, path: string, services: ServiceReads, catalog: CatalogPaths) {
+async function healthResponse(
+  asked: ConsulRequest,
+  path: string,
+  services: ServiceReads,
+  catalog: CatalogPaths,
+  lists: NamespaceLists,
+) {
   const [, kind, name = ''] = /^(service|state|checks|node|connect|ingress)(?:\/(.*))?$/s.exec(path) ?? [];
   if (kind === undefined) return undefined;
   if (name === '') throw missingName(kind);
   requireMethod('GET', asked);
   if (kind === 'service') return services.instances(asked, name, (entry) => entry);
-  if (kind === 'state') return services.checks(asked, name);
+  if (kind === 'state') return lists.checks(asked, name);
   if (kind === 'checks')
     return services.instances(asked, name, ({ Checks: checks }) => checks.filter((check) => check.ServiceID !== ''));
   if (kind === 'node') return catalog.checksOnNode(asked, name);

@@ -1,6 +1,5 @@
 import type { CallableSet } from '../../base/instances/callable-set.ts';
 import type { Candidate } from '../../registry/api/traffic/candidate.ts';
-import { nodeService } from '../../base/instances/placed-id.ts';
 import { serviceTarget } from '../../registry/api/allowed-commands.ts';
 import type { ClusterView } from '../../registry/api/traffic/cluster-view.ts';
 import { checkService } from '../../base/limits/field-checks.ts';
@@ -16,11 +15,11 @@ import { matchAll } from '../../core/filter/compile-filter.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import type { Replica } from '../../core/replica/types.ts';
 import type { InstanceName } from '../../core/state-machine/types.ts';
-import { servicesIn, walkViews } from '../../core/state-machine/walk-state.ts';
+import { walkViews } from '../../core/state-machine/walk-state.ts';
 import type { ConsulResponse, ConsulRequest } from './request.ts';
 import type { Subject } from './blocking.ts';
 import { filterFor } from './filter.ts';
-import { chained, firstOccurrence, LazyJson, mapped } from './responses/lazy-json.ts';
+import { chained, LazyJson, mapped } from './responses/lazy-json.ts';
 import type { Members } from './members.ts';
 import { nearestFirst } from './near.ts';
 import type { Parameters } from './parameters.ts';
@@ -28,8 +27,7 @@ import { type ListedInstance, passingEntries } from './passing.ts';
 import type { RegisteredInstances } from './registrations/registered.ts';
 import { remoteEntries } from './remote-reads.ts';
 import { SharedResponses } from './responses/shared-responses.ts';
-import { type NamedTags, ServiceTags } from './service-tags.ts';
-import { catalogOf, entryOf, isOfService, type Node, sample, type ServiceEntry, type Site } from './shapes.ts';
+import { entryOf, type Node, sample, type ServiceEntry, type Site } from './shapes.ts';
 import type { BlockingQueries } from './blocking-queries.ts';
 import { type Instance, consulFieldsOf } from './registrations/consul-fields.ts';
 import { missingViewOf } from '../../registry/api/traffic/missing-instances.ts';
@@ -57,72 +55,20 @@ export class ServiceReads {
   readonly #options: ServiceReadsOptions;
   readonly #waiting: BlockingQueries;
   readonly #site: Site;
-  readonly #tags: ServiceTags;
   readonly #shared: SharedResponses;
 
   constructor(options: ServiceReadsOptions, waiting: BlockingQueries) {
     this.#options = options;
     this.#waiting = waiting;
-    const { clock, datacenter, replica } = options;
+    const { clock, datacenter } = options;
     this.#site = { datacenter, at: (revision) => waiting.at(revision) };
     this.#shared = new SharedResponses(clock);
-    this.#tags = new ServiceTags(() => replica.state);
-    replica.onReplaced(() => this.#tags.clear());
   }
 
   /** This cluster comes first. */
   datacenters(): string[] {
     const { clusters } = this.#options;
     return [clusters.name, ...clusters.reports().map(({ name }) => name)];
-  }
-
-  /** The names of all services, each with the tags of its instances. */
-  async services(asked: ConsulRequest): Promise<ConsulResponse> {
-    const { caller, namespace, parameters, work } = asked;
-    const index = await this.#waiting.until(asked, this.allServices(asked));
-    if (parameters.has('node-meta') || parameters.text('filter') !== '') {
-      return { index, body: await this.#filteredServices(asked) };
-    }
-    const all = await this.#tags.of(namespace, work);
-    const ofMembers = all.has('consul') ? [] : [['consul', { name: 'consul', tags: [] }] as const];
-    const body = LazyJson.object(chained<readonly [string, NamedTags]>(ofMembers, all), ([service, { name, tags }]) => {
-      if (service !== nodeService && this.#options.access.sees(caller, `${namespace}/${service}`))
-        return [[name, tags]];
-      return service === 'consul' ? [[service, []]] : [];
-    });
-    return { index, body };
-  }
-
-  /** The services with a matching instance, each with the tags of those instances. */
-  async #filteredServices(asked: ConsulRequest): Promise<LazyJson> {
-    const found = new Map<string, Set<string>>();
-    const isOnNode = nodeTest(asked.parameters);
-    const filter = filterFor(asked.parameters, catalogOf(sample));
-    await this.#options.registered.whole(asked.signal);
-    await asked.work.forEach(this.#allEntries(asked), (entry) => {
-      if (entry === undefined || !isOfService(entry) || !isOnNode(entry.Node) || !filter(catalogOf(entry))) return;
-      const tags = found.get(entry.Service.Service) ?? new Set();
-      for (const tag of entry.Service.Tags) tags.add(tag);
-      found.set(entry.Service.Service, tags);
-    });
-    return LazyJson.object(found, ([name, tags]) => [[name, [...tags].sort()]]);
-  }
-
-  /** The checks of all services, with one status or `any`. */
-  async checks(asked: ConsulRequest, status: string): Promise<ConsulResponse> {
-    const isOnNode = nodeTest(asked.parameters);
-    const filter = filterFor(asked.parameters, sample.Checks[0]);
-    const index = await this.#waiting.until(asked, this.allServices(asked));
-    await this.#options.registered.whole(asked.signal);
-    // Each service repeats the checks of its node.
-    const isNew = firstOccurrence();
-    const entries = nearestFirst(this.nearNode(asked), () => this.#allEntries(asked));
-    const body = LazyJson.array(entries, (entry) =>
-      (entry !== undefined && isOnNode(entry.Node) ? entry.Checks : [])
-        .filter((check) => check.ServiceID !== '' || isNew(JSON.stringify([check.Node, check.CheckID, check.Status])))
-        .filter((check) => (status === 'any' || check.Status === status) && filter(check)),
-    );
-    return { index, body };
   }
 
   /** @param shownAs Renders one instance. Returned lists are concatenated. */
@@ -201,7 +147,7 @@ export class ServiceReads {
     for (const { id, namespace, service } of names) {
       const view = replica.state.view(namespace, service, id);
       if (view === undefined || !access.sees(caller, `${namespace}/${service}`)) continue;
-      yield this.#entryOf(rollcall.v1.InstanceView.decode(view), false);
+      yield this.entryOf(rollcall.v1.InstanceView.decode(view), false);
     }
   }
 
@@ -220,24 +166,13 @@ export class ServiceReads {
     };
   }
 
-  /** The members, and every instance that the caller may read. Yields undefined for a skipped service. */
-  *#allEntries(asked: ConsulRequest): Generator<ServiceEntry | undefined, void, undefined> {
-    const { access, members, replica } = this.#options;
-    const { caller, namespace } = asked;
-    yield* members.entries(asked);
-    for (const { service } of servicesIn(() => replica.state, namespace, pageSize)) {
-      if (access.sees(caller, `${namespace}/${service}`)) yield* entriesOf(this.#list(allOf(namespace, service)));
-      else yield undefined;
-    }
-  }
-
   /** @param failedOpen The ids of the instances whose failing checks read as passing. Default: none. */
   *#list(query: SetQuery, failedOpen?: ReadonlySet<string>): Generator<ListedInstance, void, undefined> {
     for (const views of walkViews(() => this.#options.replica.state, query, pageSize)) {
       for (const each of views) {
         const instance = rollcall.v1.InstanceView.decode(each);
         const id = instance.spec?.id ?? '';
-        yield { id, entry: this.#entryOf(instance, failedOpen?.has(id) === true) };
+        yield { id, entry: this.entryOf(instance, failedOpen?.has(id) === true) };
       }
     }
   }
@@ -245,12 +180,12 @@ export class ServiceReads {
   *#listMissing({ namespace, service }: SetQuery, missing: readonly Candidate[]): Generator<ListedInstance> {
     for (const id of missing.map((each) => each.id).sort()) {
       const view = missingViewOf(this.#options.replica.state, { namespace, service, id });
-      if (view !== undefined) yield { id, entry: this.#entryOf(rollcall.v1.InstanceView.decode(view), true) };
+      if (view !== undefined) yield { id, entry: this.entryOf(rollcall.v1.InstanceView.decode(view), true) };
     }
   }
 
   /** A node's record applies to all its services. */
-  #entryOf(instance: Instance, isOffered: boolean): ServiceEntry {
+  entryOf(instance: Instance, isOffered: boolean): ServiceEntry {
     const written = consulFieldsOf(instance);
     const namespace = instance.spec?.namespace || 'default';
     const record = written && this.#options.registered.recordEntry(namespace, written.node.name)?.recordFields;

@@ -1,22 +1,30 @@
 import type { IncomingMessage } from 'node:http';
-import { Readable } from 'node:stream';
 import { tooManyResponses } from '../../registry/api/response-limits.ts';
+import type { Caller } from '../../registry/api/types.ts';
+import type { ViewCache, ViewQuery } from '../../registry/api/views/view-cache.ts';
+import { textBytes, type ViewDefinition } from '../../registry/api/views/view-page.ts';
 import { RollcallError } from '../../base/errors.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import type { JsonApiOptions } from './json-api.ts';
 import { jsonType, type Route } from '../../daemon/http/routes.ts';
 
-const v1 = rollcall.v1;
-const { DiscoverRequest, DiscoverResponse, ListServicesRequest, ListServicesResponse } = v1;
+const { DiscoverRequest, ListServicesRequest } = rollcall.v1;
 
 type Instance = rollcall.v1.InstanceView.$Properties;
 
 /** Prometheus keeps its last targets if it gets an error, so none disappears. */
 const instancesMax = 100_000;
-/** Instances that are converted in one step. */
-const pageSize = 500;
 
-type Options = Omit<JsonApiOptions, 'files'>;
+interface Options extends Omit<JsonApiOptions, 'files'> {
+  readonly callerOf: (request: IncomingMessage) => Promise<Caller>;
+  readonly views: Pick<ViewCache, 'rows'>;
+}
+
+/** Target groups as JSON, separated by commas. */
+interface Groups {
+  readonly json: string;
+  readonly count: number;
+}
 
 /**
  * Lists registered instances as targets for Prometheus's `http_sd_configs`. Instances that are not callable are
@@ -28,60 +36,67 @@ export function prometheusTargetsRoute(options: Options): Route {
     text: 'targets for Prometheus; filter with ?service=web&endpoint=metrics',
     byAnyName: 'programs',
     answer: async (request) => {
+      const { slices, views } = options;
+      const { searchParams } = new URL(request.url ?? '', 'http://member');
+      const query = await checkedQuery(options, request, searchParams);
       const holding = await options.hold(request, 0);
       // Collected first, so that an error can still become the status.
-      const pieces: string[] = [];
+      const batches: (readonly Groups[])[] = [];
+      let [total, pauses] = [0, 0];
       try {
-        for await (const piece of targetPieces(options, request)) {
-          if (holding?.grow(piece.length) !== true) throw tooManyResponses();
-          pieces.push(pieces.length === 0 ? piece : `,${piece}`);
+        for (const batch of views.rows(query, targetView(searchParams.get('endpoint') ?? ''))) {
+          for (const { count, json } of batch) {
+            total += count;
+            if (total > instancesMax) throw tooMany();
+            if (holding?.grow(json.length) !== true) throw tooManyResponses();
+          }
+          if (batch.length > 0) batches.push(batch);
+          if (slices.isUsedUp) await slices.next(pauses++);
         }
       } catch (error) {
         holding?.release();
         throw error;
+      } finally {
+        slices.passOn();
       }
-      const body = Readable.from(['[', ...pieces, ']\n']);
-      return { status: 200, contentType: jsonType, body, onClosed: () => holding?.release() };
+      return { status: 200, contentType: jsonType, body: bodyOf(batches), onClosed: () => holding?.release() };
     },
   };
 }
 
-/** The target groups of each page as JSON, separated by commas. */
-async function* targetPieces({ call, slices }: Options, request: IncomingMessage): AsyncGenerator<string> {
-  const { searchParams } = new URL(request.url ?? '', 'http://member');
-  const namespace = searchParams.get('namespace') ?? 'default';
-  const endpoint = searchParams.get('endpoint') ?? '';
-  const chosen = searchParams.getAll('service');
-  let total = 0;
-  for (const service of chosen.length > 0 ? chosen : await servicesOf(call, namespace, request)) {
-    let pageToken = '';
-    do {
-      const asked = DiscoverRequest.encode({ namespace, service, pageSize, pageToken }).finish();
-      const bytes = await call('Discover', asked, request);
-      const { groups, next } = await slices.run(() => pageOf(bytes, endpoint));
-      total += groups.length;
-      if (total > instancesMax) throw tooMany();
-      if (groups.length > 0) yield groups.join();
-      pageToken = next;
-    } while (pageToken !== '');
+/** A minimal call of the API validates the names, checks the permissions, and waits for a read barrier. */
+async function checkedQuery(
+  { call, callerOf }: Options,
+  request: IncomingMessage,
+  parameters: URLSearchParams,
+): Promise<ViewQuery> {
+  const namespace = parameters.get('namespace') || 'default';
+  const services = parameters.has('service') ? parameters.getAll('service') : undefined;
+  const page = { namespace, pageSize: 1 };
+  if (services === undefined) await call('ListServices', ListServicesRequest.encode(page).finish(), request);
+  for (const service of services ?? []) {
+    await call('Discover', DiscoverRequest.encode({ service, ...page }).finish(), request);
   }
+  return { caller: await callerOf(request), namespace, services };
 }
 
-function pageOf(bytes: Uint8Array, endpoint: string): { readonly groups: string[]; readonly next: string } {
-  const { instances, nextPageToken } = DiscoverResponse.decode(bytes);
-  const groups = instances.flatMap((instance) => targetsOf(instance, endpoint));
-  return { groups: groups.map((group) => JSON.stringify(group)), next: nextPageToken };
+function targetView(endpoint: string): ViewDefinition<Groups> {
+  return {
+    key: `targets/${endpoint}`,
+    rowsOf: (instance) => targetsOf(instance, endpoint).map((group) => ({ json: JSON.stringify(group), count: 1 })),
+    merge: (rows) => [{ json: jsonOf(rows), count: rows.length }],
+    bytesOf: ({ json }) => textBytes(json),
+  };
 }
 
-async function servicesOf(call: Options['call'], namespace: string, request: IncomingMessage): Promise<string[]> {
-  const names: string[] = [];
-  for (let pageToken = ''; ; ) {
-    const asked = ListServicesRequest.encode({ namespace, pageToken }).finish();
-    const page = ListServicesResponse.decode(await call('ListServices', asked, request));
-    names.push(...page.services.map(({ service }) => service ?? ''));
-    pageToken = page.nextPageToken;
-    if (pageToken === '') return names;
-  }
+async function* bodyOf(batches: readonly (readonly Groups[])[]): AsyncGenerator<string> {
+  yield '[';
+  for (const [at, batch] of batches.entries()) yield (at === 0 ? '' : ',') + jsonOf(batch);
+  yield ']\n';
+}
+
+function jsonOf(rows: readonly Groups[]): string {
+  return rows.map(({ json }) => json).join();
 }
 
 function tooMany(): RollcallError {

@@ -1,6 +1,7 @@
 import { EventEmitter } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { ServiceCounts } from '../../../src/registry/api/registry/service-counts.ts';
+import { ViewCache } from '../../../src/registry/api/views/view-cache.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { Clock } from '../../../src/base/clock.ts';
 import { supportedLevels } from '../../../src/base/feature-levels.ts';
@@ -19,6 +20,8 @@ import { MemoryCluster } from './memory-cluster.ts';
 export interface ConsulClusterOptions
   extends Pick<ConsulOptions, 'retainedBytesMax' | 'trustedProxies' | 'waitingMax'> {
   readonly level?: number;
+  /** The size of the view cache, by member. */
+  readonly viewBytesMax?: Readonly<Record<string, number>>;
   /** Time that passes for the front end whenever it reads the clock, so that its time slices end. */
   readonly msPerStep?: number;
 }
@@ -135,7 +138,7 @@ export class ConsulCluster extends MemoryCluster {
     await this.hashes();
   }
 
-  #compose(id: string, { msPerStep = 0, ...limits }: ConsulClusterOptions): MemberServices {
+  #compose(id: string, { msPerStep = 0, viewBytesMax, ...limits }: ConsulClusterOptions): MemberServices {
     const replica = this.replica(id);
     const clock = must(this.member(id).clock, 'a clock');
     const probe = (target: ProbeTarget): Promise<ProbeResult> => {
@@ -163,6 +166,7 @@ export class ConsulCluster extends MemoryCluster {
       replica,
       clock: steppingClock(clock, msPerStep),
       counts: new ServiceCounts({ replica, access, clock }),
+      views: new ViewCache({ replica, access, clock, bytesMax: viewBytesMax?.[id] }),
       datacenter: 'dc1',
       version: 'test',
       callerOf: async ({ socket }, token = '') => ({

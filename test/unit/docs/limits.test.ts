@@ -7,6 +7,7 @@ import { keyBytesMax } from '../../../src/base/key-names.ts';
 import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 import { retireLimits } from '../../../src/base/limits/retire-limits.ts';
 import { lockLimits } from '../../../src/registry/api/locks/locks-api.ts';
+import { viewCacheLimits } from '../../../src/registry/api/views/view-cache.ts';
 import { serviceCountLimits } from '../../../src/registry/api/registry/service-counts.ts';
 import { must } from '../../../src/base/assert.ts';
 import { applyLimits } from '../../../src/cli/registry/apply-limits.ts';
@@ -145,6 +146,8 @@ const limits: readonly (readonly [string, string])[] = [
   ['the registry as a whole, with its history', bytes(set('storage.stateBytesMax'))],
   ['changes that the state store lacks', bytes(set('storage.unflushedBytesMax'))],
   ['services without instances in the metrics', count(serviceCountLimits.goneMax)],
+  ['cached lists of a namespace, such as `health/state/any`', count(viewCacheLimits.viewsMax)],
+  ['memory of cached lists', bytes(viewCacheLimits.bytesMax)],
   ['health checks at the same time', count(checkerLimits.probesMax)],
   ['log lines waiting for their reader', bytes(logBufferBytesMax)],
 

@@ -3,6 +3,8 @@ import type { ResponseWork } from './response-work.ts';
 /** Encodes a value that is small enough for one step. */
 export type Stringify = (value: unknown, indent: number | undefined) => string;
 type Member = readonly [key: string | undefined, value: unknown];
+/** Members, or their compact JSON without brackets. */
+type Group = readonly Member[] | string;
 
 export const plainJson: Stringify = (value, indent) => JSON.stringify(value, undefined, indent);
 /** Characters of a response that are sent together. */
@@ -13,9 +15,9 @@ const prettyIndent = 4;
 export class LazyJson {
   readonly #brackets: readonly [open: string, close: string];
   /** The members for each source item, which may be none. */
-  readonly #groups: Iterable<readonly Member[]>;
+  readonly #groups: Iterable<Group>;
 
-  private constructor(brackets: readonly [string, string], groups: Iterable<readonly Member[]>) {
+  private constructor(brackets: readonly [string, string], groups: Iterable<Group>) {
     this.#brackets = brackets;
     this.#groups = groups;
   }
@@ -34,6 +36,11 @@ export class LazyJson {
       ['{', '}'],
       mapped(items, (item) => entriesOf(item).filter(([key]) => isNew(key))),
     );
+  }
+
+  /** @param pieces Each is the compact JSON of any number of members, separated by commas. */
+  static encoded(kind: 'array' | 'object', pieces: Iterable<string>): LazyJson {
+    return new LazyJson(kind === 'array' ? ['[', ']'] : ['{', '}'], pieces);
   }
 
   /** Every chunk but the last has at least `chunkLength` characters. */
@@ -59,7 +66,11 @@ export class LazyJson {
     for (const group of this.#groups) {
       // An item that a filter drops has taken time too.
       if (group.length === 0) yield '';
-      for (const [key, value] of group) {
+      else if (typeof group === 'string') {
+        yield separator + (inner === '' ? group : indented(open + group + close).replaceAll('\n', lineStart));
+        separator = ',';
+      }
+      for (const [key, value] of typeof group === 'string' ? [] : group) {
         const start = separator + inner + (key === undefined ? '' : `${JSON.stringify(key)}:${inner && ' '}`);
         separator = ',';
         if (value instanceof LazyJson) {
@@ -71,6 +82,11 @@ export class LazyJson {
     }
     yield separator === '' ? close : lineStart + close;
   }
+}
+
+/** The members of a JSON array or object that is not empty, each after a line break. */
+function indented(json: string): string {
+  return plainJson(JSON.parse(json), prettyIndent).slice(1, -2);
 }
 
 /** Returns a test that is true once for each key. */

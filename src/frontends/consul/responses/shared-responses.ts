@@ -1,4 +1,3 @@
-import type { ServiceSet } from '../../../registry/api/traffic/service-sets.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { ResponseWork } from './response-work.ts';
 
@@ -6,8 +5,8 @@ import type { ResponseWork } from './response-work.ts';
 const keptMs = 1_000;
 
 interface Shared {
-  /** The instances from which it was computed. */
-  readonly set: ServiceSet;
+  /** Identifies the state from which it was computed. */
+  readonly version: unknown;
   readonly chunks: Promise<readonly string[]>;
   /** Outlives the first reader, whose client may leave. */
   readonly work: ResponseWork;
@@ -24,16 +23,16 @@ export class SharedResponses {
     this.#clock = clock;
   }
 
-  /** @param key Equal keys and sets must have equal responses. */
+  /** @param key Equal keys and versions must have equal responses. */
   async *of(
     key: string,
-    set: ServiceSet,
+    version: unknown,
     reader: ResponseWork,
     compute: (work: ResponseWork) => AsyncIterable<string>,
   ): AsyncGenerator<string> {
     const known = this.#shared.get(key);
-    const isUsable = known?.set === set && !known.work.signal.aborted;
-    const shared = isUsable ? known : this.#start(key, set, reader.detached(), compute);
+    const isUsable = known !== undefined && known.version === version && !known.work.signal.aborted;
+    const shared = isUsable ? known : this.#start(key, version, reader.detached(), compute);
     shared.users += 1;
     const stop = shared.work.onEnd((reason) => reader.end(reason));
     reader.onEnd(() => {
@@ -48,14 +47,14 @@ export class SharedResponses {
 
   #start(
     key: string,
-    set: ServiceSet,
+    version: unknown,
     work: ResponseWork,
     compute: (work: ResponseWork) => AsyncIterable<string>,
   ): Shared {
-    const shared: Shared = { set, work, chunks: collected(compute(work), work), users: 1 };
+    const shared: Shared = { version, work, chunks: collected(compute(work), work), users: 1 };
     this.#shared.set(key, shared);
     this.#clock.setTimer(keptMs, () => {
-      // The set does not cover the records of nodes, so a response must not be reused for long.
+      // The version of a service does not cover the records of nodes, so a response must not be reused for long.
       if (this.#shared.get(key) === shared) this.#shared.delete(key);
       this.#leave(shared);
     });

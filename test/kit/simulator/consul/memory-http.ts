@@ -1,6 +1,7 @@
 import { EventEmitter } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { ServiceCounts } from '../../../../src/registry/api/registry/service-counts.ts';
+import { ViewCache } from '../../../../src/registry/api/views/view-cache.ts';
 import { anonymous } from '../../../../src/registry/auth/identity.ts';
 import { must } from '../../../../src/base/assert.ts';
 import type { Clock } from '../../../../src/base/clock.ts';
@@ -109,6 +110,7 @@ function frontOf(life: SimProcess, services: ServedMember): ConsulFrontEnd {
     ...services,
     ...parts,
     counts: new ServiceCounts(parts),
+    views: new ViewCache(parts),
     datacenter: 'dc1',
     version: 'simulated',
     callerOf: () => Promise.resolve({ actor: anonymous, origin: `${remoteAddress}:1` }),
