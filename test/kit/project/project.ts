@@ -20,9 +20,12 @@ const skippedFolders: ReadonlySet<string> = new Set([
   '.git',
   '.rollcall',
   'coverage',
-  // Dependencies, generated code and build output of the examples.
+  // Dependencies, generated code and build output of other languages.
   '.venv',
   '__pycache__',
+  '.mypy_cache',
+  '.pytest_cache',
+  '.ruff_cache',
   'rollcallv1',
   'target',
 ]);
@@ -31,9 +34,10 @@ const skippedFolders: ReadonlySet<string> = new Set([
 const skippedPaths: ReadonlySet<string> = new Set([
   'release',
   'rollcall-cluster',
-  'examples/go/build',
+  'clients/go/build',
+  'clients/java/build',
+  'clients/python/build',
   'examples/mesh/go/build',
-  'examples/python/build',
 ]);
 
 /** Paths, from the root, of all files that belong to the repository, sorted. */

@@ -80,7 +80,7 @@ function example(language: string, command: readonly string[], built: string): C
   };
 }
 
-const python = join(root, 'examples/python/.venv/bin/python');
+const python = join(root, 'clients/python/.venv/bin/python');
 const go = join(root, 'examples/mesh/go/build/caller');
 const java = join(root, 'examples/mesh/java/target');
 const cheapJvm = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'];
