@@ -21,16 +21,11 @@ const pages = [
   'docs/guides/testing.md',
   'docs/guides/tracing.md',
   'docs/guides/xds.md',
-  ...['mesh', 'go', 'java', 'javascript', 'python', 'typescript', 'tracing'].map(
-    (name) => `examples/${name}/README.md`,
-  ),
+  'examples/mesh/README.md',
+  'examples/tracing/README.md',
 ];
 
 followPages(pages, {
-  'go generate': 'needs Go; test/release/examples/go.test.ts builds and runs the example',
-  'mvn -q package': 'needs Maven; test/release/examples/java.test.ts builds and runs the example',
-  'python3 -m venv': 'installs packages; test/release/examples/python.test.ts runs the example',
-  'npm ci': 'installs packages; test/release/examples/{javascript,typescript}.test.ts run the examples',
   'otelcol ': 'needs a collector; test/release/examples/tracing.test.ts runs the example with its own',
   'shop: GET': 'is shown by Zipkin; test/release/examples/tracing.test.ts expects these spans',
   'npm install @grpc/grpc-js ': 'installs packages',

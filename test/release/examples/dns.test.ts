@@ -10,7 +10,7 @@ import { RollcallClient } from '../../../src/client/client.ts';
 import { freePorts } from '../../kit/processes/free-ports.ts';
 import { killOnExit, planMember, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
 import { root } from '../../kit/project/project.ts';
-import { stepMs } from './example-cluster.ts';
+import { stepMs } from './timeouts.ts';
 
 async function dig(port: number, ...words: readonly string[]): Promise<string> {
   return (await promisify(execFile)('dig', ['@127.0.0.1', '-p', `${port}`, ...words])).stdout;

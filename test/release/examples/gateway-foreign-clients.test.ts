@@ -50,10 +50,10 @@ async function expectSame(command: readonly string[]): Promise<void> {
 
 function builtGo(context: TestContext): string {
   const file = join(folder, 'client');
-  const options = { cwd: join(root, 'examples/go'), encoding: 'utf8', timeout: buildMs } as const;
+  const options = { cwd: join(root, 'clients/go'), encoding: 'utf8', timeout: buildMs } as const;
   const env = { ...process.env, GOPROXY: 'off', GOTOOLCHAIN: 'local' };
   const go = (...args: string[]) => spawnSync('go', args, { ...options, env });
-  if (go('mod', 'download').status !== 0) context.skip('needs Go 1.26 and `go mod download` in examples/go');
+  if (go('mod', 'download').status !== 0) context.skip('needs Go 1.26 and `go mod download` in clients/go');
   const { status, stderr } = go('build', '-o', file, join(programs, 'client.go'));
   if (status !== 0) throw new Error(stderr);
   return file;
@@ -62,9 +62,9 @@ function builtGo(context: TestContext): string {
 it('a client in Go sees the same through the gateway', (context) => expectSame([builtGo(context)]), buildMs + 120_000);
 
 it('a client in Python sees the same through the gateway', async (context) => {
-  const python = join(root, 'examples/python/.venv/bin/python');
+  const python = join(root, 'clients/python/.venv/bin/python');
   if (spawnSync(python, ['-c', 'import grpc']).status !== 0) {
-    context.skip('needs Python 3.10 with grpcio: run the first command of examples/python/README.md');
+    context.skip('needs Python 3.10 with grpcio: run `make -C clients/python programs`');
   }
   await expectSame([python, join(programs, 'client.py')]);
 });

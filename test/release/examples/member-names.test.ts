@@ -11,7 +11,7 @@ import { must } from '../../../src/base/assert.ts';
 import { agentHeaders } from '../../../src/frontends/consul/agent-protocol.ts';
 import { runCommand } from '../../kit/processes/command.ts';
 import { local, type Member, Members } from '../../kit/scenarios/rig/members.ts';
-import { stepMs } from './example-cluster.ts';
+import { stepMs } from './timeouts.ts';
 
 const nxdomain = 3;
 

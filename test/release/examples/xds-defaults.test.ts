@@ -10,7 +10,7 @@ import { register as registerXds } from '@grpc/grpc-js-xds';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { runCommand } from '../../kit/processes/command.ts';
 import { planMembers } from '../../kit/processes/process-cluster.ts';
-import { stepMs } from './example-cluster.ts';
+import { stepMs } from './timeouts.ts';
 import { examples, missingTool } from './mesh/callers.ts';
 import { Mesh } from './mesh/mesh.ts';
 

@@ -129,7 +129,7 @@ describe('commands, options and keys in the docs', () => {
   });
 
   it('are scanned, and invalid ones are detected', () => {
-    expect(pages).toEqual(expect.arrayContaining(['docs/operating/membership.md', 'examples/go/README.md']));
+    expect(pages).toEqual(expect.arrayContaining(['docs/operating/membership.md', 'examples/README.md']));
     const wrong = `Use \`rollcall find web\`, \`--wides\`, \`limits.callsMax\` and \`stopGraceMS\`.
 \`\`\`
 npx rollcall --server a:1 cluster promote d --learner   # takes --force

@@ -9,7 +9,7 @@ import { root } from '../../../kit/project/project.ts';
 import type { CallerName } from './backends.ts';
 
 export const examples = join(root, 'examples/mesh');
-const python = join(root, 'examples/python/.venv/bin/python');
+const python = join(root, 'clients/python/.venv/bin/python');
 
 /** Go and Java take minutes to build, so only ROLLCALL_MESH=all runs them. */
 const isWhole = process.env['ROLLCALL_MESH'] === 'all';
@@ -31,7 +31,7 @@ const commands: Readonly<Record<Exclude<CallerName, 'envoy'>, readonly string[]>
 export function missingTool(): string | undefined {
   if (spawnSync('envoy', ['--version']).status !== 0) return 'needs envoy';
   const hasPython = spawnSync(python, ['-c', 'import grpc']).status === 0;
-  return hasPython ? undefined : 'needs grpcio: run the first command of examples/python/README.md';
+  return hasPython ? undefined : 'needs grpcio: run `make -C clients/python programs`';
 }
 
 /** The examples as processes. Each calls the service web again and again. */

@@ -5,7 +5,7 @@ import { onTestFinished } from 'vitest';
 import { RollcallClient } from '../../../../src/client/client.ts';
 import type { ClientOptions } from '../../../../src/client/client-options.ts';
 import { type MemberPlan, ProcessCluster, waitFor } from '../../../kit/processes/process-cluster.ts';
-import { stepMs } from '../example-cluster.ts';
+import { stepMs } from '../timeouts.ts';
 import { Backends } from './backends.ts';
 import { callerNames, Callers } from './callers.ts';
 

@@ -1,0 +1,17 @@
+import { execFileSync } from 'node:child_process';
+import { cpSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { it } from 'vitest';
+import { root } from '../../kit/project/project.ts';
+import { testDirectory } from './example-service.ts';
+import { checkInstalledService } from './installed-service.ts';
+
+it('the example works with the packed TypeScript library', async () => {
+  const cwd = testDirectory();
+  const npm = (...args: string[]) => execFileSync('npm', [...args, '--ignore-scripts'], { cwd, encoding: 'utf8' });
+  writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }');
+  npm('install', '--no-audit', `./${npm('pack', '--silent', root).trim()}`);
+  // The example has no type annotations, so it is also JavaScript.
+  cpSync(join(root, 'examples/typescript/main.ts'), join(cwd, 'main.js'));
+  await checkInstalledService({ command: [process.execPath, 'main.js'], cwd });
+}, 300_000);
