@@ -1,0 +1,223 @@
+"""The pick among the targets of a routing answer. It has no clock, lock or I/O."""
+
+import math
+import random
+from bisect import bisect
+from collections.abc import Sequence
+from dataclasses import dataclass
+from enum import Enum, auto
+from itertools import accumulate
+from typing import Generic, TypeVar
+
+from . import _limits as limits
+from . import _wire as wire
+from ._config import Address
+
+T = TypeVar("T")
+_GOLDEN_RATIO = (math.sqrt(5) - 1) / 2
+
+
+@dataclass(frozen=True, slots=True)
+class Target:
+    """An endpoint of an instance."""
+
+    id: str
+    address: str
+    port: int
+    protocol: str
+    version: str
+    zone: str
+
+    @property
+    def authority(self) -> str:
+        """`address:port`, with an IPv6 address in brackets."""
+        return str(Address(self.address, self.port))
+
+
+class Outcome(Enum):
+    SUCCESS = auto()
+    ERROR = auto()  # A server error, or abandoned before a response.
+    UNAVAILABLE = auto()  # 502, 503 or 504.
+    NO_RESPONSE = auto()
+
+
+@dataclass(eq=False, slots=True)
+class Server:
+    """A target with its place in the answer, and the results of calls to it."""
+
+    target: Target
+    incarnation: int
+    cluster: str
+    priority: int = 0
+    share: float = 0
+    group: tuple[str, int] = ("", 0)
+    kept: bool = False
+    errors: int = 0
+    errors_since: float = 0
+    failures: int = 0
+    avoided_until: float = -math.inf
+
+
+class _Wheel(Generic[T]):
+    """Steps by the golden ratio, which follows the weights closely even over few calls."""
+
+    def __init__(self, items: Sequence[T], weights: Sequence[float], position: float) -> None:
+        self._items = items
+        self._sums = list(accumulate(weights))
+        self._position = position
+
+    def next(self) -> T:
+        self._position = (self._position + _GOLDEN_RATIO) % 1
+        return self._items[bisect(self._sums, self._position * self._sums[-1], hi=len(self._items) - 1)]
+
+
+class Balancer:
+    def __init__(self, *, selects_role: bool, seed: int | None = None) -> None:
+        """`selects_role`: the query has tags, which may name a role that two instances must not have at once."""
+        self._selects_role = selects_role
+        self._random = random.Random(seed)
+        self._cluster_id = ""
+        self._fails_open = False
+        self._fresh: list[Server] = []
+        self._kept: list[Server] = []
+        self._kept_total = 0.0
+        self._kept_until = 0.0
+        self._succeeded: dict[tuple[str, int], float] = {}
+        self._avoided: set[Server] = set()
+        self._wheel: _Wheel[_Wheel[Server]] | None = None
+        self._valid_until = -math.inf
+
+    def __len__(self) -> int:
+        return len(self._fresh) + len(self._kept)
+
+    def keeps_targets(self, now: float) -> bool:
+        return bool(self._kept) and now < self._kept_until
+
+    def update(self, answer: wire.FollowResponse, now: float) -> None:
+        if answer.header.cluster_id != self._cluster_id and self._fails_open:
+            self._keep(now)
+        self._cluster_id = answer.header.cluster_id
+        self._fails_open = answer.fail_open != wire.FAIL_OPEN_MODE_OFF
+        known = {(server.target, server.incarnation): server for server in self._fresh}
+        self._fresh = []
+        for each in answer.targets:
+            at = each.endpoint
+            target = Target(at.id, at.address, at.port, at.protocol, at.version, at.zone)
+            server = known.get((target, each.incarnation)) or Server(target, each.incarnation, at.cluster)
+            server.priority, server.share = each.priority, max(1, each.share)
+            server.group = (self._cluster_id, each.group)
+            self._fresh.append(server)
+        if not self._fails_open or (self._selects_role and self._fresh):
+            self._kept = []
+        elif self._kept:
+            listed = {server.target.authority for server in self._fresh}
+            drained = {line.partition(": ")[0] for line in answer.excluded if ": drain" in line}
+            self._kept = [
+                server
+                for server in self._kept
+                if server.target.authority not in listed and server.target.id not in drained
+            ]
+        self._valid_until = -math.inf
+
+    def pick(self, now: float) -> Server | None:
+        if now >= self._valid_until:
+            self._rebuild(now)
+        return self._wheel.next().next() if self._wheel else None
+
+    def pick_other(self, tried: Sequence[Server], now: float) -> Server | None:
+        """Picks the target of a retry."""
+        if now >= self._valid_until:
+            self._rebuild(now)
+        last = tried[-1]
+        targets = {server.target for server in tried}
+
+        def rank(server: Server) -> tuple[int, ...]:
+            return (
+                server in self._avoided,
+                server.kept == last.kept,  # Either the old or the new cluster may list many dead instances.
+                server.cluster == last.cluster != "",  # A remote cluster may be cut off as a whole.
+                server.group != last.group,
+                server.priority,
+                server.avoided_until > now,
+            )
+
+        left = [server for server in self._fresh + self._kept if server.target not in targets]
+        if not left:
+            return None
+        best = min(map(rank, left))
+        left = [server for server in left if rank(server) == best]
+        return self._random.choices(left, [self._weight(server, now) for server in left])[0]
+
+    def record(self, server: Server, outcome: Outcome, now: float) -> None:
+        if outcome is Outcome.SUCCESS:
+            server.errors = server.failures = 0
+            self._succeeded[server.group] = now
+            return
+        if server.errors == 0:
+            server.errors_since = now
+        server.errors += 1
+        # If no other instance succeeds either, the requests or a shared dependency are at fault.
+        others_succeed = self._succeeded.get(server.group, -math.inf) > server.errors_since
+        if outcome is Outcome.ERROR and not (server.errors >= limits.ERRORS_MAX and others_succeed):
+            return
+        if outcome is Outcome.NO_RESPONSE and server in self._kept:
+            self._kept.remove(server)
+            self._valid_until = -math.inf
+        elif now >= server.avoided_until:
+            server.avoided_until = now + min(limits.AVOID_MAX, limits.AVOID_MIN * 2.0 ** min(server.failures, 16))
+            server.failures += 1
+            server.errors_since = now
+            self._valid_until = -math.inf
+
+    def _keep(self, now: float) -> None:
+        """A restored or empty cluster knows less than its callers, so the former targets keep their shares."""
+        if not self.keeps_targets(now):
+            self._kept, self._kept_until = [], now + limits.KEEP_TARGETS
+        scale = self._fresh_scale()
+        for server in self._fresh:
+            server.kept = True
+            server.share = max(1, server.share * scale)
+        self._kept, self._fresh = self._kept + self._fresh, []
+        self._kept_total = _called_share(self._kept)
+
+    def _fresh_scale(self) -> float:
+        if not self._kept:
+            return 1
+        return max(0, self._kept_total - _called_share(self._kept)) / (_called_share(self._fresh) or 1)
+
+    def _rebuild(self, now: float) -> None:
+        if not self.keeps_targets(now):
+            self._kept = []
+        self._valid_until = self._kept_until if self._kept else math.inf
+        self._avoided = set()
+        groups: dict[tuple[object, bool], list[Server]] = {}
+        for server in self._fresh + self._kept:
+            groups.setdefault((server.group, server.kept), []).append(server)
+        wheels = [self._group_wheel(group, now) for group in groups.values()]
+        scale = self._fresh_scale()
+        weights = [_called_share(group) * (1 if kept else scale) for (_, kept), group in groups.items()]
+        if groups and not any(weights):
+            lowest = min(server.priority for server in self._fresh + self._kept)
+            weights = [_called_share(group, lowest) for group in groups.values()]
+        self._wheel = _Wheel(wheels, weights, self._random.random()) if groups else None
+
+    def _group_wheel(self, group: list[Server], now: float) -> _Wheel[Server]:
+        failing = sorted((server for server in group if server.avoided_until > now), key=lambda each: -each.failures)
+        self._avoided.update(failing[: len(group) // 2])
+        for server in group:
+            if now < server.avoided_until + limits.SLOW_START:
+                change = server.avoided_until if now < server.avoided_until else now + limits.AVOID_MIN
+                self._valid_until = min(self._valid_until, change)
+        usable = [server for server in group if server not in self._avoided]
+        lowest = min(server.priority for server in usable)
+        usable = [server for server in usable if server.priority == lowest]
+        return _Wheel(usable, [self._weight(server, now) for server in usable], self._random.random())
+
+    @staticmethod
+    def _weight(server: Server, now: float) -> float:
+        """An avoided target returns slowly, so that few calls are at risk if it still fails."""
+        return server.share * max(limits.SLOW_START_SHARE, min(1, (now - server.avoided_until) / limits.SLOW_START))
+
+
+def _called_share(servers: list[Server], priority: int = 0) -> float:
+    return sum(server.share for server in servers if server.priority == priority)

@@ -1,0 +1,93 @@
+"""Cache files, from which a program starts while no member responds."""
+
+import asyncio
+import hashlib
+import os
+import tempfile
+from pathlib import Path
+
+from google.protobuf.message import DecodeError, Message
+
+from . import _limits as limits
+from . import _wire as wire
+from ._config import Config
+from ._runtime import Runtime, log, wait
+from ._stream import Response
+
+_CHECKSUM_BYTES = 32
+
+
+class Cache:
+    """A file holds a SHA-256 checksum and one response."""
+
+    def __init__(self, runtime: Runtime, config: Config) -> None:
+        self._runtime = runtime
+        self._directory = Path(config.cache).absolute() if config.cache else None
+        self._scope = sorted(map(str, config.servers))
+        self._written: set[Path] = set()
+        self._pending: dict[Path, bytes] = {}
+        self._writer: asyncio.Task[None] | None = None
+        self._closing = asyncio.Event()
+        self._failing = False
+
+    def path(self, kind: str, *key: object) -> Path | None:
+        digest = hashlib.sha256(repr((self._scope, key)).encode()).hexdigest()[:32]
+        return self._directory / f"python-{kind}-{digest}.bin" if self._directory else None
+
+    async def read(self, path: Path | None, kind: type[Response]) -> Response | None:
+        if path is None:
+            return None
+        try:
+            content = await asyncio.to_thread(path.read_bytes)
+            if hashlib.sha256(content[_CHECKSUM_BYTES:]).digest() != content[:_CHECKSUM_BYTES]:
+                raise DecodeError("it is corrupt")
+            return kind.FromString(content[_CHECKSUM_BYTES:])
+        except FileNotFoundError:
+            return None
+        except (OSError, DecodeError) as error:
+            log.warning("ignoring the cache file %s: %s", path, error)
+            return None
+
+    def write(self, path: Path | None, message: Message) -> None:
+        if path is None or (path not in self._written and len(self._written) >= limits.CACHE_FILES_MAX):
+            return
+        self._written.add(path)
+        self._pending[path] = message.SerializeToString()
+        if self._writer is None or self._writer.done():
+            self._writer = self._runtime.spawn(self._write_pending())
+
+    async def flush(self) -> None:
+        self._closing.set()
+        if self._writer:
+            await asyncio.wait([self._writer], timeout=limits.CLOSE_TIMEOUT)
+
+    async def _write_pending(self) -> None:
+        while self._pending:
+            files, self._pending = self._pending, {}
+            for path, content in files.items():
+                try:
+                    await asyncio.to_thread(_replace, path, content)
+                    self._failing = False
+                except OSError as error:
+                    if not self._failing:
+                        log.warning("cannot write the cache: %s; check ROLLCALL_CACHE", error)
+                    self._failing = True
+            await wait(self._closing, limits.CACHE_WRITE_INTERVAL)
+
+
+def _replace(path: Path, content: bytes) -> None:
+    path.parent.mkdir(0o700, parents=True, exist_ok=True)
+    descriptor, temporary = tempfile.mkstemp(".tmp", dir=path.parent)
+    try:
+        with os.fdopen(descriptor, "wb") as file:
+            file.write(hashlib.sha256(content).digest() + content)
+            file.flush()
+            os.fsync(descriptor)
+        Path(temporary).replace(path)
+    finally:
+        Path(temporary).unlink(missing_ok=True)
+
+
+def is_older(header: wire.ResponseHeader, cached: wire.ResponseHeader) -> bool:
+    """A cluster with another id is new, not behind."""
+    return header.cluster_id == cached.cluster_id and header.revision < cached.revision

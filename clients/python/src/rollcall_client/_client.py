@@ -1,0 +1,306 @@
+"""The public entry point."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from functools import partial
+from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, overload
+
+from . import _limits as limits
+from ._config import LOCAL_SERVERS, Address, Config, InstanceOptions, QueryOptions, addresses, seconds, text
+from ._credentials import StrPath, Tls, Token, option
+from ._engine import Core
+from ._errors import LostError
+from ._feed import Pick
+from ._http import Services
+from ._lifespan import Lifespan
+from ._lock import Lock
+from ._registration import Registration
+from ._runtime import listener
+from ._session import Session
+from ._settings import Settings
+
+if TYPE_CHECKING:
+    from httpx import AsyncBaseTransport, BaseTransport
+    from requests.adapters import BaseAdapter
+
+    from .httpx import AsyncTransport, Transport
+    from .requests import Adapter
+
+T = TypeVar("T")
+OnLost = Callable[[LostError], object]
+OnError = Callable[[Exception], object]
+
+
+class Client:
+    """A connection to a Rollcall cluster. Create one for the whole program; it connects on first use.
+
+    Threads, event loops and forked children may share it. Each method that waits has an asyncio form with the prefix
+    `a`. Callbacks run on a background thread; those given to an asyncio form run on its event loop, and may be async.
+
+    Args:
+        servers: `host:port` of the members. Default: ROLLCALL_SERVER, or else the members on this machine.
+        preferred_servers: Members to use while they work. Default without `servers`: ROLLCALL_PREFERRED_SERVER.
+        namespace: Default: ROLLCALL_NAMESPACE, or else `default`.
+        service: The program's name on the map. Default: ROLLCALL_SERVICE, or else its first registered service.
+        id: Its instance id, for registrations and gradual releases of settings. Default: ROLLCALL_ID.
+        zone: Its zone, whose instances it prefers. Default: ROLLCALL_ZONE.
+        cache: A directory from which it starts while no member responds. Default: ROLLCALL_CACHE.
+        timeout: Seconds to wait for the members, with all retries.
+        tls: Use TLS even without `ca` or `certificate`, with the system's certificate authorities.
+        ca: The certificate authority of the members, as a path or PEM text. Default: ROLLCALL_CA.
+        certificate: Default: ROLLCALL_CERTIFICATE.
+        key: Default: ROLLCALL_KEY.
+        token: Default: ROLLCALL_TOKEN.
+        token_file: Default: ROLLCALL_TOKEN_FILE.
+    """
+
+    def __init__(
+        self,
+        servers: str | Sequence[str] | None = None,
+        *,
+        preferred_servers: str | Sequence[str] | None = None,
+        namespace: str | None = None,
+        service: str | None = None,
+        id: str | None = None,
+        zone: str | None = None,
+        cache: StrPath | None = None,
+        timeout: float = 10,
+        tls: bool = False,
+        ca: StrPath | None = None,
+        certificate: StrPath | None = None,
+        key: StrPath | None = None,
+        token: str | None = None,
+        token_file: StrPath | None = None,
+    ) -> None:
+        if servers is None:
+            members = addresses("ROLLCALL_SERVER", option(None, "SERVER") or LOCAL_SERVERS)
+            if preferred_servers is None:
+                preferred_servers = option(None, "PREFERRED_SERVER")
+        else:
+            members = addresses("servers", servers)
+        pems = option(ca, "CA"), option(certificate, "CERTIFICATE"), option(key, "KEY")
+        # `rollcall watch` sets ROLLCALL_SERVICE to the watched service.
+        if service is None and not option(None, "REVISION"):
+            service = option(None, "SERVICE")
+        config = Config(
+            servers=members,
+            preferred=addresses("preferred_servers", preferred_servers) if preferred_servers else [],
+            namespace=text("namespace", option(namespace, "NAMESPACE") or "default"),
+            service=text("service", service) if service else "",
+            id=text("id", option(id, "ID")),
+            zone=text("zone", option(zone, "ZONE")),
+            cache=option(cache, "CACHE"),
+            timeout=seconds("timeout", timeout, 0.001, 600),
+            tls=Tls(*pems) if tls or any(pems) else None,
+            token=Token(token, token_file),
+        )
+        self._core = Core(config)
+
+    def register(
+        self, service: str, port: int, *, on_lost: OnLost | None = None, **options: Unpack[InstanceOptions]
+    ) -> Registration:
+        """Registers an instance, and keeps it registered. Call it once the port accepts connections.
+
+        `on_lost` is called if another process takes the id or deregisters the instance.
+        """
+        spec, ttl = self._core.config.instance(service, port, options)
+        session = Session(self._core.engine(), spec, ttl, listener("on_lost", on_lost, None))
+        with _on_failure(partial(session.engine.soon, session.abandon)):
+            session.engine.run(session.start())
+        return Registration(session)
+
+    async def aregister(
+        self, service: str, port: int, *, on_lost: OnLost | None = None, **options: Unpack[InstanceOptions]
+    ) -> Registration:
+        """Like `register`, for asyncio."""
+        spec, ttl = self._core.config.instance(service, port, options)
+        session = Session(self._core.engine(), spec, ttl, listener("on_lost", on_lost, asyncio.get_running_loop()))
+        with _on_failure(partial(session.engine.soon, session.abandon)):
+            await session.engine.arun(session.start())
+        return Registration(session)
+
+    def lifespan(
+        self,
+        service: str,
+        port: int,
+        *,
+        listen: str | None = None,
+        retire_timeout: float = 5,
+        on_lost: OnLost | None = None,
+        **options: Unpack[InstanceOptions],
+    ) -> Lifespan:
+        """Returns a lifespan for FastAPI or Starlette under uvicorn.
+
+        It registers once the port accepts connections, and on SIGTERM or SIGINT retires before the port closes. Under
+        `rollcall run`, it registers nothing. `listen` is the server's own `host:port`, if callers use another one.
+        """
+        spec, _ = self._core.config.instance(service, port, options)
+        hosts = dict.fromkeys(host for host in (spec.endpoints[0].address, "127.0.0.1", "::1") if host)
+        register = partial(self.aregister, service, port, on_lost=on_lost, **options)
+        return Lifespan(
+            None if option(None, "RUN") else register,
+            addresses("listen", listen) if listen else [Address(host, port) for host in hosts],
+            seconds("retire_timeout", retire_timeout, 0, limits.TTL_MAX),
+        )
+
+    def transport(
+        self, base: BaseTransport | None = None, *, services: Sequence[str] = (), **options: Unpack[QueryOptions]
+    ) -> Transport:
+        """Returns a transport for `httpx.Client`, with which `http://orders/` calls an instance of `orders`.
+
+        A host is a service if it has neither a dot nor a port; list services with a dot in `services`. `base` sends
+        the requests, and has the options for TLS and pooling.
+        """
+        from .httpx import Transport
+
+        return Transport(Services(self._core, services, options), base)
+
+    def async_transport(
+        self, base: AsyncBaseTransport | None = None, *, services: Sequence[str] = (), **options: Unpack[QueryOptions]
+    ) -> AsyncTransport:
+        """Like `transport`, for `httpx.AsyncClient`."""
+        from .httpx import AsyncTransport
+
+        return AsyncTransport(Services(self._core, services, options), base)
+
+    def adapter(
+        self, base: BaseAdapter | None = None, *, services: Sequence[str] = (), **options: Unpack[QueryOptions]
+    ) -> Adapter:
+        """Like `transport`, for requests: `session.mount("http://", client.adapter())`."""
+        from .requests import Adapter
+
+        return Adapter(Services(self._core, services, options), base)
+
+    def pick(self, service: str, **options: Unpack[QueryOptions]) -> Pick:
+        """Picks the instance for one call of any protocol. Only the first pick of a service waits for a member.
+
+        Raises:
+            NoInstanceError: The service has no callable instance.
+        """
+        query, engine = self._core.config.query(options), self._core.engine()
+        return Pick(engine.follower.known(service, query) or engine.run(engine.follower.first(service, query)))
+
+    async def apick(self, service: str, **options: Unpack[QueryOptions]) -> Pick:
+        """Like `pick`, for asyncio."""
+        query, engine = self._core.config.query(options), self._core.engine()
+        return Pick(engine.follower.known(service, query) or await engine.arun(engine.follower.first(service, query)))
+
+    @overload
+    def settings(
+        self,
+        prefix: str,
+        *,
+        on_change: Callable[[dict[str, str]], object] | None = None,
+        on_error: OnError | None = None,
+    ) -> Settings[dict[str, str]]: ...
+
+    @overload
+    def settings(
+        self,
+        prefix: str,
+        *,
+        parse: Callable[[dict[str, str]], T],
+        on_change: Callable[[T], object] | None = None,
+        on_error: OnError | None = None,
+    ) -> Settings[T]: ...
+
+    def settings(
+        self,
+        prefix: str,
+        *,
+        parse: Callable[[dict[str, str]], Any] = dict,
+        on_change: Callable[[Any], object] | None = None,
+        on_error: OnError | None = None,
+    ) -> Settings[Any]:
+        """Reads the keys under a prefix, and follows their changes.
+
+        `parse` gets the values by key, without the prefix. If it rejects the first values, this method raises its
+        exception. Later exceptions go to `on_error`, and later values to `on_change`.
+        """
+        callbacks = listener("on_change", on_change, None), listener("on_error", on_error, None)
+        settings = Settings(self._core, prefix, parse, *callbacks)
+        with _on_failure(settings.close):
+            self._core.engine().run(settings._start())
+        return settings
+
+    @overload
+    async def asettings(
+        self,
+        prefix: str,
+        *,
+        on_change: Callable[[dict[str, str]], object] | None = None,
+        on_error: OnError | None = None,
+    ) -> Settings[dict[str, str]]: ...
+
+    @overload
+    async def asettings(
+        self,
+        prefix: str,
+        *,
+        parse: Callable[[dict[str, str]], T],
+        on_change: Callable[[T], object] | None = None,
+        on_error: OnError | None = None,
+    ) -> Settings[T]: ...
+
+    async def asettings(
+        self,
+        prefix: str,
+        *,
+        parse: Callable[[dict[str, str]], Any] = dict,
+        on_change: Callable[[Any], object] | None = None,
+        on_error: OnError | None = None,
+    ) -> Settings[Any]:
+        """Like `settings`, for asyncio."""
+        loop = asyncio.get_running_loop()
+        callbacks = listener("on_change", on_change, loop), listener("on_error", on_error, loop)
+        settings = Settings(self._core, prefix, parse, *callbacks)
+        with _on_failure(settings.close):
+            await self._core.engine().arun(settings._start())
+        return settings
+
+    def lock(
+        self, name: str, *, ttl: float = 15, wait: float | None = None, reason: str = "", on_lost: OnLost | None = None
+    ) -> Lock:
+        """Returns a lock, which `with` or `async with` acquires.
+
+        Args:
+            name: The same for all contenders.
+            ttl: Seconds for which the lock outlives a dead holder.
+            wait: Seconds to wait for another holder. None: without a limit.
+            reason: Shown by `rollcall locks`.
+            on_lost: Called if renewals fail, while a third of `ttl` remains.
+        """
+        return Lock(self._core, name, ttl, wait, reason, on_lost)
+
+    def close(self) -> None:
+        """Deregisters remaining instances at once, signals the loss of held locks, and ends all threads."""
+        self._core.close()
+
+    async def aclose(self) -> None:
+        """Like `close`, for asyncio."""
+        await asyncio.to_thread(self.close)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.aclose()
+
+
+@contextmanager
+def _on_failure(undo: Callable[[], None]) -> Iterator[None]:
+    """Runs on the caller's side, since a cancellation can arrive after the background thread has succeeded."""
+    try:
+        yield
+    except BaseException:
+        undo()
+        raise

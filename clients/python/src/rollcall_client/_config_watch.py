@@ -1,0 +1,130 @@
+"""The keys under one prefix: from a watch, or at the start from a stale list or the cache."""
+
+import asyncio
+
+from . import _limits as limits
+from . import _wire as wire
+from ._cache import is_older
+from ._engine import Engine
+from ._errors import RollcallError, UnavailableError
+from ._members import Retries
+from ._runtime import log
+from ._stream import Method, Stream
+
+_WATCH = Method("/rollcall.v1.Config/Watch", wire.WatchConfigRequest, wire.WatchConfigResponse)
+_LIST = Method("/rollcall.v1.Config/List", wire.ListConfigRequest, wire.ListConfigResponse)
+
+
+class ConfigWatch:
+    """Sets `changed` after new values or a rejection. Values are provisional until `live`."""
+
+    def __init__(self, engine: Engine, prefix: str) -> None:
+        self.changed = asyncio.Event()
+        self.live = False
+        self.rejection: RollcallError | None = None
+        self.retries = Retries(engine.members)
+        self._engine = engine
+        self._prefix = prefix
+        self._request = wire.WatchConfigRequest(
+            namespace=engine.config.namespace, prefix=prefix, instance=engine.config.id
+        )
+        self.path = engine.cache.path("settings", engine.config.namespace, prefix)
+        self._entries: dict[str, wire.ConfigEntry] = {}
+
+    def values(self) -> dict[str, str]:
+        return {
+            key.removeprefix(self._prefix): entry.value.decode(errors="replace")
+            for key, entry in self._entries.items()
+            if key.rpartition("/")[2] not in (".next", ".schema")
+        }
+
+    async def run(self) -> None:
+        while True:
+            stream = self._engine.members.open(_WATCH, self._request)
+            try:
+                with stream:
+                    await self._read(stream)
+            except RollcallError as error:
+                is_repeat = self.retries.cause is not None and self.retries.cause.reason == error.reason
+                if not isinstance(error, UnavailableError) and not is_repeat:
+                    self.rejection = error
+                    self.changed.set()
+                await asyncio.sleep(self.retries.failed(stream.connection, error))
+
+    async def fall_back(self) -> None:
+        await asyncio.sleep(limits.STALE_AFTER)
+        if self.live:
+            return
+        listing = asyncio.create_task(self._list_stale())
+        try:
+            cached = await self._engine.cache.read(self.path, wire.ListConfigResponse)
+            await asyncio.wait([listing], timeout=limits.CACHE_AFTER - limits.STALE_AFTER)
+            if cached is not None and not listing.done() and not self.live:
+                log.warning("no member responds; using the cached settings of %r, without secrets", self._prefix)
+                self._offer(cached)
+            if (listed := await listing) is not None:
+                self._offer(cached if cached is not None and is_older(listed.header, cached.header) else listed)
+        finally:
+            listing.cancel()
+
+    def _offer(self, listed: wire.ListConfigResponse) -> None:
+        if not self.live:
+            self._entries = {entry.key: entry for entry in listed.entries}
+            self.changed.set()
+
+    async def _list_stale(self) -> wire.ListConfigResponse | None:
+        request = wire.ListConfigRequest(
+            namespace=self._request.namespace, prefix=self._prefix, consistency=wire.CONSISTENCY_STALE
+        )
+        listed = wire.ListConfigResponse()
+        while not self.live:
+            try:
+                page = await self._engine.members.call(_LIST, request, "list the settings")
+            except UnavailableError:
+                continue
+            except RollcallError:
+                break  # The watch reports it.
+            listed.MergeFrom(page)
+            if not page.more or not page.entries:
+                return listed
+            request.after_key, request.min_revision = page.entries[-1].key, page.header.revision
+        return None
+
+    async def _read(self, stream: Stream[wire.WatchConfigRequest, wire.WatchConfigResponse]) -> None:
+        members = self._engine.members
+        batch: list[wire.ConfigEntry] = []
+        # A resumed watch may have nothing to send before its first progress message.
+        timeout = limits.SETTINGS_SILENCE if self.live else self.retries.timeout(limits.RESPONSE_TIMEOUT)
+        while not members.should_return(stream.connection):
+            response = await stream.receive(timeout)
+            timeout = limits.SETTINGS_SILENCE
+            batch.extend(response.entries)
+            if response.more:
+                continue
+            self._apply(response, batch)
+            batch = []
+            if response.header.age_ms > limits.SETTINGS_SILENCE * 1000 and len(members.addresses) > 1:
+                raise stream.error("has no leader", "NO_LEADER")
+            self.retries.reset()
+
+    def _apply(self, last: wire.WatchConfigResponse, batch: list[wire.ConfigEntry]) -> None:
+        replaces = last.kind in (wire.CONFIG_BATCH_KIND_SNAPSHOT, wire.CONFIG_BATCH_KIND_RESET)
+        if replaces:
+            self._entries, self.live = {}, True
+        elif not self.live or last.kind not in (wire.CONFIG_BATCH_KIND_DELTA, wire.CONFIG_BATCH_KIND_PROGRESS):
+            return
+        self._request.resume_revision, self._request.cluster_id = last.to_revision, last.header.cluster_id
+        for entry in batch:
+            if entry.deleted:
+                self._entries.pop(entry.key, None)
+            else:
+                self._entries[entry.key] = entry
+        if replaces or batch:
+            self.changed.set()
+
+    def snapshot(self) -> wire.ListConfigResponse:
+        """The content for the cache file."""
+        header = wire.ResponseHeader(revision=self._request.resume_revision, cluster_id=self._request.cluster_id)
+        return wire.ListConfigResponse(
+            header=header, entries=[each for each in self._entries.values() if not each.secret]
+        )

@@ -1,0 +1,125 @@
+"""The state of one followed service, which the program's threads share with the background thread."""
+
+import threading
+from collections.abc import Sequence
+from dataclasses import dataclass
+from time import monotonic
+
+from . import _limits as limits
+from . import _wire as wire
+from ._balancer import Balancer, Outcome, Server, Target
+from ._config import Query
+from ._errors import NoInstanceError
+
+
+@dataclass(slots=True)
+class Counts:
+    calls: int = 0
+    errors: int = 0
+    total: float = 0
+    slowest: float = 0
+
+
+class Feed:
+    def __init__(self, service: str, query: Query) -> None:
+        self.service = service
+        self.query = query
+        self.answer: wire.FollowResponse | None = None
+        self.used = monotonic()
+        self._mutex = threading.Lock()
+        self._balancer = Balancer(selects_role=bool(query.tags))
+        self._budget = limits.RETRIES_AT_START * limits.CALLS_PER_RETRY
+        self._counts: dict[str, Counts] = {}
+
+    @property
+    def size(self) -> int:
+        return len(self._balancer)
+
+    @property
+    def keeps_targets(self) -> bool:
+        return self._balancer.keeps_targets(monotonic())
+
+    def update(self, answer: wire.FollowResponse) -> None:
+        """When this returns, no new call can use the former answer."""
+        with self._mutex:
+            self._balancer.update(answer, monotonic())
+            self.answer = answer
+
+    def pick(self, now: float) -> Server:
+        with self._mutex:
+            self.used = now
+            if self._budget < limits.RETRIES_SAVED_MAX * limits.CALLS_PER_RETRY:
+                self._budget += 1
+            if server := self._balancer.pick(now):
+                return server
+            self._count("", 0, failed=True)
+        why = (self.answer and self.answer.why_empty) or f"see `rollcall explain {self.service}`"
+        raise NoInstanceError(f"cannot call {self.service}: {why}")
+
+    def retry(self, tried: Sequence[Server]) -> Server | None:
+        """Returns another target, if the limits on retries allow it."""
+        with self._mutex:
+            if len(tried) >= limits.ATTEMPTS_MAX or self._budget < limits.CALLS_PER_RETRY:
+                return None
+            if server := self._balancer.pick_other(tried, monotonic()):
+                self._budget -= limits.CALLS_PER_RETRY
+            return server
+
+    def record(self, server: Server, outcome: Outcome, started: float) -> None:
+        now = monotonic()
+        with self._mutex:
+            self._balancer.record(server, outcome, now)
+            self._count(server.target.version, now - started, failed=outcome is not Outcome.SUCCESS)
+
+    def take_counts(self) -> dict[str, Counts]:
+        """By version. Never empty, so that a service without calls stays on the map."""
+        with self._mutex:
+            counts, self._counts = self._counts, {}
+        return counts or {"": Counts()}
+
+    def _count(self, version: str, duration: float, *, failed: bool) -> None:
+        counts = self._counts.get(version)
+        if counts is None:
+            counts = self._counts.setdefault(version if len(self._counts) < limits.VERSIONS_MAX else "", Counts())
+        counts.calls += 1
+        counts.errors += failed
+        counts.total += duration
+        if duration > counts.slowest:
+            counts.slowest = duration
+
+
+class Pick:
+    """The instance for one call. Use it in a `with` statement, or call `done`.
+
+    In a `with` block, an `OSError`, such as a refused connection or a timeout, makes the client avoid the instance.
+    Other exceptions count like a response of 500.
+    """
+
+    def __init__(self, feed: Feed) -> None:
+        self._feed = feed
+        self._started = monotonic()
+        self._server = feed.pick(self._started)
+        self._done = False
+
+    @property
+    def target(self) -> Target:
+        """Where to send the call."""
+        return self._server.target
+
+    def done(self, *, failed: bool = False) -> None:
+        """Reports the outcome; only the first report counts. `failed`: the instance did not respond."""
+        self._record(Outcome.NO_RESPONSE if failed else Outcome.SUCCESS)
+
+    def __enter__(self) -> Target:
+        return self.target
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        if error is None or isinstance(error, OSError):
+            self.done(failed=error is not None)
+        else:
+            self._record(Outcome.ERROR)
+
+    def _record(self, outcome: Outcome) -> None:
+        if not self._done:
+            self._done = True
+            self._feed.record(self._server, outcome, self._started)

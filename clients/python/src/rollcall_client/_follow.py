@@ -1,0 +1,203 @@
+"""All followed services of a client, on one `Follow` stream."""
+
+import asyncio
+import copy
+import itertools
+import math
+import secrets
+from pathlib import Path
+from time import monotonic
+
+from . import _limits as limits
+from . import _wire as wire
+from ._cache import Cache, is_older
+from ._config import Config, Query, text
+from ._errors import RollcallError, UnavailableError, UnsupportedError, from_status, timed_out
+from ._feed import Feed
+from ._members import Members, Retries
+from ._reports import Reporter
+from ._runtime import Runtime, log, wait
+from ._stream import Method, Stream
+
+_FOLLOW = Method("/rollcall.v1.Traffic/Follow", wire.FollowRequest, wire.FollowResponse)
+_FollowStream = Stream[wire.FollowRequest, wire.FollowResponse]
+
+
+class _Follow(Feed):
+    """Adds the protocol state, which only the background thread uses."""
+
+    def __init__(self, service: str, query: Query, path: Path | None) -> None:
+        super().__init__(service, query)
+        self.path = path
+        self.id = 0
+        self.accepts_stale = False
+        self.unsaved = False
+        self.reopen_at = math.inf
+        self.error: RollcallError | None = None
+        self.settled = asyncio.Event()
+
+
+class Follower:
+    def __init__(self, runtime: Runtime, members: Members, cache: Cache, config: Config) -> None:
+        self.feeds: dict[tuple[str, Query], _Follow] = {}
+        self.reporter = Reporter(members, config)
+        self._runtime = runtime
+        self._members = members
+        self._cache = cache
+        self._config = config
+        self._caller = config.id or secrets.token_hex(8)
+        self._retries = Retries(members)
+        self._ids = itertools.count(1)
+        self._open: dict[int, _Follow] = {}
+        self._stream: _FollowStream | None = None
+        self._leaving: tuple[float, RollcallError] | None = None
+        self._hurry = asyncio.Event()
+
+    def known(self, service: str, query: Query) -> Feed | None:
+        """Returns the feed if it has an answer. Any thread may call this."""
+        feed = self.feeds.get((service, query))
+        return feed if feed and feed.answer is not None else None
+
+    async def first(self, service: str, query: Query, timeout: float | None = None) -> Feed:
+        """Starts to follow a service, and waits for its first answer."""
+        follow = self.feeds.get((service, query)) or self._add(text("service", service), query)
+        await wait(follow.settled, min(timeout or math.inf, self._config.timeout))
+        if follow.answer is not None:
+            return follow
+        if follow.settled.is_set() and follow.error:
+            raise copy.copy(follow.error)  # A shared exception would collect every caller's traceback.
+        raise timed_out(f"get the instances of {service}", follow.error or self._retries.cause)
+
+    def _add(self, service: str, query: Query) -> _Follow:
+        if not self.feeds:
+            self._runtime.spawn(self._run())
+            self._runtime.spawn(self.reporter.run(self.feeds.values()))
+        elif len(self.feeds) >= limits.FOLLOWS_MAX:
+            self._cancel(self.feeds.pop(min(self.feeds, key=lambda key: self.feeds[key].used)))
+        follow = _Follow(service, query, self._cache.path("instances", service, *query, self._config.zone))
+        self.feeds[service, query] = follow
+        self._reopen(follow)
+        self._runtime.spawn(self._fall_back(follow))
+        self.reporter.hurry()
+        return follow
+
+    async def _fall_back(self, follow: _Follow) -> None:
+        if await wait(follow.settled, limits.STALE_AFTER):
+            return
+        follow.accepts_stale = True
+        self._reopen(follow)
+        if await wait(follow.settled, limits.CACHE_AFTER - limits.STALE_AFTER):
+            return
+        cached = await self._cache.read(follow.path, wire.FollowResponse)
+        if cached is not None and not follow.settled.is_set():
+            log.warning("no member responds; using the cached instances of %s", follow.service)
+            follow.update(cached)
+            follow.settled.set()
+
+    def _cancel(self, follow: _Follow) -> None:
+        if self._open.pop(follow.id, None) and self._stream:
+            self._stream.send(wire.FollowRequest(follow_id=follow.id, cancel=True))
+
+    def _reopen(self, follow: _Follow) -> None:
+        """Sends no cluster id: a new cluster would withhold its answers, and the balancer keeps targets anyway."""
+        self._cancel(follow)
+        if self._stream is None or self.feeds.get((follow.service, follow.query)) is not follow:
+            self._hurry.set()
+            return
+        follow.id, follow.reopen_at = next(self._ids), math.inf
+        self._open[follow.id] = follow
+        query = wire.ResolveRequest(
+            namespace=follow.query.namespace,
+            service=follow.service,
+            endpoint=follow.query.endpoint,
+            filter=wire.InstanceFilter(tags=follow.query.tags) if follow.query.tags else None,
+            zone=self._config.zone,
+            caller=self._caller,
+            consistency=wire.CONSISTENCY_STALE if follow.accepts_stale else wire.CONSISTENCY_LINEARIZABLE,
+        )
+        caller = self.reporter.service and f"{self._config.namespace}/{self.reporter.service}"
+        request = wire.FollowOpen(query=query, prefer=follow.query.prefer, caller_service=caller)
+        self._stream.send(wire.FollowRequest(follow_id=follow.id, open=request))
+
+    async def _run(self) -> None:
+        while True:
+            stream = self._stream = self._members.open(_FOLLOW)
+            self._open, self._leaving = {}, None
+            for follow in self.feeds.values():
+                self._reopen(follow)
+            try:
+                with stream:
+                    await self._read(stream)
+            except RollcallError as error:
+                self._stream = None
+                pause = self._retries.failed(stream.connection, error)
+                cause = self._retries.cause or error
+                # During an upgrade, another member may have the method.
+                may_help = isinstance(cause, UnsupportedError) and self._retries.rounds == 0
+                if not isinstance(cause, UnavailableError) and not may_help:
+                    for follow in self.feeds.values():
+                        self._reject(follow, cause)
+                self._hurry.clear()
+                await asyncio.sleep(error.retry_after)
+                await wait(self._hurry, pause - error.retry_after)
+
+    async def _read(self, stream: _FollowStream) -> None:
+        timeout = limits.RESPONSE_TIMEOUT if len(self._members.addresses) > 1 else limits.FOLLOW_SILENCE
+        while not self._members.should_return(stream.connection):
+            if self._leaving:
+                response = await stream.poll(self._leaving[0] - monotonic())
+                if response is None:
+                    raise self._leaving[1]
+            else:
+                response = await stream.receive(self._retries.timeout(timeout))
+            timeout = limits.FOLLOW_SILENCE
+            follow = self._open.get(response.follow_id)
+            if response.follow_id == 0:
+                self._heartbeat(stream, response.header)
+            elif follow and response.error_status:
+                self._failed(follow, from_status(response.error_status))
+            elif follow:
+                self._answered(stream, follow, response)
+
+    def _heartbeat(self, stream: _FollowStream, header: wire.ResponseHeader) -> None:
+        if header.age_ms > limits.FOLLOW_SILENCE * 1000 and len(self._members.addresses) > 1:
+            raise stream.error("has no leader", "NO_LEADER")
+        for follow in self.feeds.values():
+            self._save(follow)
+            if monotonic() >= follow.reopen_at:
+                self._reopen(follow)
+
+    def _failed(self, follow: _Follow, error: RollcallError) -> None:
+        del self._open[follow.id]
+        if not isinstance(error, UnavailableError):
+            follow.reopen_at = monotonic() + limits.REJECTED_RETRY
+            self._reject(follow, error)
+            return
+        follow.error, follow.reopen_at = error, monotonic() + error.retry_after
+        if len(self._members.addresses) > 1 and error.reason != "REMOTE_UNAVAILABLE":
+            # The other follows get a moment for their answers.
+            self._leaving = self._leaving or (monotonic() + limits.FOLLOW_MOVE_AFTER, error)
+
+    def _reject(self, follow: _Follow, error: RollcallError) -> None:
+        if follow.answer is not None and (follow.error is None or follow.error.reason != error.reason):
+            log.warning("keeping the last instances of %s: %s", follow.service, error)
+        follow.error = error
+        follow.settled.set()
+
+    def _answered(self, stream: _FollowStream, follow: _Follow, answer: wire.FollowResponse) -> None:
+        was_stale, follow.accepts_stale = follow.accepts_stale, False
+        if was_stale and follow.answer is not None and is_older(answer.header, follow.answer.header):
+            self._reopen(follow)
+            return
+        follow.update(answer)
+        stream.send(wire.FollowRequest(follow_id=follow.id, ack=answer.sequence))
+        follow.error, follow.unsaved = None, True
+        follow.settled.set()
+        self._retries.reset()
+        self._save(follow)
+
+    def _save(self, follow: _Follow) -> None:
+        """While targets of a former cluster are kept, so is its cache file."""
+        if follow.unsaved and follow.answer is not None and not follow.keeps_targets:
+            follow.unsaved = False
+            self._cache.write(follow.path, follow.answer)

@@ -1,0 +1,69 @@
+"""Call reports for the service map."""
+
+import asyncio
+from collections.abc import Iterable
+from time import monotonic
+
+from . import _limits as limits
+from . import _wire as wire
+from ._config import Config
+from ._errors import RollcallError
+from ._feed import Feed
+from ._members import Members
+from ._runtime import log, wait
+from ._stream import Method
+
+_REPORT = Method("/rollcall.v1.Traffic/ReportCalls", wire.ReportCallsRequest, wire.ReportCallsResponse)
+
+
+class Reporter:
+    def __init__(self, members: Members, config: Config) -> None:
+        self.service = config.service
+        self._members = members
+        self._namespace = config.namespace
+        self._due = asyncio.Event()
+
+    def name(self, service: str) -> None:
+        """The first registered service names a program that has no name yet."""
+        if not self.service:
+            self.service = service
+            self.hurry()
+
+    def hurry(self) -> None:
+        self._due.set()
+
+    async def run(self, feeds: Iterable[Feed]) -> None:
+        """`feeds` is a live view."""
+        since = monotonic()
+        while True:
+            await asyncio.sleep(limits.FIRST_REPORT)
+            self._due.clear()
+            report = wire.ReportCallsRequest(
+                namespace=self._namespace,
+                service=self.service,
+                interval_ms=max(1, round((monotonic() - since) * 1000)),
+                digests=_digests(feeds),
+            )
+            since = monotonic()
+            interval = limits.REPORT_INTERVAL_MIN
+            try:
+                with self._members.open(_REPORT, report) as stream:
+                    interval = max(interval, (await stream.receive(limits.RESPONSE_TIMEOUT)).next_ms / 1000)
+            except RollcallError as error:
+                log.debug("a call report was lost: %s", error)
+                if error.reason in ("UNREACHABLE", "TIMEOUT"):
+                    self._members.leave(stream.connection)
+            await wait(self._due, min(interval, limits.REPORT_INTERVAL_MAX) - limits.FIRST_REPORT)
+
+
+def _digests(feeds: Iterable[Feed]) -> list[wire.CallDigest]:
+    digests: dict[tuple[str, str, str], wire.CallDigest] = {}
+    for feed in feeds:
+        for version, counts in feed.take_counts().items():
+            empty = wire.CallDigest(namespace=feed.query.namespace, service=feed.service, version=version)
+            digest = digests.setdefault((empty.namespace, empty.service, version), empty)
+            digest.calls += counts.calls
+            digest.errors += counts.errors
+            digest.total_us += round(counts.total * 1e6)
+            digest.slowest_us = max(digest.slowest_us, round(counts.slowest * 1e6))
+    return sorted(digests.values(), key=lambda digest: -digest.calls)[: limits.DIGESTS_MAX]

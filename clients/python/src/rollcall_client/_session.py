@@ -1,0 +1,253 @@
+"""The session that keeps one instance registered. It runs on the background thread."""
+
+import asyncio
+import math
+import secrets
+from collections.abc import Callable
+from time import monotonic
+
+from . import _limits as limits
+from . import _wire as wire
+from ._engine import Engine
+from ._errors import ClosedError, LostError, RollcallError, UnavailableError, from_status, timed_out
+from ._members import Retries
+from ._runtime import log, wait
+from ._stream import Method, Stream
+
+_SESSION = Method("/rollcall.v1.Registry/Session", wire.SessionRequest, wire.SessionResponse)
+_SessionStream = Stream[wire.SessionRequest, wire.SessionResponse]
+
+
+class _Pings:
+    """Only a pong that says `renewed` moves the deadline."""
+
+    def __init__(self, stream: _SessionStream, ttl: float) -> None:
+        self._stream = stream
+        self._interval = ttl / 3
+        self._id = 0
+        self._sent = 0.0
+        self._due = 0.0
+        self._deadline = math.inf
+
+    def tick(self, retries: Retries) -> float:
+        """Returns the time of the next tick."""
+        now = monotonic()
+        if now >= self._deadline:
+            raise self._stream.error("did not renew the session in time", "TIMEOUT")
+        if now >= self._due:
+            self._id += 1
+            self._sent, self._due = now, math.inf
+            self._deadline = min(self._deadline, now + retries.timeout(min(limits.RESPONSE_TIMEOUT, self._interval)))
+            self._stream.send(wire.SessionRequest(ping=wire.SessionPing(ping_id=self._id)))
+        return min(self._due, self._deadline)
+
+    def answered(self, pong: wire.SessionPong) -> None:
+        if pong.renewed:
+            self._due, self._deadline = self._sent + self._interval, math.inf
+        else:
+            self._due = self._sent + limits.RENEW_RETRY
+
+
+class Session:
+    def __init__(
+        self, engine: Engine, spec: wire.InstanceSpec, ttl: float, on_lost: Callable[[LostError], None]
+    ) -> None:
+        self.engine = engine
+        self.spec = spec
+        self.incarnation = 0
+        self.lost = False
+        self._ttl = ttl
+        self._on_lost = on_lost
+        self._retries = Retries(engine.members)
+        self._task: asyncio.Task[None] | None = None
+        self._stream: _SessionStream | None = None
+        self._started = asyncio.Event()
+        self._gone = asyncio.Event()
+        self._rejection: RollcallError | None = None
+        self._retire_until: float | None = None
+        self._ending = False
+        self._reset()
+
+    def _reset(self) -> None:
+        self._opened: wire.SessionOpened | None = None
+        self._request_id = secrets.token_hex(12)
+        self._attachment = 1
+        self._sequence = 1
+        self._registered = False
+        self._notices: list[wire.SessionLost] = []
+
+    async def start(self) -> None:
+        self._task = self.engine.spawn(self._run())
+        self.engine.on_close.add(self.end)
+        self._task.add_done_callback(self._finished)
+        await wait(self._started, min(self.engine.config.timeout, limits.REPEAT_WRITE_MAX))
+        if self.incarnation:
+            self.engine.follower.reporter.name(self.spec.service)
+        elif self._started.is_set():
+            raise self._rejection or ClosedError()
+        else:
+            raise timed_out(f"register {self.spec.service}", self._retries.cause, sent=self._opened is not None)
+
+    async def retire(self, timeout: float) -> None:
+        self._retire_until = self._retire_until or monotonic() + timeout
+        self._wake()
+        if not await wait(self._gone, timeout + self.engine.config.timeout):
+            self.abandon()
+            raise timed_out(f"retire {self.spec.service}/{self.spec.id}", self._retries.cause, sent=True)
+
+    async def end(self) -> None:
+        """Deregisters at once. If no member confirms that, the lease expires."""
+        self._ending = True
+        self._wake()
+        if self._task:
+            if self._opened is not None:
+                await asyncio.wait([self._task], timeout=limits.CLOSE_TIMEOUT)
+            self._task.cancel()
+
+    def abandon(self) -> None:
+        self._ending = True
+        self.engine.spawn(self.end())
+
+    def _wake(self) -> None:
+        if self._stream:
+            self._stream.wake()
+
+    def _finished(self, _: object) -> None:
+        self.engine.on_close.discard(self.end)
+        self._started.set()
+        self._gone.set()
+
+    async def _run(self) -> None:
+        while self._opened is not None or not (self._ending or self._retire_until):
+            stream = self.engine.members.open(_SESSION)
+            try:
+                await self._attach(stream)
+                await self._serve(stream)
+                return
+            except RollcallError as error:
+                # A member can mistake a bare reset for a half-close.
+                stream.send(wire.SessionRequest(leave=wire.SessionLeave()))
+                pause = self._failed(stream, error)
+            finally:
+                self._stream = None
+                stream.close()
+            await asyncio.sleep(pause)
+
+    def _failed(self, stream: _SessionStream, error: RollcallError) -> float:
+        if error.reason == "UNKNOWN_SESSION":
+            self._reset()
+            return limits.BACKOFF_MIN
+        if not isinstance(error, UnavailableError) and error.reason != "SESSION_TAKEN" and not self._ending:
+            if not self.incarnation:
+                self._rejection = error
+                self._started.set()
+                self.abandon()
+            elif self._retries.cause is None or self._retries.cause.reason != error.reason:
+                log.warning("cannot keep %s/%s registered: %s", self.spec.service, self.spec.id, error)
+        return self._retries.failed(stream.connection, error)
+
+    async def _attach(self, stream: _SessionStream) -> None:
+        request = wire.SessionOpen(ttl_ms=round(self._ttl * 1000), request_id=self._request_id)
+        if self._opened is not None:
+            self._attachment += 1
+            request = wire.SessionOpen(
+                session_id=self._opened.session_id,
+                cluster_id=self._opened.header.cluster_id,
+                attachment=self._attachment,
+            )
+        stream.send(wire.SessionRequest(open=request))
+        response = await stream.receive(self._retries.timeout(min(limits.RESPONSE_TIMEOUT, max(1, self._ttl / 3))))
+        if not response.HasField("opened"):
+            raise stream.error("did not open the session")
+        self._opened, self._stream = response.opened, stream
+
+    async def _serve(self, stream: _SessionStream) -> None:
+        pings = _Pings(stream, self._ttl)
+        write_deadline = math.inf
+        while not self._ending:
+            if write_deadline == math.inf:
+                write_deadline = self._write(stream)
+            elif monotonic() >= write_deadline:
+                raise stream.silent()
+            response = await stream.poll(min(pings.tick(self._retries), write_deadline) - monotonic())
+            if response is None:
+                continue
+            if response.HasField("written") and response.written.sequence == self._sequence:
+                write_deadline = math.inf
+                self._written(stream, response.written)
+            elif response.HasField("pong"):
+                pings.answered(response.pong)
+                if response.pong.renewed and write_deadline == math.inf:
+                    self._retries.reset()
+            elif response.HasField("lost"):
+                self._notices.append(response.lost)
+            elif response.HasField("going"):
+                raise stream.error("is stopping, or has no leader", "NOT_SERVING")
+            self._apply_notices()
+        await self._half_close(stream)
+
+    def _write(self, stream: _SessionStream) -> float:
+        """Sends the due write, which is the same on each stream until its result arrives. Returns its deadline."""
+        duration = 0.0
+        if not self._registered:
+            mode = wire.SESSION_REGISTER_MODE_RESTORE if self.incarnation else wire.SESSION_REGISTER_MODE_START
+            register = wire.SessionRegister(instance=self.spec, mode=mode, own_incarnation=self.incarnation)
+            operation = wire.SessionOperation(register=register)
+        elif self._retire_until:
+            duration = max(0.001, self._retire_until - monotonic())
+            key = wire.InstanceKey(namespace=self.spec.namespace, service=self.spec.service, id=self.spec.id)
+            operation = wire.SessionOperation(retire=wire.SessionRetire(key=key, timeout_ms=round(duration * 1000)))
+        else:
+            return math.inf
+        stream.send(wire.SessionRequest(write=wire.SessionWrite(sequence=self._sequence, operations=[operation])))
+        return monotonic() + duration + self._retries.timeout(limits.RESPONSE_TIMEOUT)
+
+    def _written(self, stream: _SessionStream, written: wire.SessionWritten) -> None:
+        if not written.results:
+            raise stream.error("sent no result", "BAD_ANSWER")
+        result = written.results[0]
+        self._sequence += 1
+        if self._registered:
+            self._gone.set()
+            self.abandon()
+        elif result.status != wire.SESSION_RESULT_STATUS_REFUSED:
+            if result.HasField("instance"):
+                self.spec = result.instance
+            self.incarnation, self._registered = result.incarnation, True
+            self._started.set()
+        elif self.incarnation and result.error_reason == "SUPERSEDED":
+            self._lose(superseded=True)
+        else:
+            raise from_status(result.error_status, message=result.error_message)
+
+    def _apply_notices(self) -> None:
+        """A notice can overtake the result that has the incarnation to compare it with."""
+        while self._registered and self._notices and not self._ending:
+            notice = self._notices.pop()
+            if notice.incarnation == 0 or notice.incarnation > self.incarnation:
+                self._lose(superseded=notice.incarnation > 0)
+
+    def _lose(self, *, superseded: bool) -> None:
+        name = f"{self.spec.service}/{self.spec.id}"
+        error = (
+            LostError(f"another process has registered {name}; give each process its own id", "SUPERSEDED")
+            if superseded
+            else LostError(f"{name} was deregistered; see `rollcall history {self.spec.service}`", "UNKNOWN_INSTANCE")
+        )
+        log.warning("%s", error)
+        self.lost = True
+        self._gone.set()
+        self.abandon()
+        self.engine.spawn(asyncio.to_thread(self._on_lost, error))
+
+    async def _half_close(self, stream: _SessionStream) -> None:
+        self._stream = None
+        if self._retire_until and not self._gone.is_set():
+            stream.send(wire.SessionRequest(end_wait=wire.SessionEndWait()))
+        stream.half_close()
+        try:
+            while True:
+                await stream.receive(limits.RESPONSE_TIMEOUT)
+        except UnavailableError:
+            if not stream.completed:
+                raise

@@ -1,0 +1,39 @@
+"""An HTTP server that records its requests. The path selects the response."""
+
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+
+class Backend(ThreadingHTTPServer):
+    def __init__(self) -> None:
+        super().__init__(("127.0.0.1", 0), _Handler)
+        self.arrivals: list[tuple[str, str, bytes]] = []
+        threading.Thread(target=self.serve_forever, args=(0.01,)).start()
+
+
+class _Handler(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+    server: Backend
+
+    def do_GET(self) -> None:
+        body = self.rfile.read(int(self.headers.get("content-length", 0)))
+        if self.headers.get("transfer-encoding"):
+            body = b"".join(iter(self.rfile.readline, b"\r\n"))
+        self.server.arrivals.append((self.headers["host"], self.path, body))
+        if self.path == "/hang":
+            self.rfile.read()
+        if self.path in ("/hang", "/reset"):
+            self.close_connection = True
+            return
+        self.send_response(int(self.path[1:]) if self.path[1:].isdigit() else 200)
+        self.send_header("Location", "/moved")
+        self.send_header("Client-Port", str(self.client_address[1]))
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+
+    def do_POST(self) -> None:
+        self.do_GET()
+
+    def log_message(self, format: str, *args: object) -> None:
+        pass

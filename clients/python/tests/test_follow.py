@@ -1,0 +1,150 @@
+import asyncio
+from collections.abc import Callable
+from concurrent.futures import Executor
+from pathlib import Path
+from typing import Any
+
+import pytest
+from scripted import PATIENCE, Call, Cluster, header, status, target, until
+
+from rollcall_client import (
+    AccessError,
+    Client,
+    NoInstanceError,
+    UnsupportedError,
+)
+from rollcall_client import _limits as limits
+from rollcall_client import _wire as wire
+
+
+def test_an_acknowledged_answer_applies_to_every_new_call(client: Client, cluster: Cluster, pool: Executor) -> None:
+    pending = pool.submit(asyncio.run, client.apick("web", tags=["blue"], namespace="staging"))
+    call, request = cluster.answer(target("a"), fail_open=99)
+    assert (request.open.query.namespace, request.open.query.filter.tags) == ("staging", ["blue"])
+    assert pending.result().target.id == "a"
+    call.send(follow_id=request.follow_id, sequence=2, header=header(2), why_empty="all are drained")
+    assert call.take().ack == 2
+    with pytest.raises(NoInstanceError, match="all are drained"):
+        client.pick("web", tags=["blue"], namespace="staging")
+
+
+@pytest.mark.parametrize("fault", ["silence", "age", "error", "denied", "garbage", "end"])
+def test_a_failing_member_is_left_and_the_answer_kept(
+    client: Client, cluster: Cluster, pool: Executor, fault: str
+) -> None:
+    pool.submit(client.pick, "web")
+    call, request = cluster.answer(target("a"))
+    match fault:
+        case "silence":
+            limits.FOLLOW_SILENCE = 0.05
+            call.send(header=header())
+        case "age":
+            call.send(header=wire.ResponseHeader(age_ms=2**53 - 1))
+        case "error":
+            call.send(follow_id=request.follow_id, error_status=status("UNAVAILABLE", "NO_LEADER"))
+        case "denied":
+            call.fail("PERMISSION_DENIED", "PERMISSION_DENIED")
+        case "garbage":
+            call.responses.put(b"\xff")
+        case _:
+            call.end()
+    other = cluster.take("Follow")
+    assert other.member != call.member
+    assert other.take().open == request.open
+    assert client.pick("web").target.id == "a"
+
+
+def test_members_without_follow_give_a_typed_error(client: Client, cluster: Cluster) -> None:
+    cluster.automatic["Follow"] = lambda call: call.fail("UNIMPLEMENTED", "")
+    with pytest.raises(UnsupportedError, match="upgrade"):
+        client.pick("web")
+
+
+def test_one_old_member_is_skipped(client: Client, cluster: Cluster, pool: Executor) -> None:
+    pending = pool.submit(client.pick, "web")
+    cluster.take("Follow").fail("UNIMPLEMENTED", "")
+    cluster.answer(target("a"))
+    assert pending.result().target.id == "a"
+
+
+def test_a_rejected_query_fails_and_is_retried_later(client: Client, cluster: Cluster, pool: Executor) -> None:
+    limits.REJECTED_RETRY = 0
+    pending = pool.submit(client.pick, "web")
+    call = cluster.take("Follow")
+    call.send(follow_id=call.take().follow_id, error_status=status("PERMISSION_DENIED", "PERMISSION_DENIED"))
+    assert isinstance(pending.exception(), AccessError)
+    call.send(header=header())
+    call.send(follow_id=call.take().follow_id, sequence=1, targets=[target("a")])
+    assert call.take().ack == 1
+    assert client.pick("web").target.id == "a"
+
+
+def test_the_least_recently_used_service_is_dropped_at_the_limit(
+    client: Client, cluster: Cluster, pool: Executor
+) -> None:
+    limits.FOLLOWS_MAX = 1
+    pool.submit(client.pick, "web")
+    call, request = cluster.answer(target("a"))
+    pool.submit(client.pick, "db")
+    assert call.take() == wire.FollowRequest(follow_id=request.follow_id, cancel=True)
+    assert call.take().open.query.service == "db"
+
+
+def test_calls_are_reported_by_version(cluster: Cluster, pool: Executor) -> None:
+    limits.FIRST_REPORT = limits.REPORT_INTERVAL_MIN = 0.01
+    with Client(cluster.addresses, service="shop", timeout=PATIENCE) as client:
+        pending = pool.submit(client.pick, "web")
+        assert cluster.answer(target("a"))[1].open.caller_service == "default/shop"
+        earlier = cluster.take("ReportCalls")
+        pending.result().done()
+        pending.result().done(failed=True)
+        with pytest.raises(ConnectionError), client.pick("web"):
+            raise ConnectionError
+        earlier.respond()
+        report = cluster.take("ReportCalls").take()
+    assert report.service == "shop"
+    assert [(each.service, each.version, each.calls, each.errors) for each in report.digests] == [("web", "v0", 2, 1)]
+
+
+@pytest.fixture
+def cached(cluster: Cluster, pool: Executor, tmp_path: Path) -> Path:
+    with Client(cluster.addresses, cache=tmp_path, timeout=PATIENCE) as client:
+        pool.submit(client.pick, "web")
+        cluster.answer(target("cached"), header=header(5))
+    limits.STALE_AFTER = limits.CACHE_AFTER = 0.01
+    (file,) = tmp_path.iterdir()
+    return file
+
+
+def stale_follow(call: Call) -> Any:
+    while (request := call.take()).open.query.consistency != wire.CONSISTENCY_STALE:
+        pass
+    return request.follow_id
+
+
+def test_the_cache_yields_to_a_fresh_answer_but_not_to_an_older_one(cluster: Cluster, cached: Path) -> None:
+    assert cached.stat().st_mode & 0o777 == 0o600
+    with Client(cluster.addresses, cache=cached.parent, timeout=PATIENCE) as client:
+        assert client.pick("web").target.id == "cached"
+        call = cluster.take("Follow")
+        call.send(follow_id=stale_follow(call), sequence=1, header=header(4), targets=[target("older")])
+        assert call.take().cancel
+        assert client.pick("web").target.id == "cached"
+        call.send(follow_id=call.take().follow_id, sequence=1, header=header(6), targets=[target("fresh")])
+        assert call.take().ack == 1
+        assert client.pick("web").target.id == "fresh"
+
+
+@pytest.mark.parametrize(
+    "damage", [lambda _: b"", lambda data: data[:-3], lambda data: data.replace(b"cached", b"broken")]
+)
+def test_a_corrupt_cache_is_ignored(
+    cluster: Cluster, pool: Executor, cached: Path, caplog: pytest.LogCaptureFixture, damage: Callable[[bytes], bytes]
+) -> None:
+    cached.write_bytes(damage(cached.read_bytes()))
+    with Client(cluster.addresses, cache=cached.parent, timeout=PATIENCE) as client:
+        pending = pool.submit(client.pick, "web")
+        until(lambda: "it is corrupt" in caplog.text)
+        call = cluster.take("Follow")
+        call.send(follow_id=stale_follow(call), sequence=1, header=header(4), targets=[target("stale")])
+        assert pending.result().target.id == "stale"

@@ -1,0 +1,89 @@
+import asyncio
+import signal
+import socket
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+import requests
+from backend import Backend
+from scripted import PATIENCE, Cluster, batch, target, until, written
+
+from rollcall_client import (
+    Client,
+)
+from rollcall_client import _limits as limits
+from rollcall_client import _wire as wire
+
+
+@contextmanager
+def running(name: str, cluster: Cluster) -> Iterator[subprocess.Popen[str]]:
+    program = str(Path(__file__).with_name("programs.py"))
+    command = [sys.executable, "-Wignore::DeprecationWarning", program, name, *cluster.addresses]
+    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+def test_a_forked_child_works_and_leaves_the_parent_alone(cluster: Cluster, backend: Backend) -> None:
+    with running("fork", cluster) as process:
+        session, _ = cluster.open_session()
+        written(session, incarnation=1)
+        cluster.take("GrantLease").respond(lease_id=3)
+        cluster.take("Lock").respond(fence=1)
+        for reader in ("parent", "child"):
+            batch(cluster.take("Watch"), "SNAPSHOT", 1, reader=reader)
+            call = cluster.take("Follow")
+            call.send(follow_id=call.take().follow_id, targets=[target("a", backend.server_port)])
+            assert (call.peer == session.peer) == (reader == "parent")
+        assert written(session).operations[0].HasField("retire")
+        assert "Traceback" not in process.communicate(timeout=PATIENCE)[1]
+        assert process.returncode == 0
+    assert cluster.calls["Session"].empty()
+    assert cluster.calls["RenewLease"].empty()
+
+
+def test_uvicorn_serves_until_the_instance_has_retired(cluster: Cluster) -> None:
+    with running("serve", cluster) as process:
+        call, _ = cluster.open_session()
+        port = written(call, incarnation=1).operations[0].register.instance.endpoints[0].port
+        url = f"http://127.0.0.1:{port}"
+        until(lambda: requests.get(f"{url}/registered", timeout=PATIENCE).json())
+        process.terminate()
+        assert call.take().write.operations[0].HasField("retire")
+        assert requests.get(f"{url}/stopping", timeout=PATIENCE).json() is False
+        call.send(written=wire.SessionWritten(sequence=2, results=[wire.SessionResult()]))
+        assert process.communicate(timeout=PATIENCE)[1] == ""
+        assert process.returncode in (0, -signal.SIGTERM)
+
+
+def test_the_lifespan_waits_for_the_port(client: Client, cluster: Cluster, caplog: pytest.LogCaptureFixture) -> None:
+    limits.LISTEN_WARNING = 0
+
+    async def main(listener: socket.socket) -> None:
+        async with client.lifespan("web", 80, listen=f"127.0.0.1:{listener.getsockname()[1]}")():
+            await asyncio.to_thread(until, lambda: "nothing listens" in caplog.text)
+            assert cluster.calls["Session"].empty()
+            listener.listen()
+            await asyncio.to_thread(cluster.take, "Session")
+
+    with socket.socket() as listener:
+        listener.bind(("127.0.0.1", 0))
+        asyncio.run(main(listener))
+
+
+def test_the_lifespan_starts_nothing_under_rollcall_run(
+    client: Client, backend: Backend, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("ROLLCALL_RUN", "1")
+
+    async def main() -> None:
+        async with client.lifespan("web", backend.server_port)():
+            assert len(asyncio.all_tasks()) == 1
+
+    asyncio.run(main())

@@ -1,0 +1,160 @@
+import asyncio
+from concurrent.futures import Executor
+from queue import Queue
+from typing import Any
+
+import pytest
+from scripted import PATIENCE, Call, Cluster, header, until, written
+
+from rollcall_client import (
+    Client,
+    InvalidArgumentError,
+    LostError,
+    Registration,
+)
+from rollcall_client import _limits as limits
+from rollcall_client import _wire as wire
+
+TTL = 3600
+FILLED = wire.InstanceSpec(service="web", id="filled", endpoints=[wire.Endpoint(address="127.0.0.1", port=80)])
+
+
+def register(client: Client, cluster: Cluster, pool: Executor, **options: Any) -> tuple[Registration, Call]:
+    pending = pool.submit(client.register, "web", 80, ttl=TTL, **options)
+    call, _ = cluster.open_session()
+    written(call, incarnation=10, instance=FILLED)
+    return pending.result(), call
+
+
+def test_lost_responses_repeat_the_request_id_and_the_write(client: Client, cluster: Cluster, pool: Executor) -> None:
+    pending = pool.submit(client.register, "web", 80, ttl=TTL)
+    first = cluster.take("Session")
+    request_id = first.take().open.request_id
+    first.fail()
+    second, opening = cluster.open_session()
+    assert opening.request_id == request_id != ""
+    assert second.member != first.member
+    write = second.take().write
+    second.fail()
+    cluster.take("Session").fail()
+    last, opening = cluster.open_session()
+    assert (opening.session_id, opening.cluster_id, opening.attachment) == (7, "one", 3)
+    assert written(last, incarnation=10) == write
+    assert pending.result().incarnation == 10
+
+
+def test_going_moves_the_session_without_ending_it(client: Client, cluster: Cluster, pool: Executor) -> None:
+    _, call = register(client, cluster, pool)
+    call.send(going=wire.SessionGoing())
+    resumed, opening = cluster.open_session()
+    assert resumed.member != call.member
+    assert opening.session_id == 7
+    until(lambda: resumed.pings)
+    assert resumed.requests.empty()
+
+
+@pytest.mark.parametrize("renews", [False, None])
+def test_unrenewed_or_missing_pongs_move_the_session(
+    client: Client, cluster: Cluster, pool: Executor, renews: bool | None
+) -> None:
+    _, first = register(client, cluster, pool)
+    first.fail()
+    call = cluster.take("Session")
+    call.renews = renews
+    limits.RESPONSE_TIMEOUT = 0.3
+    call.send(opened=wire.SessionOpened(header=header(), session_id=7))
+    assert cluster.next_request("Session").open.attachment >= 3
+    limits.CLOSE_TIMEOUT = 0
+
+
+def test_pings_continue_while_the_event_loop_is_blocked(client: Client, cluster: Cluster) -> None:
+    calls: list[Call] = []
+
+    def accept(call: Call) -> None:
+        calls.append(call)
+        call.send(opened=wire.SessionOpened(header=header(), session_id=7))
+        call.send(written=wire.SessionWritten(sequence=1, results=[wire.SessionResult(incarnation=1)]))
+
+    async def main() -> None:
+        await client.aregister("web", 80, ttl=1)
+        until(lambda: sum(call.pings for call in calls) >= 3)
+
+    cluster.automatic["Session"] = accept
+    asyncio.run(main())
+
+
+@pytest.mark.parametrize("taken", [False, True])
+def test_an_expired_session_is_restored_unless_the_id_is_taken(
+    client: Client, cluster: Cluster, pool: Executor, taken: bool
+) -> None:
+    registration, call = register(client, cluster, pool)
+    call.fail("NOT_FOUND", "UNKNOWN_SESSION")
+    call, opening = cluster.open_session()
+    rejected = {"status": wire.SESSION_RESULT_STATUS_REFUSED, "error_reason": "SUPERSEDED"}
+    write = written(call, incarnation=20, **(rejected if taken else {}))
+    assert (opening.session_id, write.sequence) == (0, 1)
+    assert write.operations[0].register == wire.SessionRegister(
+        instance=FILLED, mode=wire.SESSION_REGISTER_MODE_RESTORE, own_incarnation=10
+    )
+    until(lambda: registration.lost if taken else registration.incarnation == 20)
+
+
+def test_a_late_takeover_and_an_unknown_message_are_ignored(client: Client, cluster: Cluster, pool: Executor) -> None:
+    registration, call = register(client, cluster, pool)
+    call.send(lost=wire.SessionLost(incarnation=9))
+    call.send()
+    retired = pool.submit(registration.retire)
+    assert written(call).operations[0].retire.key.id == "filled"
+    retired.result()
+    assert not registration.lost
+    until(lambda: call.input_ended)
+
+
+@pytest.mark.parametrize(("incarnation", "reason"), [(11, "SUPERSEDED"), (0, "UNKNOWN_INSTANCE")])
+def test_a_loss_that_overtakes_the_result_is_final(
+    client: Client, cluster: Cluster, pool: Executor, incarnation: int, reason: str
+) -> None:
+    losses: Queue[LostError] = Queue()
+    pending = pool.submit(client.register, "web", 80, ttl=TTL, on_lost=losses.put)
+    call, _ = cluster.open_session()
+    call.send(lost={"incarnation": incarnation, "cause": 99})
+    written(call, incarnation=10)
+    assert losses.get(timeout=PATIENCE).reason == reason
+    pending.result().retire()
+    until(lambda: call.input_ended)
+    assert call.requests.empty()
+
+
+def test_retire_is_repeated_but_never_restores(client: Client, cluster: Cluster, pool: Executor) -> None:
+    registration, call = register(client, cluster, pool)
+    retired = pool.submit(registration.retire)
+    assert call.take().write.sequence == 2
+    call.fail()
+    call, _ = cluster.open_session()
+    assert call.take().write.sequence == 2
+    assert not retired.done()
+    call.fail("NOT_FOUND", "UNKNOWN_SESSION")
+    retired.result()
+    assert cluster.calls["Session"].empty()
+
+
+def test_a_rejection_names_the_field(client: Client, cluster: Cluster, pool: Executor) -> None:
+    pending = pool.submit(client.register, "web", 80, ttl=TTL)
+    cluster.take("Session").fail(
+        "INVALID_ARGUMENT", "INVALID_FIELD", wire.BadRequest(field_violations=[{"field": "version"}])
+    )
+    with pytest.raises(InvalidArgumentError) as raised:
+        pending.result()
+    assert raised.value.field == "version"
+
+
+def test_a_cancelled_registration_ends_its_session(client: Client, cluster: Cluster) -> None:
+    async def main() -> Call:
+        task = asyncio.create_task(client.aregister("web", 80, ttl=TTL))
+        call, _ = await asyncio.to_thread(cluster.open_session)
+        call.take()
+        task.cancel()
+        return call
+
+    call = asyncio.run(main())
+    until(lambda: call.input_ended)

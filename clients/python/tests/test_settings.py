@@ -1,0 +1,96 @@
+import asyncio
+from concurrent.futures import Executor
+from pathlib import Path
+from queue import Queue
+
+import pytest
+from scripted import PATIENCE, Cluster, batch, entries, header, until
+
+from rollcall_client import (
+    Client,
+)
+from rollcall_client import _limits as limits
+from rollcall_client import _wire as wire
+
+
+def test_half_a_batch_is_dropped_and_the_watch_resumes(client: Client, cluster: Cluster, pool: Executor) -> None:
+    changes: Queue[dict[str, str]] = Queue()
+    pending = pool.submit(lambda: client.settings("shop/", on_change=changes.put))
+    call = cluster.take("Watch")
+    batch(call, "SNAPSHOT", 5, True, a="1")
+    batch(call, "SNAPSHOT", 5, False, **{"b": "ü", "b/.next": "2", ".schema": "{}"})
+    assert pending.result().get() == {"a": "1", "b": "ü"}
+    batch(call, "DELTA", 6, True, a="half")
+    call.fail()
+    call = cluster.take("Watch")
+    request = call.take()
+    assert (request.resume_revision, request.cluster_id) == (5, "one")
+    call.send(kind=99, entries=entries(a="unknown"))
+    call.send(kind=wire.CONFIG_BATCH_KIND_DELTA, entries=[wire.ConfigEntry(key="shop/b", deleted=True)])
+    assert changes.get(timeout=PATIENCE) == {"a": "1"}
+    batch(call, "RESET", 1, c="3")
+    assert changes.get(timeout=PATIENCE) == {"c": "3"}
+    pending.result().close()
+    until(lambda: not call.context.is_active())
+
+
+def test_an_invalid_change_keeps_the_last_value(
+    client: Client, cluster: Cluster, caplog: pytest.LogCaptureFixture
+) -> None:
+    async def main() -> None:
+        events: asyncio.Queue[object] = asyncio.Queue()
+        pending = asyncio.create_task(
+            client.asettings("shop/", parse=lambda values: int(values["a"]), on_change=events.put, on_error=events.put)
+        )
+        call = await asyncio.to_thread(cluster.take, "Watch")
+        batch(call, "SNAPSHOT", 1, a="1")
+        settings = await pending
+        batch(call, "DELTA", 2, a="hunter2")
+        assert isinstance(await events.get(), ValueError)
+        assert settings.get() == 1
+        batch(call, "DELTA", 3, a="3")
+        assert await events.get() == 3
+
+    asyncio.run(asyncio.wait_for(main(), PATIENCE))
+    assert "hunter2" not in caplog.text
+
+
+def test_invalid_first_values_raise_the_error_of_the_parser(client: Client, cluster: Cluster) -> None:
+    cluster.automatic["Watch"] = lambda call: batch(call, "SNAPSHOT", 1)
+    with pytest.raises(KeyError):
+        client.settings("shop/", parse=lambda values: values["a"])
+
+
+@pytest.mark.parametrize(("silence", "age_ms"), [(0.3, 0), (600, 601_000)])
+def test_a_silent_or_outdated_member_is_left(
+    client: Client, cluster: Cluster, pool: Executor, silence: float, age_ms: int
+) -> None:
+    pending = pool.submit(lambda: client.settings("shop/"))
+    call = cluster.take("Watch")
+    batch(call, "SNAPSHOT", 1, a="1")
+    settings = pending.result()
+    limits.SETTINGS_SILENCE = silence
+    call.send(kind=wire.CONFIG_BATCH_KIND_PROGRESS, to_revision=9, header=wire.ResponseHeader(age_ms=age_ms))
+    assert cluster.next_request("Watch").resume_revision == 9
+    assert settings.get() == {"a": "1"}
+
+
+def test_a_start_uses_the_cache_then_a_stale_list_then_the_watch(
+    cluster: Cluster, pool: Executor, tmp_path: Path
+) -> None:
+    with Client(cluster.addresses, id="web-1", cache=tmp_path, timeout=PATIENCE) as client:
+        pending = pool.submit(lambda: client.settings("shop/"))
+        call = cluster.take("Watch")
+        assert call.take().instance == "web-1"
+        batch(call, "SNAPSHOT", 5, a="cached", password="hunter2")
+        assert pending.result().get()["password"] == "hunter2"
+    assert b"hunter2" not in next(tmp_path.iterdir()).read_bytes()
+    limits.STALE_AFTER = limits.CACHE_AFTER = 0
+    with Client(cluster.addresses, id="web-1", cache=tmp_path, timeout=PATIENCE) as client:
+        settings = client.settings("shop/")
+        assert settings.get() == {"a": "cached"}
+        cluster.take("List").respond(header=header(5), entries=entries(a="stale"), more=True)
+        assert cluster.take("List").respond(header=header(5), entries=entries(b="2")).after_key == "shop/a"
+        until(lambda: settings.get() == {"a": "stale", "b": "2"})
+        batch(cluster.take("Watch"), "SNAPSHOT", 6, a="live")
+        until(lambda: settings.get() == {"a": "live"})
