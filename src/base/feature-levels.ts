@@ -74,6 +74,12 @@ export const featureLevels = {
   'recent-callers': 9,
   /** Members exchange the figures of the map for each version. */
   'version-map': 9,
+  /** Members exchange the calls of the last 15 minutes. */
+  'call-history': 9,
+  /** Members exchange the status code that failed an HTTP check. */
+  'check-status': 9,
+  /** A drain may select a host. */
+  'host-drain': 9,
   /** A change of settings may set any 64-bit flags, and keys with large flags keep their former versions. */
   'exact-flags': 9,
   /** A key may have spaces, non-ASCII characters and more than 512 bytes. */

@@ -37,6 +37,7 @@ const rows = [
   { name: 'secure', group: 'Call', bundle: 'main' },
   { name: 'gateway', group: 'Call', bundle: 'member' },
   { name: 'services', group: 'Read', bundle: 'main' },
+  { name: 'hosts', group: 'Read', bundle: 'main' },
   { name: 'discover', group: 'Read', bundle: 'main' },
   { name: 'watch', group: 'Read', bundle: 'main' },
   { name: 'history', group: 'Read', bundle: 'main' },

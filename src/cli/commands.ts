@@ -11,6 +11,7 @@ import { addDeregisterCommand } from './registry/deregister-command.ts';
 import { addDevCommand } from './serve/dev-command.ts';
 import { addDrainCommand } from './registry/drain-command.ts';
 import { addExplainCommand } from './registry/explain-command.ts';
+import { addHostsCommand } from './registry/hosts-command.ts';
 import { addMapCommand } from './registry/map-command.ts';
 import { addTraceCommand } from './registry/trace-command.ts';
 import { addFailOpenCommand } from './registry/fail-open-command.ts';
@@ -60,6 +61,7 @@ const definitions: Readonly<Record<CommandName, AddCommand>> = {
   explain: addExplainCommand,
   trace: addTraceCommand,
   map: addMapCommand,
+  hosts: addHostsCommand,
   drain: addDrainCommand,
   route: addRouteCommand,
   'fail-open': addFailOpenCommand,

@@ -233,13 +233,11 @@ const watching = {
 const verb = oneOf('read', 'register', 'configure', 'operate', 'admin');
 const rule = objectOf({ verbs: listOf(verb), service: text, key: text, lock: text }, 'verbs');
 const selector: Check = (field, value) => {
-  objectOf({ id: text, version: text, zone: text, all: onlyTrue('for some instances give id, version or zone') })(
-    field,
-    value,
-  );
+  const all = onlyTrue('for some instances give id, version, zone or host');
+  objectOf({ id: text, version: text, zone: text, host: text, all })(field, value);
   const given = Object.values(value as object).filter((each) => each !== undefined && each !== '');
   if (given.length === 1) return;
-  throw ClientError.invalidField(field, 'must have exactly one of id, version, zone, and all: true');
+  throw ClientError.invalidField(field, 'must have exactly one of id, version, zone, host, and all: true');
 };
 const changing = { force: flag, reason: text, signal };
 
@@ -357,7 +355,9 @@ export const checkArguments = {
   remote: objectOf({ servers: texts, ca: text, gateway: text }, 'servers'),
   setRemote: objectOf({ reason: text, signal }),
   listPolicies: objectOf({ ...reading, service: text, history: flag }),
-  map: objectOf({ namespace: text, service: text, signal }),
+  map: objectOf({ namespace: text, service: text, windowMs: whole, signal }),
+  inventory: objectOf({ consistency, signal }),
+  search: objectOf({ text, host: text, consistency, signal }),
   listWatchers: objectOf({ namespace: text, behindRevision: whole, signal }),
   reportHealth: objectOf({ ...key, failing: flag, incarnation: whole, signal }, 'service', 'id'),
   list: objectOf(reading),

@@ -56,7 +56,8 @@ import { Sessions } from './session/sessions.ts';
 import { StreamLanes } from './connection/stream-lanes.ts';
 import { CallReporter } from './tracing/call-reporter.ts';
 import { ClientSpans, endRegistrySpan } from './tracing/client-spans.ts';
-import { readMap } from './traffic/call-map.ts';
+import { readCallStats, readMap } from './traffic/call-map.ts';
+import { listDrains, listHosts, searchInstances } from './traffic/inventory.ts';
 import { listPolicies, setPolicy } from './traffic/policies.ts';
 import { listRemotes, setRemote } from './traffic/remotes.ts';
 import * as traffic from './traffic/traffic.ts';
@@ -313,6 +314,26 @@ export class RollcallClient {
   /** Returns the service map with call statistics. With `service`: only its callers and dependencies. */
   async map(options: types.MapOptions = {}): Promise<types.MapRead> {
     return readMap(this.#send, this.#defaults.scoped(options));
+  }
+
+  /** Returns the calls, errors and latency of each version in the last 15 minutes, as callers report them. */
+  async callStats(options: types.MapOptions = {}): Promise<types.CallStatsRead> {
+    return readCallStats(this.#send, this.#defaults.scoped(options));
+  }
+
+  /** Counts the instances of each host, in all namespaces. */
+  listHosts(options: types.InventoryOptions = {}): Promise<types.HostsListed> {
+    return listHosts(this.#send, options);
+  }
+
+  /** Finds instances by host or text, in all namespaces. */
+  searchInstances(options: types.SearchOptions): Promise<types.InstancesFound> {
+    return searchInstances(this.#send, options);
+  }
+
+  /** Returns the drains of all namespaces. */
+  listDrains(options: types.InventoryOptions = {}): Promise<types.DrainsListed> {
+    return listDrains(this.#send, options);
   }
 
   /** Reports a pass or failure for an instance with a `ttl` check. */

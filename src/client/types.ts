@@ -2,6 +2,7 @@
 export type * from './admin/access-types.ts';
 export type * from './admin/cluster-types.ts';
 export type * from './registry-types.ts';
+export type * from './traffic/inventory-types.ts';
 export type * from './traffic/map-types.ts';
 export type * from './traffic/policy-types.ts';
 export type * from './traffic/remote-types.ts';

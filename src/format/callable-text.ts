@@ -30,6 +30,7 @@ export function drainText({ expiresMs, identity, reason, timeMs }: Drain, nowMs:
 export function coveredText(service: string, selector: DrainSelector): string {
   if ('id' in selector) return `${service}/${selector.id}`;
   if ('version' in selector) return `version ${selector.version} of ${service}`;
+  if ('host' in selector) return `${service} on host ${selector.host}`;
   return 'zone' in selector ? `zone ${selector.zone} of ${service}` : `all of ${service}`;
 }
 

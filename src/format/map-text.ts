@@ -1,4 +1,4 @@
-import type { MapArrow } from '../client/traffic/map-types.ts';
+import type { CallCounts, MapArrow } from '../client/traffic/map-types.ts';
 
 // Service map formatting, shared by the CLI and the web UI.
 
@@ -21,9 +21,15 @@ export function formatCallStats(arrow: MapArrow): { rate: string; errors: string
   const { callsPerMinute: calls, errorsPerMinute, meanUs, reporting, slowestUs } = arrow;
   const ms = (us: number): string => (calls === 0 ? '' : `${rounded(us / 1_000)} ms`);
   return {
-    rate: reporting === 0 ? '' : `${rounded(calls / 60)}/s`,
+    rate: reporting + calls === 0 ? '' : `${rounded(calls / 60)}/s`,
     errors: calls === 0 ? '' : `${rounded((100 * errorsPerMinute) / calls)}%`,
     mean: ms(meanUs),
     slowest: ms(slowestUs),
   };
+}
+
+/** Formats the calls to a version. Unknown values are ''. */
+export function formatCallCounts({ calls, errors, totalUs }: CallCounts): { errors: string; mean: string } {
+  if (calls === 0) return { errors: '', mean: '' };
+  return { errors: `${rounded((100 * errors) / calls)}%`, mean: `${rounded(totalUs / calls / 1_000)} ms` };
 }

@@ -399,6 +399,7 @@ export function requestTables(max: CountsMax) {
       obeys_routes: { number: 11, type: 'bool' },
       cluster: { number: 12, type: 'string' },
       fallback: { number: 13, type: 'bool' },
+      observer: { number: 14, type: 'bool' },
     },
   } as const;
   const WatchCancel = {
@@ -477,6 +478,7 @@ export function requestTables(max: CountsMax) {
       version: { number: 2, type: 'string' },
       zone: { number: 3, type: 'string' },
       all: { number: 4, type: 'bool' },
+      host: { number: 5, type: 'string' },
     },
   } as const;
   const DrainRequest = {
@@ -612,6 +614,37 @@ export function requestTables(max: CountsMax) {
     fields: {
       namespace: { number: 1, type: 'string' },
       service: { number: 2, type: 'string' },
+      window_ms: { number: 3, type: 'uint64' },
+    },
+  } as const;
+  const GetCallStatsRequest = {
+    name: 'GetCallStatsRequest',
+    fields: {
+      namespace: { number: 1, type: 'string' },
+      service: { number: 2, type: 'string' },
+      window_ms: { number: 3, type: 'uint64' },
+    },
+  } as const;
+  const ListHostsRequest = {
+    name: 'ListHostsRequest',
+    fields: {
+      consistency: { number: 1, type: 'enum', names: Consistency },
+      limit: { number: 2, type: 'uint32' },
+    },
+  } as const;
+  const SearchInstancesRequest = {
+    name: 'SearchInstancesRequest',
+    fields: {
+      text: { number: 1, type: 'string' },
+      host: { number: 2, type: 'string' },
+      consistency: { number: 3, type: 'enum', names: Consistency },
+      limit: { number: 4, type: 'uint32' },
+    },
+  } as const;
+  const ListDrainsRequest = {
+    name: 'ListDrainsRequest',
+    fields: {
+      consistency: { number: 1, type: 'enum', names: Consistency },
     },
   } as const;
   const GetConfigRequest = {
@@ -937,6 +970,10 @@ export function requestTables(max: CountsMax) {
     CallDigest,
     ReportCallsRequest,
     GetMapRequest,
+    GetCallStatsRequest,
+    ListHostsRequest,
+    SearchInstancesRequest,
+    ListDrainsRequest,
     GetConfigRequest,
     ListConfigRequest,
     PutConfigRequest,

@@ -335,6 +335,60 @@ export function writeGetMapResponse(writer: WireWriter, message: GetMapResponse)
   for (const item of message.silentMembers) writer.stringPresent(4, item);
 }
 
+export interface GetCallStatsResponse {
+  readonly header: ResponseHeader | undefined;
+  readonly versions: readonly VersionStats[];
+  readonly stepMs: number;
+  readonly truncated: boolean;
+  readonly silentMembers: readonly string[];
+}
+
+export function writeGetCallStatsResponse(writer: WireWriter, message: GetCallStatsResponse): void {
+  if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
+  for (const item of message.versions) { writeVersionStats(writer.beginMessage(2), item); writer.endMessage(); }
+  writer.uint(3, Math.ceil(message.stepMs));
+  writer.bool(4, message.truncated);
+  for (const item of message.silentMembers) writer.stringPresent(5, item);
+}
+
+export interface ListHostsResponse {
+  readonly header: ResponseHeader | undefined;
+  readonly hosts: readonly HostSummary[];
+  readonly total: number;
+  readonly zones: readonly ZoneSummary[];
+}
+
+export function writeListHostsResponse(writer: WireWriter, message: ListHostsResponse): void {
+  if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
+  for (const item of message.hosts) { writeHostSummary(writer.beginMessage(2), item); writer.endMessage(); }
+  writer.uint(3, message.total);
+  for (const item of message.zones) { writeZoneSummary(writer.beginMessage(4), item); writer.endMessage(); }
+}
+
+export interface SearchInstancesResponse {
+  readonly header: ResponseHeader | undefined;
+  readonly services: readonly ServiceMatch[];
+  readonly instances: readonly Uint8Array[];
+  readonly truncated: boolean;
+}
+
+export function writeSearchInstancesResponse(writer: WireWriter, message: SearchInstancesResponse): void {
+  if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
+  for (const item of message.services) { writeServiceMatch(writer.beginMessage(2), item); writer.endMessage(); }
+  for (const item of message.instances) writer.bytesPresent(3, item);
+  writer.bool(4, message.truncated);
+}
+
+export interface ListDrainsResponse {
+  readonly header: ResponseHeader | undefined;
+  readonly drains: readonly ServiceDrain[];
+}
+
+export function writeListDrainsResponse(writer: WireWriter, message: ListDrainsResponse): void {
+  if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
+  for (const item of message.drains) { writeServiceDrain(writer.beginMessage(2), item); writer.endMessage(); }
+}
+
 export interface GetConfigResponse {
   readonly header: ResponseHeader | undefined;
   readonly entry: ConfigEntry | undefined;
@@ -949,6 +1003,88 @@ export function writeMapArrow(writer: WireWriter, message: MapArrow): void {
   for (const item of message.versions) { writeVersionFigures(writer.beginMessage(10), item); writer.endMessage(); }
 }
 
+export interface VersionStats {
+  readonly namespace: string;
+  readonly service: string;
+  readonly version: string;
+  readonly total: CallCounts | undefined;
+  readonly spanMs: number;
+  readonly steps: readonly CallCounts[];
+}
+
+export function writeVersionStats(writer: WireWriter, message: VersionStats): void {
+  writer.string(1, message.namespace);
+  writer.string(2, message.service);
+  writer.string(3, message.version);
+  if (message.total !== undefined) { writeCallCounts(writer.beginMessage(4), message.total); writer.endMessage(); }
+  writer.uint(5, Math.ceil(message.spanMs));
+  for (const item of message.steps) { writeCallCounts(writer.beginMessage(6), item); writer.endMessage(); }
+}
+
+export interface HostSummary {
+  readonly host: string;
+  readonly zone: string;
+  readonly services: number;
+  readonly registered: number;
+  readonly callable: number;
+  readonly failing: number;
+  readonly drained: number;
+}
+
+export function writeHostSummary(writer: WireWriter, message: HostSummary): void {
+  writer.string(1, message.host);
+  writer.string(2, message.zone);
+  writer.uint(3, message.services);
+  writer.uint(4, message.registered);
+  writer.uint(5, message.callable);
+  writer.uint(6, message.failing);
+  writer.uint(7, message.drained);
+}
+
+export interface ZoneSummary {
+  readonly zone: string;
+  readonly hosts: number;
+  readonly registered: number;
+  readonly callable: number;
+  readonly failing: number;
+  readonly drained: number;
+}
+
+export function writeZoneSummary(writer: WireWriter, message: ZoneSummary): void {
+  writer.string(1, message.zone);
+  writer.uint(2, message.hosts);
+  writer.uint(3, message.registered);
+  writer.uint(4, message.callable);
+  writer.uint(5, message.failing);
+  writer.uint(6, message.drained);
+}
+
+export interface ServiceMatch {
+  readonly namespace: string;
+  readonly service: string;
+  readonly instances: number;
+  readonly otherCallable: number;
+}
+
+export function writeServiceMatch(writer: WireWriter, message: ServiceMatch): void {
+  writer.string(1, message.namespace);
+  writer.string(2, message.service);
+  writer.uint(3, message.instances);
+  writer.uint(4, message.otherCallable);
+}
+
+export interface ServiceDrain {
+  readonly namespace: string;
+  readonly service: string;
+  readonly drain: Uint8Array | undefined;
+}
+
+export function writeServiceDrain(writer: WireWriter, message: ServiceDrain): void {
+  writer.string(1, message.namespace);
+  writer.string(2, message.service);
+  if (message.drain !== undefined) writer.bytesPresent(3, message.drain);
+}
+
 export interface ConfigEntry {
   readonly key: string;
   readonly value: Uint8Array;
@@ -1160,6 +1296,7 @@ export interface CheckReport {
   readonly ageMs: number;
   readonly failure: CheckFailure;
   readonly refused: string;
+  readonly httpStatus: number;
 }
 
 export function writeCheckReport(writer: WireWriter, message: CheckReport): void {
@@ -1167,6 +1304,7 @@ export function writeCheckReport(writer: WireWriter, message: CheckReport): void
   writer.uint(2, Math.ceil(message.ageMs));
   writer.uint(3, numberOfCheckFailure(message.failure));
   writer.string(4, message.refused);
+  writer.uint(5, message.httpStatus);
 }
 
 export interface FallbackPlace {
@@ -1257,6 +1395,20 @@ export function writeVersionFigures(writer: WireWriter, message: VersionFigures)
   writer.uint64(3, message.errorsPerMinute);
   writer.uint64(4, message.meanUs);
   writer.uint64(5, message.slowestUs);
+}
+
+export interface CallCounts {
+  readonly calls: Uint64;
+  readonly errors: Uint64;
+  readonly totalUs: Uint64;
+  readonly slowestUs: Uint64;
+}
+
+export function writeCallCounts(writer: WireWriter, message: CallCounts): void {
+  writer.uint64(1, message.calls);
+  writer.uint64(2, message.errors);
+  writer.uint64(3, message.totalUs);
+  writer.uint64(4, message.slowestUs);
 }
 
 export interface LockOwner {

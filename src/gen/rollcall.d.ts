@@ -13474,6 +13474,9 @@ export namespace rollcall {
             /** WatchCreate fallback. */
             fallback: boolean;
 
+            /** WatchCreate observer. */
+            observer: boolean;
+
             /**
              * Creates a new WatchCreate instance using the specified properties.
              * @param [properties] Properties to set
@@ -13544,6 +13547,9 @@ export namespace rollcall {
 
                 /** WatchCreate fallback */
                 fallback?: (boolean|null);
+
+                /** WatchCreate observer */
+                observer?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -15031,6 +15037,9 @@ export namespace rollcall {
             /** DrainSelector all. */
             all: boolean;
 
+            /** DrainSelector host. */
+            host: string;
+
             /**
              * Creates a new DrainSelector instance using the specified properties.
              * @param [properties] Properties to set
@@ -15074,6 +15083,9 @@ export namespace rollcall {
 
                 /** DrainSelector all */
                 all?: (boolean|null);
+
+                /** DrainSelector host */
+                host?: (string|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -16879,6 +16891,9 @@ export namespace rollcall {
             /** CheckReport refused. */
             refused: string;
 
+            /** CheckReport httpStatus. */
+            httpStatus: number;
+
             /**
              * Creates a new CheckReport instance using the specified properties.
              * @param [properties] Properties to set
@@ -16922,6 +16937,9 @@ export namespace rollcall {
 
                 /** CheckReport refused */
                 refused?: (string|null);
+
+                /** CheckReport httpStatus */
+                httpStatus?: (number|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -19809,6 +19827,9 @@ export namespace rollcall {
             /** GetMapRequest service. */
             service: string;
 
+            /** GetMapRequest windowMs. */
+            windowMs: number;
+
             /**
              * Creates a new GetMapRequest instance using the specified properties.
              * @param [properties] Properties to set
@@ -19846,6 +19867,9 @@ export namespace rollcall {
 
                 /** GetMapRequest service */
                 service?: (string|null);
+
+                /** GetMapRequest windowMs */
+                windowMs?: (number|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -20144,6 +20168,1162 @@ export namespace rollcall {
 
             /** Shape of a GetMapResponse. */
             type $Shape = rollcall.v1.GetMapResponse.$Properties;
+        }
+
+        /**
+         * Properties of a GetCallStatsRequest.
+         * @deprecated Use rollcall.v1.GetCallStatsRequest.$Properties instead.
+         */
+        interface IGetCallStatsRequest extends rollcall.v1.GetCallStatsRequest.$Properties {
+        }
+
+        /** Represents a GetCallStatsRequest. */
+        class GetCallStatsRequest {
+
+            /**
+             * Constructs a new GetCallStatsRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.GetCallStatsRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** GetCallStatsRequest namespace. */
+            namespace: string;
+
+            /** GetCallStatsRequest service. */
+            service: string;
+
+            /** GetCallStatsRequest windowMs. */
+            windowMs: number;
+
+            /**
+             * Creates a new GetCallStatsRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns GetCallStatsRequest instance
+             */
+            static create(properties: rollcall.v1.GetCallStatsRequest.$Shape): rollcall.v1.GetCallStatsRequest & rollcall.v1.GetCallStatsRequest.$Shape;
+            static create(properties?: rollcall.v1.GetCallStatsRequest.$Properties): rollcall.v1.GetCallStatsRequest;
+
+            /**
+             * Encodes the specified GetCallStatsRequest message. Does not implicitly {@link rollcall.v1.GetCallStatsRequest.verify|verify} messages.
+             * @param message GetCallStatsRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.GetCallStatsRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a GetCallStatsRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.GetCallStatsRequest & rollcall.v1.GetCallStatsRequest.$Shape} GetCallStatsRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.GetCallStatsRequest & rollcall.v1.GetCallStatsRequest.$Shape;
+        }
+
+        namespace GetCallStatsRequest {
+
+            /** Properties of a GetCallStatsRequest. */
+            interface $Properties {
+
+                /** GetCallStatsRequest namespace */
+                namespace?: (string|null);
+
+                /** GetCallStatsRequest service */
+                service?: (string|null);
+
+                /** GetCallStatsRequest windowMs */
+                windowMs?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a GetCallStatsRequest. */
+            type $Shape = rollcall.v1.GetCallStatsRequest.$Properties;
+        }
+
+        /**
+         * Properties of a CallCounts.
+         * @deprecated Use rollcall.v1.CallCounts.$Properties instead.
+         */
+        interface ICallCounts extends rollcall.v1.CallCounts.$Properties {
+        }
+
+        /** Represents a CallCounts. */
+        class CallCounts {
+
+            /**
+             * Constructs a new CallCounts.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.CallCounts.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** CallCounts calls. */
+            calls: number;
+
+            /** CallCounts errors. */
+            errors: number;
+
+            /** CallCounts totalUs. */
+            totalUs: number;
+
+            /** CallCounts slowestUs. */
+            slowestUs: number;
+
+            /**
+             * Creates a new CallCounts instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns CallCounts instance
+             */
+            static create(properties: rollcall.v1.CallCounts.$Shape): rollcall.v1.CallCounts & rollcall.v1.CallCounts.$Shape;
+            static create(properties?: rollcall.v1.CallCounts.$Properties): rollcall.v1.CallCounts;
+
+            /**
+             * Encodes the specified CallCounts message. Does not implicitly {@link rollcall.v1.CallCounts.verify|verify} messages.
+             * @param message CallCounts message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.CallCounts.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a CallCounts message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.CallCounts & rollcall.v1.CallCounts.$Shape} CallCounts
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.CallCounts & rollcall.v1.CallCounts.$Shape;
+        }
+
+        namespace CallCounts {
+
+            /** Properties of a CallCounts. */
+            interface $Properties {
+
+                /** CallCounts calls */
+                calls?: (number|null);
+
+                /** CallCounts errors */
+                errors?: (number|null);
+
+                /** CallCounts totalUs */
+                totalUs?: (number|null);
+
+                /** CallCounts slowestUs */
+                slowestUs?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a CallCounts. */
+            type $Shape = rollcall.v1.CallCounts.$Properties;
+        }
+
+        /**
+         * Properties of a VersionStats.
+         * @deprecated Use rollcall.v1.VersionStats.$Properties instead.
+         */
+        interface IVersionStats extends rollcall.v1.VersionStats.$Properties {
+        }
+
+        /** Represents a VersionStats. */
+        class VersionStats {
+
+            /**
+             * Constructs a new VersionStats.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.VersionStats.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** VersionStats namespace. */
+            namespace: string;
+
+            /** VersionStats service. */
+            service: string;
+
+            /** VersionStats version. */
+            version: string;
+
+            /** VersionStats total. */
+            total?: (rollcall.v1.CallCounts.$Properties|null);
+
+            /** VersionStats spanMs. */
+            spanMs: number;
+
+            /** VersionStats steps. */
+            steps: rollcall.v1.CallCounts.$Properties[];
+
+            /**
+             * Creates a new VersionStats instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns VersionStats instance
+             */
+            static create(properties: rollcall.v1.VersionStats.$Shape): rollcall.v1.VersionStats & rollcall.v1.VersionStats.$Shape;
+            static create(properties?: rollcall.v1.VersionStats.$Properties): rollcall.v1.VersionStats;
+
+            /**
+             * Encodes the specified VersionStats message. Does not implicitly {@link rollcall.v1.VersionStats.verify|verify} messages.
+             * @param message VersionStats message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.VersionStats.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a VersionStats message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.VersionStats & rollcall.v1.VersionStats.$Shape} VersionStats
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.VersionStats & rollcall.v1.VersionStats.$Shape;
+        }
+
+        namespace VersionStats {
+
+            /** Properties of a VersionStats. */
+            interface $Properties {
+
+                /** VersionStats namespace */
+                namespace?: (string|null);
+
+                /** VersionStats service */
+                service?: (string|null);
+
+                /** VersionStats version */
+                version?: (string|null);
+
+                /** VersionStats total */
+                total?: (rollcall.v1.CallCounts.$Properties|null);
+
+                /** VersionStats spanMs */
+                spanMs?: (number|null);
+
+                /** VersionStats steps */
+                steps?: (rollcall.v1.CallCounts.$Properties[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a VersionStats. */
+            type $Shape = rollcall.v1.VersionStats.$Properties;
+        }
+
+        /**
+         * Properties of a GetCallStatsResponse.
+         * @deprecated Use rollcall.v1.GetCallStatsResponse.$Properties instead.
+         */
+        interface IGetCallStatsResponse extends rollcall.v1.GetCallStatsResponse.$Properties {
+        }
+
+        /** Represents a GetCallStatsResponse. */
+        class GetCallStatsResponse {
+
+            /**
+             * Constructs a new GetCallStatsResponse.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.GetCallStatsResponse.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** GetCallStatsResponse header. */
+            header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+            /** GetCallStatsResponse versions. */
+            versions: rollcall.v1.VersionStats.$Properties[];
+
+            /** GetCallStatsResponse stepMs. */
+            stepMs: number;
+
+            /** GetCallStatsResponse truncated. */
+            truncated: boolean;
+
+            /** GetCallStatsResponse silentMembers. */
+            silentMembers: string[];
+
+            /**
+             * Creates a new GetCallStatsResponse instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns GetCallStatsResponse instance
+             */
+            static create(properties: rollcall.v1.GetCallStatsResponse.$Shape): rollcall.v1.GetCallStatsResponse & rollcall.v1.GetCallStatsResponse.$Shape;
+            static create(properties?: rollcall.v1.GetCallStatsResponse.$Properties): rollcall.v1.GetCallStatsResponse;
+
+            /**
+             * Encodes the specified GetCallStatsResponse message. Does not implicitly {@link rollcall.v1.GetCallStatsResponse.verify|verify} messages.
+             * @param message GetCallStatsResponse message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.GetCallStatsResponse.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a GetCallStatsResponse message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.GetCallStatsResponse & rollcall.v1.GetCallStatsResponse.$Shape} GetCallStatsResponse
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.GetCallStatsResponse & rollcall.v1.GetCallStatsResponse.$Shape;
+        }
+
+        namespace GetCallStatsResponse {
+
+            /** Properties of a GetCallStatsResponse. */
+            interface $Properties {
+
+                /** GetCallStatsResponse header */
+                header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+                /** GetCallStatsResponse versions */
+                versions?: (rollcall.v1.VersionStats.$Properties[]|null);
+
+                /** GetCallStatsResponse stepMs */
+                stepMs?: (number|null);
+
+                /** GetCallStatsResponse truncated */
+                truncated?: (boolean|null);
+
+                /** GetCallStatsResponse silentMembers */
+                silentMembers?: (string[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a GetCallStatsResponse. */
+            type $Shape = rollcall.v1.GetCallStatsResponse.$Properties;
+        }
+
+        /**
+         * Properties of a ListHostsRequest.
+         * @deprecated Use rollcall.v1.ListHostsRequest.$Properties instead.
+         */
+        interface IListHostsRequest extends rollcall.v1.ListHostsRequest.$Properties {
+        }
+
+        /** Represents a ListHostsRequest. */
+        class ListHostsRequest {
+
+            /**
+             * Constructs a new ListHostsRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ListHostsRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ListHostsRequest consistency. */
+            consistency: rollcall.v1.Consistency;
+
+            /** ListHostsRequest limit. */
+            limit: number;
+
+            /**
+             * Creates a new ListHostsRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ListHostsRequest instance
+             */
+            static create(properties: rollcall.v1.ListHostsRequest.$Shape): rollcall.v1.ListHostsRequest & rollcall.v1.ListHostsRequest.$Shape;
+            static create(properties?: rollcall.v1.ListHostsRequest.$Properties): rollcall.v1.ListHostsRequest;
+
+            /**
+             * Encodes the specified ListHostsRequest message. Does not implicitly {@link rollcall.v1.ListHostsRequest.verify|verify} messages.
+             * @param message ListHostsRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ListHostsRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ListHostsRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ListHostsRequest & rollcall.v1.ListHostsRequest.$Shape} ListHostsRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ListHostsRequest & rollcall.v1.ListHostsRequest.$Shape;
+        }
+
+        namespace ListHostsRequest {
+
+            /** Properties of a ListHostsRequest. */
+            interface $Properties {
+
+                /** ListHostsRequest consistency */
+                consistency?: (rollcall.v1.Consistency|null);
+
+                /** ListHostsRequest limit */
+                limit?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ListHostsRequest. */
+            type $Shape = rollcall.v1.ListHostsRequest.$Properties;
+        }
+
+        /**
+         * Properties of a HostSummary.
+         * @deprecated Use rollcall.v1.HostSummary.$Properties instead.
+         */
+        interface IHostSummary extends rollcall.v1.HostSummary.$Properties {
+        }
+
+        /** Represents a HostSummary. */
+        class HostSummary {
+
+            /**
+             * Constructs a new HostSummary.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.HostSummary.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** HostSummary host. */
+            host: string;
+
+            /** HostSummary zone. */
+            zone: string;
+
+            /** HostSummary services. */
+            services: number;
+
+            /** HostSummary registered. */
+            registered: number;
+
+            /** HostSummary callable. */
+            callable: number;
+
+            /** HostSummary failing. */
+            failing: number;
+
+            /** HostSummary drained. */
+            drained: number;
+
+            /**
+             * Creates a new HostSummary instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns HostSummary instance
+             */
+            static create(properties: rollcall.v1.HostSummary.$Shape): rollcall.v1.HostSummary & rollcall.v1.HostSummary.$Shape;
+            static create(properties?: rollcall.v1.HostSummary.$Properties): rollcall.v1.HostSummary;
+
+            /**
+             * Encodes the specified HostSummary message. Does not implicitly {@link rollcall.v1.HostSummary.verify|verify} messages.
+             * @param message HostSummary message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.HostSummary.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a HostSummary message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.HostSummary & rollcall.v1.HostSummary.$Shape} HostSummary
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.HostSummary & rollcall.v1.HostSummary.$Shape;
+        }
+
+        namespace HostSummary {
+
+            /** Properties of a HostSummary. */
+            interface $Properties {
+
+                /** HostSummary host */
+                host?: (string|null);
+
+                /** HostSummary zone */
+                zone?: (string|null);
+
+                /** HostSummary services */
+                services?: (number|null);
+
+                /** HostSummary registered */
+                registered?: (number|null);
+
+                /** HostSummary callable */
+                callable?: (number|null);
+
+                /** HostSummary failing */
+                failing?: (number|null);
+
+                /** HostSummary drained */
+                drained?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a HostSummary. */
+            type $Shape = rollcall.v1.HostSummary.$Properties;
+        }
+
+        /**
+         * Properties of a ZoneSummary.
+         * @deprecated Use rollcall.v1.ZoneSummary.$Properties instead.
+         */
+        interface IZoneSummary extends rollcall.v1.ZoneSummary.$Properties {
+        }
+
+        /** Represents a ZoneSummary. */
+        class ZoneSummary {
+
+            /**
+             * Constructs a new ZoneSummary.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ZoneSummary.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ZoneSummary zone. */
+            zone: string;
+
+            /** ZoneSummary hosts. */
+            hosts: number;
+
+            /** ZoneSummary registered. */
+            registered: number;
+
+            /** ZoneSummary callable. */
+            callable: number;
+
+            /** ZoneSummary failing. */
+            failing: number;
+
+            /** ZoneSummary drained. */
+            drained: number;
+
+            /**
+             * Creates a new ZoneSummary instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ZoneSummary instance
+             */
+            static create(properties: rollcall.v1.ZoneSummary.$Shape): rollcall.v1.ZoneSummary & rollcall.v1.ZoneSummary.$Shape;
+            static create(properties?: rollcall.v1.ZoneSummary.$Properties): rollcall.v1.ZoneSummary;
+
+            /**
+             * Encodes the specified ZoneSummary message. Does not implicitly {@link rollcall.v1.ZoneSummary.verify|verify} messages.
+             * @param message ZoneSummary message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ZoneSummary.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ZoneSummary message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ZoneSummary & rollcall.v1.ZoneSummary.$Shape} ZoneSummary
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ZoneSummary & rollcall.v1.ZoneSummary.$Shape;
+        }
+
+        namespace ZoneSummary {
+
+            /** Properties of a ZoneSummary. */
+            interface $Properties {
+
+                /** ZoneSummary zone */
+                zone?: (string|null);
+
+                /** ZoneSummary hosts */
+                hosts?: (number|null);
+
+                /** ZoneSummary registered */
+                registered?: (number|null);
+
+                /** ZoneSummary callable */
+                callable?: (number|null);
+
+                /** ZoneSummary failing */
+                failing?: (number|null);
+
+                /** ZoneSummary drained */
+                drained?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ZoneSummary. */
+            type $Shape = rollcall.v1.ZoneSummary.$Properties;
+        }
+
+        /**
+         * Properties of a ListHostsResponse.
+         * @deprecated Use rollcall.v1.ListHostsResponse.$Properties instead.
+         */
+        interface IListHostsResponse extends rollcall.v1.ListHostsResponse.$Properties {
+        }
+
+        /** Represents a ListHostsResponse. */
+        class ListHostsResponse {
+
+            /**
+             * Constructs a new ListHostsResponse.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ListHostsResponse.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ListHostsResponse header. */
+            header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+            /** ListHostsResponse hosts. */
+            hosts: rollcall.v1.HostSummary.$Properties[];
+
+            /** ListHostsResponse total. */
+            total: number;
+
+            /** ListHostsResponse zones. */
+            zones: rollcall.v1.ZoneSummary.$Properties[];
+
+            /**
+             * Creates a new ListHostsResponse instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ListHostsResponse instance
+             */
+            static create(properties: rollcall.v1.ListHostsResponse.$Shape): rollcall.v1.ListHostsResponse & rollcall.v1.ListHostsResponse.$Shape;
+            static create(properties?: rollcall.v1.ListHostsResponse.$Properties): rollcall.v1.ListHostsResponse;
+
+            /**
+             * Encodes the specified ListHostsResponse message. Does not implicitly {@link rollcall.v1.ListHostsResponse.verify|verify} messages.
+             * @param message ListHostsResponse message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ListHostsResponse.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ListHostsResponse message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ListHostsResponse & rollcall.v1.ListHostsResponse.$Shape} ListHostsResponse
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ListHostsResponse & rollcall.v1.ListHostsResponse.$Shape;
+        }
+
+        namespace ListHostsResponse {
+
+            /** Properties of a ListHostsResponse. */
+            interface $Properties {
+
+                /** ListHostsResponse header */
+                header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+                /** ListHostsResponse hosts */
+                hosts?: (rollcall.v1.HostSummary.$Properties[]|null);
+
+                /** ListHostsResponse total */
+                total?: (number|null);
+
+                /** ListHostsResponse zones */
+                zones?: (rollcall.v1.ZoneSummary.$Properties[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ListHostsResponse. */
+            type $Shape = rollcall.v1.ListHostsResponse.$Properties;
+        }
+
+        /**
+         * Properties of a SearchInstancesRequest.
+         * @deprecated Use rollcall.v1.SearchInstancesRequest.$Properties instead.
+         */
+        interface ISearchInstancesRequest extends rollcall.v1.SearchInstancesRequest.$Properties {
+        }
+
+        /** Represents a SearchInstancesRequest. */
+        class SearchInstancesRequest {
+
+            /**
+             * Constructs a new SearchInstancesRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.SearchInstancesRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** SearchInstancesRequest text. */
+            text: string;
+
+            /** SearchInstancesRequest host. */
+            host: string;
+
+            /** SearchInstancesRequest consistency. */
+            consistency: rollcall.v1.Consistency;
+
+            /** SearchInstancesRequest limit. */
+            limit: number;
+
+            /**
+             * Creates a new SearchInstancesRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns SearchInstancesRequest instance
+             */
+            static create(properties: rollcall.v1.SearchInstancesRequest.$Shape): rollcall.v1.SearchInstancesRequest & rollcall.v1.SearchInstancesRequest.$Shape;
+            static create(properties?: rollcall.v1.SearchInstancesRequest.$Properties): rollcall.v1.SearchInstancesRequest;
+
+            /**
+             * Encodes the specified SearchInstancesRequest message. Does not implicitly {@link rollcall.v1.SearchInstancesRequest.verify|verify} messages.
+             * @param message SearchInstancesRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.SearchInstancesRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a SearchInstancesRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.SearchInstancesRequest & rollcall.v1.SearchInstancesRequest.$Shape} SearchInstancesRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.SearchInstancesRequest & rollcall.v1.SearchInstancesRequest.$Shape;
+        }
+
+        namespace SearchInstancesRequest {
+
+            /** Properties of a SearchInstancesRequest. */
+            interface $Properties {
+
+                /** SearchInstancesRequest text */
+                text?: (string|null);
+
+                /** SearchInstancesRequest host */
+                host?: (string|null);
+
+                /** SearchInstancesRequest consistency */
+                consistency?: (rollcall.v1.Consistency|null);
+
+                /** SearchInstancesRequest limit */
+                limit?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a SearchInstancesRequest. */
+            type $Shape = rollcall.v1.SearchInstancesRequest.$Properties;
+        }
+
+        /**
+         * Properties of a ServiceMatch.
+         * @deprecated Use rollcall.v1.ServiceMatch.$Properties instead.
+         */
+        interface IServiceMatch extends rollcall.v1.ServiceMatch.$Properties {
+        }
+
+        /** Represents a ServiceMatch. */
+        class ServiceMatch {
+
+            /**
+             * Constructs a new ServiceMatch.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ServiceMatch.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ServiceMatch namespace. */
+            namespace: string;
+
+            /** ServiceMatch service. */
+            service: string;
+
+            /** ServiceMatch instances. */
+            instances: number;
+
+            /** ServiceMatch otherCallable. */
+            otherCallable: number;
+
+            /**
+             * Creates a new ServiceMatch instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ServiceMatch instance
+             */
+            static create(properties: rollcall.v1.ServiceMatch.$Shape): rollcall.v1.ServiceMatch & rollcall.v1.ServiceMatch.$Shape;
+            static create(properties?: rollcall.v1.ServiceMatch.$Properties): rollcall.v1.ServiceMatch;
+
+            /**
+             * Encodes the specified ServiceMatch message. Does not implicitly {@link rollcall.v1.ServiceMatch.verify|verify} messages.
+             * @param message ServiceMatch message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ServiceMatch.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ServiceMatch message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ServiceMatch & rollcall.v1.ServiceMatch.$Shape} ServiceMatch
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ServiceMatch & rollcall.v1.ServiceMatch.$Shape;
+        }
+
+        namespace ServiceMatch {
+
+            /** Properties of a ServiceMatch. */
+            interface $Properties {
+
+                /** ServiceMatch namespace */
+                namespace?: (string|null);
+
+                /** ServiceMatch service */
+                service?: (string|null);
+
+                /** ServiceMatch instances */
+                instances?: (number|null);
+
+                /** ServiceMatch otherCallable */
+                otherCallable?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ServiceMatch. */
+            type $Shape = rollcall.v1.ServiceMatch.$Properties;
+        }
+
+        /**
+         * Properties of a SearchInstancesResponse.
+         * @deprecated Use rollcall.v1.SearchInstancesResponse.$Properties instead.
+         */
+        interface ISearchInstancesResponse extends rollcall.v1.SearchInstancesResponse.$Properties {
+        }
+
+        /** Represents a SearchInstancesResponse. */
+        class SearchInstancesResponse {
+
+            /**
+             * Constructs a new SearchInstancesResponse.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.SearchInstancesResponse.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** SearchInstancesResponse header. */
+            header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+            /** SearchInstancesResponse services. */
+            services: rollcall.v1.ServiceMatch.$Properties[];
+
+            /** SearchInstancesResponse instances. */
+            instances: rollcall.v1.InstanceView.$Properties[];
+
+            /** SearchInstancesResponse truncated. */
+            truncated: boolean;
+
+            /**
+             * Creates a new SearchInstancesResponse instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns SearchInstancesResponse instance
+             */
+            static create(properties: rollcall.v1.SearchInstancesResponse.$Shape): rollcall.v1.SearchInstancesResponse & rollcall.v1.SearchInstancesResponse.$Shape;
+            static create(properties?: rollcall.v1.SearchInstancesResponse.$Properties): rollcall.v1.SearchInstancesResponse;
+
+            /**
+             * Encodes the specified SearchInstancesResponse message. Does not implicitly {@link rollcall.v1.SearchInstancesResponse.verify|verify} messages.
+             * @param message SearchInstancesResponse message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.SearchInstancesResponse.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a SearchInstancesResponse message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.SearchInstancesResponse & rollcall.v1.SearchInstancesResponse.$Shape} SearchInstancesResponse
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.SearchInstancesResponse & rollcall.v1.SearchInstancesResponse.$Shape;
+        }
+
+        namespace SearchInstancesResponse {
+
+            /** Properties of a SearchInstancesResponse. */
+            interface $Properties {
+
+                /** SearchInstancesResponse header */
+                header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+                /** SearchInstancesResponse services */
+                services?: (rollcall.v1.ServiceMatch.$Properties[]|null);
+
+                /** SearchInstancesResponse instances */
+                instances?: (rollcall.v1.InstanceView.$Properties[]|null);
+
+                /** SearchInstancesResponse truncated */
+                truncated?: (boolean|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a SearchInstancesResponse. */
+            type $Shape = rollcall.v1.SearchInstancesResponse.$Properties;
+        }
+
+        /**
+         * Properties of a ListDrainsRequest.
+         * @deprecated Use rollcall.v1.ListDrainsRequest.$Properties instead.
+         */
+        interface IListDrainsRequest extends rollcall.v1.ListDrainsRequest.$Properties {
+        }
+
+        /** Represents a ListDrainsRequest. */
+        class ListDrainsRequest {
+
+            /**
+             * Constructs a new ListDrainsRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ListDrainsRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ListDrainsRequest consistency. */
+            consistency: rollcall.v1.Consistency;
+
+            /**
+             * Creates a new ListDrainsRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ListDrainsRequest instance
+             */
+            static create(properties: rollcall.v1.ListDrainsRequest.$Shape): rollcall.v1.ListDrainsRequest & rollcall.v1.ListDrainsRequest.$Shape;
+            static create(properties?: rollcall.v1.ListDrainsRequest.$Properties): rollcall.v1.ListDrainsRequest;
+
+            /**
+             * Encodes the specified ListDrainsRequest message. Does not implicitly {@link rollcall.v1.ListDrainsRequest.verify|verify} messages.
+             * @param message ListDrainsRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ListDrainsRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ListDrainsRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ListDrainsRequest & rollcall.v1.ListDrainsRequest.$Shape} ListDrainsRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ListDrainsRequest & rollcall.v1.ListDrainsRequest.$Shape;
+        }
+
+        namespace ListDrainsRequest {
+
+            /** Properties of a ListDrainsRequest. */
+            interface $Properties {
+
+                /** ListDrainsRequest consistency */
+                consistency?: (rollcall.v1.Consistency|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ListDrainsRequest. */
+            type $Shape = rollcall.v1.ListDrainsRequest.$Properties;
+        }
+
+        /**
+         * Properties of a ServiceDrain.
+         * @deprecated Use rollcall.v1.ServiceDrain.$Properties instead.
+         */
+        interface IServiceDrain extends rollcall.v1.ServiceDrain.$Properties {
+        }
+
+        /** Represents a ServiceDrain. */
+        class ServiceDrain {
+
+            /**
+             * Constructs a new ServiceDrain.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ServiceDrain.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ServiceDrain namespace. */
+            namespace: string;
+
+            /** ServiceDrain service. */
+            service: string;
+
+            /** ServiceDrain drain. */
+            drain?: (rollcall.v1.Drain.$Properties|null);
+
+            /**
+             * Creates a new ServiceDrain instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ServiceDrain instance
+             */
+            static create(properties: rollcall.v1.ServiceDrain.$Shape): rollcall.v1.ServiceDrain & rollcall.v1.ServiceDrain.$Shape;
+            static create(properties?: rollcall.v1.ServiceDrain.$Properties): rollcall.v1.ServiceDrain;
+
+            /**
+             * Encodes the specified ServiceDrain message. Does not implicitly {@link rollcall.v1.ServiceDrain.verify|verify} messages.
+             * @param message ServiceDrain message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ServiceDrain.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ServiceDrain message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ServiceDrain & rollcall.v1.ServiceDrain.$Shape} ServiceDrain
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ServiceDrain & rollcall.v1.ServiceDrain.$Shape;
+        }
+
+        namespace ServiceDrain {
+
+            /** Properties of a ServiceDrain. */
+            interface $Properties {
+
+                /** ServiceDrain namespace */
+                namespace?: (string|null);
+
+                /** ServiceDrain service */
+                service?: (string|null);
+
+                /** ServiceDrain drain */
+                drain?: (rollcall.v1.Drain.$Properties|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ServiceDrain. */
+            type $Shape = rollcall.v1.ServiceDrain.$Properties;
+        }
+
+        /**
+         * Properties of a ListDrainsResponse.
+         * @deprecated Use rollcall.v1.ListDrainsResponse.$Properties instead.
+         */
+        interface IListDrainsResponse extends rollcall.v1.ListDrainsResponse.$Properties {
+        }
+
+        /** Represents a ListDrainsResponse. */
+        class ListDrainsResponse {
+
+            /**
+             * Constructs a new ListDrainsResponse.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.ListDrainsResponse.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ListDrainsResponse header. */
+            header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+            /** ListDrainsResponse drains. */
+            drains: rollcall.v1.ServiceDrain.$Properties[];
+
+            /**
+             * Creates a new ListDrainsResponse instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ListDrainsResponse instance
+             */
+            static create(properties: rollcall.v1.ListDrainsResponse.$Shape): rollcall.v1.ListDrainsResponse & rollcall.v1.ListDrainsResponse.$Shape;
+            static create(properties?: rollcall.v1.ListDrainsResponse.$Properties): rollcall.v1.ListDrainsResponse;
+
+            /**
+             * Encodes the specified ListDrainsResponse message. Does not implicitly {@link rollcall.v1.ListDrainsResponse.verify|verify} messages.
+             * @param message ListDrainsResponse message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.ListDrainsResponse.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ListDrainsResponse message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.ListDrainsResponse & rollcall.v1.ListDrainsResponse.$Shape} ListDrainsResponse
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.ListDrainsResponse & rollcall.v1.ListDrainsResponse.$Shape;
+        }
+
+        namespace ListDrainsResponse {
+
+            /** Properties of a ListDrainsResponse. */
+            interface $Properties {
+
+                /** ListDrainsResponse header */
+                header?: (rollcall.v1.ResponseHeader.$Properties|null);
+
+                /** ListDrainsResponse drains */
+                drains?: (rollcall.v1.ServiceDrain.$Properties[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ListDrainsResponse. */
+            type $Shape = rollcall.v1.ListDrainsResponse.$Properties;
         }
     }
 }

@@ -33,6 +33,10 @@ export type GuardedMethod =
   | 'ReportHealth'
   | 'ReportCalls'
   | 'GetMap'
+  | 'GetCallStats'
+  | 'ListHosts'
+  | 'SearchInstances'
+  | 'ListDrains'
   | 'ConfigGet'
   | 'ConfigList'
   | 'ConfigPut'
@@ -97,6 +101,10 @@ export const services = {
     ReportHealth: { name: 'ReportHealth', path: '/rollcall.v1.Traffic/ReportHealth', request: 'ReportHealthRequest', shape: 'unary', write: responses.writeReportHealthResponse },
     ReportCalls: { name: 'ReportCalls', path: '/rollcall.v1.Traffic/ReportCalls', request: 'ReportCallsRequest', shape: 'unary', write: responses.writeReportCallsResponse },
     GetMap: { name: 'GetMap', path: '/rollcall.v1.Traffic/GetMap', request: 'GetMapRequest', shape: 'unary', write: responses.writeGetMapResponse },
+    GetCallStats: { name: 'GetCallStats', path: '/rollcall.v1.Traffic/GetCallStats', request: 'GetCallStatsRequest', shape: 'unary', write: responses.writeGetCallStatsResponse },
+    ListHosts: { name: 'ListHosts', path: '/rollcall.v1.Traffic/ListHosts', request: 'ListHostsRequest', shape: 'unary', write: responses.writeListHostsResponse },
+    SearchInstances: { name: 'SearchInstances', path: '/rollcall.v1.Traffic/SearchInstances', request: 'SearchInstancesRequest', shape: 'unary', write: responses.writeSearchInstancesResponse },
+    ListDrains: { name: 'ListDrains', path: '/rollcall.v1.Traffic/ListDrains', request: 'ListDrainsRequest', shape: 'unary', write: responses.writeListDrainsResponse },
   },
   Config: {
     Get: { name: 'ConfigGet', path: '/rollcall.v1.Config/Get', request: 'GetConfigRequest', shape: 'unary', write: responses.writeGetConfigResponse },

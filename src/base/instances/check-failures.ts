@@ -14,11 +14,11 @@ export const checkFailures = [
 const texts: Readonly<Record<(typeof checkFailures)[number], string>> = {
   refused: 'the port refuses connections',
   timeout: 'no answer in time',
-  unreachable: 'there is no way to the address',
+  unreachable: 'there is no route to the address',
   name: 'the host name has no address',
   tls: 'the TLS handshake fails',
-  protocol: 'the answer is none of its protocol',
-  status: 'the answer has a bad status',
+  protocol: 'connection closed, or invalid response',
+  status: 'the response has a bad status',
   silent: 'the service did not report in time',
   reported: 'the service reports a failure',
 };

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { count, document, flag, list, part, text } from './json-parts.ts';
+import { count, document, flag, instance, list, part, responseFields, text } from './json-parts.ts';
 
 const callFigures = {
   callsPerMinute: count('each attempt counts'),
@@ -8,7 +8,7 @@ const callFigures = {
   slowestUs: count('the longest one'),
 };
 
-// The output of `rollcall trace` and `map` with `--output json`.
+// The output of `rollcall trace`, `map`, `hosts` and `drain --host` with `--output json`.
 
 export const callDocuments = {
   'rollcall.trace.v1': document('rollcall.trace.v1', {
@@ -42,5 +42,43 @@ export const callDocuments = {
     ),
     truncated: flag('there are more: those with the fewest errors and calls are left out'),
     silentMembers: list(z.string(), 'members that did not answer: their clients are missing'),
+  }),
+  'rollcall.hosts.v1': document('rollcall.hosts.v1', {
+    hosts: list(
+      part('host', {
+        host: text('the metadata value `rollcall-host` of its instances, or else their first address'),
+        zone: text('of its first instance'),
+        services: count('services with an instance on it'),
+        registered: count('all its instances'),
+        callable: count('those that can be called'),
+        failing: count('those that fail a check or are down, and are not drained'),
+        drained: count('those that are drained'),
+      }),
+      'at most 10,000, those with the most failing instances first',
+    ),
+    total: count('all hosts'),
+    ...responseFields,
+  }),
+  'rollcall.host-instances.v1': document('rollcall.host-instances.v1', {
+    instances: list(instance, 'the first 1,000 matches, or 1 MiB'),
+    total: count('all matches'),
+    ...responseFields,
+  }),
+  'rollcall.host-drain.v1': document('rollcall.host-drain.v1', {
+    host: text('as requested'),
+    services: list(
+      part('drained-service', {
+        namespace: text('its namespace'),
+        service: text('its name'),
+        instances: count('its instances on the host'),
+        otherCallable: count('its callable instances on other hosts'),
+      }),
+      'each has a drain now',
+    ),
+    acknowledged: z.boolean().nullable().describe('every watcher has acknowledged it; null: without `--wait`'),
+  }),
+  'rollcall.host-undrain.v1': document('rollcall.host-undrain.v1', {
+    host: text('as requested'),
+    services: list(z.string(), 'those whose drain has ended, as `namespace/service`'),
   }),
 };

@@ -50,6 +50,7 @@ export const selector = part('drain-selector', {
   id: text('this instance').optional(),
   version: text('all of this version').optional(),
   zone: text('all in this zone').optional(),
+  host: text('all on this host').optional(),
   all: z.literal(true).describe('the whole service').optional(),
 }).describe('what is drained: one of its fields is present');
 
@@ -144,6 +145,7 @@ export const instanceReport = part('instance-report', {
       ageMs: count('time since its last check'),
       failure,
       refused: text('why the member does not check the address; empty: it does'),
+      httpStatus: count('the status code that failed an HTTP check, if you may operate the service').optional(),
     }),
     'one for each member that checks it',
   ),

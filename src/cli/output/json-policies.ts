@@ -101,6 +101,17 @@ export const policyDocuments = {
     service: text('as requested'),
     policy: policy.nullable().describe('its route; null: it has none'),
     versions: list(version, 'those that the route names, and those with an instance'),
+    measured: list(
+      part('measured-calls', {
+        version: text('of the instances that were called; may be empty'),
+        calls: count('each attempt counts'),
+        errors: count('failed attempts'),
+        totalUs: count('their total duration, in microseconds'),
+        slowestUs: count('the longest one'),
+      }),
+      'the calls that callers have reported in the last 15 minutes, or in `--window`',
+    ),
+    measuredComplete: flag('false: a member did not respond, is too old, or has reached a limit'),
     disobeying: list(watcher, 'watchers that do not report that they apply routes; empty without a route'),
     recentCallers: list(recentCaller, "callers of DNS and Consul's API in the last 15 minutes; empty without a route"),
     recentCallersComplete: flag('false: there may be more'),

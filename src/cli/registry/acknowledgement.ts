@@ -4,6 +4,8 @@ import { pause } from '../../client/connection/backoff.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { Watcher, WatchersListed } from '../../client/types.ts';
+import { CliError, exitCodes } from '../exit-codes.ts';
+import { formatDuration } from '../values.ts';
 
 /** Initial and maximum poll interval. */
 const askMsMin = 100;
@@ -57,4 +59,31 @@ export async function watchersBehind(
 
 export function watcherText({ identity, member, origin }: Watcher): string {
   return `${identity} at ${origin}, served by member ${member}`;
+}
+
+export function knowAll({ silentMembers, watchers }: LaggingWatchers): boolean {
+  return watchers.length + silentMembers.length === 0;
+}
+
+/** Maximum number of watchers listed by name. */
+const namedMax = 10;
+
+export function notAcknowledged(
+  service: string,
+  timeoutMs: number,
+  behind: LaggingWatchers | undefined,
+  isInterrupted: boolean,
+): CliError {
+  const { silentMembers = [], watchers = [] } = behind ?? {};
+  const named = watchers.slice(0, namedMax).map(watcherText);
+  const lines = [
+    isInterrupted ? 'stopped waiting' : `not acknowledged by every watcher within ${formatDuration(timeoutMs)}`,
+    ...named.map((each) => `  ${each}`),
+    ...(watchers.length > namedMax ? [`  and ${watchers.length - namedMax} more`] : []),
+    ...silentMembers.map((member) => `  those of member ${member}, which does not answer`),
+    ...(behind === undefined ? ['  no member has reported its watchers'] : []),
+  ];
+  const hint = `the drain stays; run the command again to keep waiting, or see \`rollcall explain ${service}\``;
+  const facts = { reason: 'NOT_ACKNOWLEDGED' } as const;
+  return new CliError(exitCodes.timeout, lines.join('\n'), hint, facts);
 }

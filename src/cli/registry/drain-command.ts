@@ -4,7 +4,8 @@ import { inspectingCaller } from '../../base/recent-caller.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { DrainSelector, WatchersListed } from '../../client/types.ts';
-import { type AwaitedRevision, type LaggingWatchers, watchersBehind, watcherText } from './acknowledgement.ts';
+import { type AwaitedRevision, knowAll, notAcknowledged, watchersBehind } from './acknowledgement.ts';
+import { drainHost, type HostDrainFlags, undrainHost } from './drain-host.ts';
 import { printCallers } from './map-command.ts';
 import { printRecentCallers } from './recent-callers.ts';
 import { coveredText, selectorOption } from '../../format/callable-text.ts';
@@ -12,7 +13,7 @@ import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../con
 import { originsOf } from '../sync/copy-notes.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { counted } from '../output/render.ts';
-import { durationOption, formatDuration, parseLongDuration, single } from '../values.ts';
+import { durationOption, parseLongDuration, single } from '../values.ts';
 import { writtenBy } from '../output/written-by.ts';
 
 const examples = `
@@ -20,22 +21,21 @@ Examples:
   rollcall drain web --id web-1 --wait 30s
   rollcall drain web --version 1.4.0 --reason "wrong prices"
   rollcall drain web --zone eu-1a --for 30m --reason "power works"
+  rollcall drain --host 10.0.3.7 --wait 30s --reason "new kernel"
   rollcall drain web --id web-1 --undo`;
 
-interface DrainFlags {
+interface DrainFlags extends HostDrainFlags {
   readonly id?: string;
   readonly versionLabel?: string;
   readonly zone?: string;
   readonly all?: true;
-  readonly reason?: string;
-  readonly for?: number;
-  readonly wait?: number;
+  readonly host?: string;
   readonly undo?: true;
 }
 
 export function addDrainCommand(program: Command, io: CliIo): void {
   const drain = program
-    .command('drain <service>')
+    .command('drain [service]')
     .summary('take instances out of rotation')
     .description(
       'Takes instances out of rotation: they stay registered and running, but get no calls. The drain also covers ' +
@@ -46,6 +46,7 @@ export function addDrainCommand(program: Command, io: CliIo): void {
     .option('--id <id>', 'this instance', single)
     .option('--version, --version-label <text>', 'all instances of this version', single)
     .option('--zone <name>', 'all instances in this zone', single)
+    .option('--host <host>', 'all instances on this host; without a service, of all services there now', single)
     .option('--all', 'the whole service')
     .optionsGroup('How:')
     .option('--reason <text>', 'reason for the change, visible to all readers')
@@ -57,11 +58,21 @@ export function addDrainCommand(program: Command, io: CliIo): void {
     .addOption(
       durationOption('--wait <duration>', 'wait up to this long for all watchers to acknowledge').conflicts('undo'),
     )
+    .addOption(new Option('--force', 'drain a host even if a service has no callable instance left').conflicts('undo'))
     .option('--undo', 'end the drain')
     .addHelpText('after', examples)
-    .action(async (service: string, flags: DrainFlags) => {
+    .action(async (service: string | undefined, flags: DrainFlags) => {
       const context = contextOf(drain, io);
-      const request: DrainRequest = { service, selector: selectorOf(flags), flags };
+      const selector = selectorOf(flags);
+      if (service === undefined && 'host' in selector) {
+        const change = flags.undo === true ? undrainHost : drainHost;
+        return withRetryNotices(context, (client) => change(client, context, selector.host, flags));
+      }
+      if (service === undefined || flags.force) {
+        const message = service === undefined ? 'the service is missing' : '--force is only for a whole host';
+        throw new CliError(exitCodes.usage, message, 'write e.g. `rollcall drain web --id web-1`');
+      }
+      const request: DrainRequest = { service, selector, flags };
       await withRetryNotices(context, (client) => (flags.undo === true ? end : begin)(client, context, request));
     });
 }
@@ -72,16 +83,17 @@ interface DrainRequest {
   readonly flags: DrainFlags;
 }
 
-function selectorOf({ all, id, versionLabel: version, zone }: DrainFlags): DrainSelector {
+function selectorOf({ all, host, id, versionLabel: version, zone }: DrainFlags): DrainSelector {
   const given: DrainSelector[] = [
     ...(id === undefined ? [] : [{ id }]),
     ...(version === undefined ? [] : [{ version }]),
     ...(zone === undefined ? [] : [{ zone }]),
+    ...(host === undefined ? [] : [{ host }]),
     ...(all === undefined ? [] : [{ all }]),
   ];
   const [selector] = given;
   if (selector !== undefined && given.length === 1) return selector;
-  const hint = 'write one of --id, --version, --zone and --all, e.g. `rollcall drain web --id web-1`';
+  const hint = 'write one of --id, --version, --zone, --host and --all, e.g. `rollcall drain web --id web-1`';
   const message = selector === undefined ? 'what to drain is missing' : 'more than one choice of what to drain';
   throw new CliError(exitCodes.usage, message, hint);
 }
@@ -138,10 +150,6 @@ function acknowledgedText(service: string, watchers: number | undefined): string
   return `every watcher has acknowledged it (${atLeast}${counted(watchers, 'watcher')})`;
 }
 
-function knowAll({ silentMembers, watchers }: LaggingWatchers): boolean {
-  return watchers.length + silentMembers.length === 0;
-}
-
 /** Reports if the drain covers nothing yet, or leaves nothing to call. */
 async function tellRest(
   client: RollcallClient,
@@ -167,29 +175,6 @@ async function tellRest(
     // The caller may have permission to drain but not to read.
     if (!(error instanceof ClientError)) throw error;
   }
-}
-
-/** Maximum number of watchers listed by name. */
-const namedMax = 10;
-
-function notAcknowledged(
-  service: string,
-  timeoutMs: number,
-  behind: LaggingWatchers | undefined,
-  isInterrupted: boolean,
-): CliError {
-  const { silentMembers = [], watchers = [] } = behind ?? {};
-  const named = watchers.slice(0, namedMax).map(watcherText);
-  const lines = [
-    isInterrupted ? 'stopped waiting' : `not acknowledged by every watcher within ${formatDuration(timeoutMs)}`,
-    ...named.map((each) => `  ${each}`),
-    ...(watchers.length > namedMax ? [`  and ${watchers.length - namedMax} more`] : []),
-    ...silentMembers.map((member) => `  those of member ${member}, which does not answer`),
-    ...(behind === undefined ? ['  no member has reported its watchers'] : []),
-  ];
-  const hint = `the drain stays; run the command again to keep waiting, or see \`rollcall explain ${service}\``;
-  const facts = { reason: 'NOT_ACKNOWLEDGED' } as const;
-  return new CliError(exitCodes.timeout, lines.join('\n'), hint, facts);
 }
 
 async function end(

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Command } from 'commander';
 import { originOf } from '../../base/instances/copy-marks.ts';
+import { downReasonKey } from '../../base/instances/host.ts';
 import { formatAge } from '../../base/text/duration.ts';
 import { printable } from '../../base/text/printable.ts';
 import { SystemClock } from '../../base/system-clock.ts';
@@ -139,6 +140,7 @@ export function whyText({ checks, instance }: InstanceReport, nowMs: number): st
   const what = moreChecks === undefined ? 'check fails' : 'one of its checks fails';
   const reasons = [
     ...(status === 'up' ? [] : [`${isCopy ? 'its registry' : 'the instance'} says that it is ${status}`]),
+    ...(status === 'down' ? [instance.metadata[downReasonKey] ?? []].flat() : []),
     ...(isPortless(instance) ? ['it has registered no port, so nobody calls it'] : []),
     ...(drain === undefined ? [] : [drainText(drain, nowMs)]),
     ...(failure === undefined
@@ -147,8 +149,9 @@ export function whyText({ checks, instance }: InstanceReport, nowMs: number): st
     ...(route === undefined
       ? []
       : [`the route gives ${route.named ? 'its version' : 'unnamed versions'} ${route.percent}%`]),
-    ...checks.flatMap(({ failure: last, member, refused }) => {
+    ...checks.flatMap(({ failure: last, httpStatus, member, refused }) => {
       if (refused !== '') return [`${member} does not check it: ${refused}`];
+      if (httpStatus !== undefined) return [`${member} got HTTP status ${httpStatus}`];
       return last === undefined || last === failure ? [] : [`last check of ${member}: ${failureText(last)}`];
     }),
   ];

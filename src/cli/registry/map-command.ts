@@ -5,11 +5,12 @@ import type { MapArrow } from '../../client/types.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { callerText, formatCallStats, shortName } from '../../format/map-text.ts';
 import type { Column } from '../output/output.ts';
+import { windowOption } from './measured-calls.ts';
 
 const examples = `
 Examples:
   rollcall map
-  rollcall map payments
+  rollcall map payments --window 15m
   rollcall map --output json`;
 
 /** An edge, or its calls to one version. */
@@ -34,11 +35,12 @@ export function addMapCommand(program: Command, io: CliIo): void {
         'rate, errors and latency of their calls, also for each version if they call several. With a service, ' +
         'shows only its callers and what it calls.',
     )
+    .addOption(windowOption('the last report of each program'))
     .addHelpText('after', examples)
-    .action(async (service: string | undefined, _flags: object, command: Command) => {
+    .action(async (service: string | undefined, { window: windowMs }: { window?: number }, command: Command) => {
       const context = contextOf(command, io);
       const { namespace, output } = context;
-      const map = await withRetryNotices(context, (client) => client.map({ namespace, service }));
+      const map = await withRetryNotices(context, (client) => client.map({ namespace, service, windowMs }));
       const { arrows, silentMembers, truncated } = map;
       if (output.format === 'json') return output.json('rollcall.map.v1', { arrows, truncated, silentMembers });
       if (arrows.length > 0) await output.columns(columns, arrows.flatMap(rowsOf), false);

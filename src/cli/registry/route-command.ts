@@ -13,6 +13,7 @@ import { tableLines } from '../output/output.ts';
 import { counted } from '../output/render.ts';
 import { changedByText, reviewText, shareText, shareWords, versionCalls } from '../../format/route-text.ts';
 import { watcherText } from './acknowledgement.ts';
+import { measuredCalls, printMeasured, windowOption } from './measured-calls.ts';
 import { type PolicyKind, showPolicies, showPolicySet } from './policy-list.ts';
 import { printRecentCallers } from './recent-callers.ts';
 
@@ -21,12 +22,14 @@ Examples:
   rollcall route web v2=10 --reason "new prices"
   rollcall route web 1.4.0=0 1.5.0=100 --review 2d
   rollcall route web
+  rollcall route web --window 2m
   rollcall route web --history
   rollcall route web --remove`;
 
 interface RouteFlags {
   readonly reason?: string;
   readonly review?: number;
+  readonly window?: number;
   readonly remove?: true;
   readonly history?: true;
 }
@@ -41,8 +44,8 @@ export function addRouteCommand(program: Command, io: CliIo): void {
     .summary('split traffic between versions')
     .description(
       'Gives each version in VERSION=PERCENT its share of the calls; all other versions share the rest. Replaces the ' +
-        'route of the service, and prints what each version gets now. Without shares, shows the route; without a ' +
-        'service, lists all routes.',
+        'route of the service, and prints what each version gets now. Without shares, shows the route, and the ' +
+        'calls, errors and latency that callers report for each version; without a service, lists all routes.',
     )
     .option('--reason <text>', 'reason for the change, visible to all readers')
     .option(
@@ -52,6 +55,7 @@ export function addRouteCommand(program: Command, io: CliIo): void {
     )
     .addOption(new Option('--remove', 'remove the route').conflicts(['review', 'history']))
     .addOption(new Option('--history', 'show the earlier routes').conflicts(['review', 'reason']))
+    .addOption(windowOption('15m').conflicts(['remove', 'history']))
     .addHelpText('after', examples)
     .action(async (service: string | undefined, words: readonly string[], flags: RouteFlags) => {
       const context = contextOf(route, io);
@@ -60,7 +64,7 @@ export function addRouteCommand(program: Command, io: CliIo): void {
       await withRetryNotices(context, async (client) => {
         const { history, remove } = flags;
         if (service === undefined || history) return showPolicies(client, context, routes, { service, history });
-        if (shares.length === 0 && !remove) return showRoute(client, context, service);
+        if (shares.length === 0 && !remove) return showRoute(client, context, service, flags.window);
         return change(client, context, { service, shares, ...flags });
       });
     });
@@ -71,7 +75,8 @@ function checkUsage(service: string | undefined, { length }: Route['shares'], fl
   const refuse = (message: string): never => {
     throw new CliError(exitCodes.usage, message, 'write e.g. `rollcall route web v2=10`');
   };
-  if (service === undefined ? (history ?? remove) : service.includes('=')) refuse('the service is missing');
+  if (service === undefined ? (history ?? remove ?? flags.window) : service.includes('='))
+    refuse('the service is missing');
   if (length > 0 && (history ?? remove)) refuse(`shares conflict with --${history ? 'history' : 'remove'}`);
   if (length === 0 && !remove && (reason ?? review) !== undefined) refuse('the shares of the versions are missing');
 }
@@ -93,7 +98,7 @@ function parseReview(text: string): number {
 async function change(
   client: RollcallClient,
   context: CliContext,
-  { reason, review, service, shares }: RouteFlags & Route & { readonly service: string },
+  { reason, review, service, shares, window }: RouteFlags & Route & { readonly service: string },
 ): Promise<void> {
   const { namespace, output } = context;
   const route = shares.length === 0 ? null : { shares, reviewAfterMs: review };
@@ -101,14 +106,19 @@ async function change(
   await showPolicySet(context, routes, { service, what: printable(shareWords({ shares }).join(' ')) }, set);
   if (route === null || output.format === 'json') return;
   try {
-    await showRoute(client, context, service);
+    await showRoute(client, context, service, window);
   } catch (error) {
     // The route is set. The caller may just lack permission to read it.
     if (!(error instanceof ClientError)) throw error;
   }
 }
 
-async function showRoute(client: RollcallClient, { namespace, output }: CliContext, service: string): Promise<void> {
+async function showRoute(
+  client: RollcallClient,
+  { namespace, output }: CliContext,
+  service: string,
+  windowMs: number | undefined,
+): Promise<void> {
   const { header, policies } = await client.listPolicies({ namespace, service });
   const policy = policies.find(({ route }) => route !== undefined) ?? null;
   const { instances } = await client.discover({ namespace, service });
@@ -121,8 +131,10 @@ async function showRoute(client: RollcallClient, { namespace, output }: CliConte
     recentCallers: listed?.recentCallers.filter(({ via }) => via !== 'resolve') ?? [],
     recentCallersComplete: listed?.recentCallersComplete ?? true,
   };
+  const calls = await measuredCalls(client, { namespace, service, windowMs });
   if (output.format === 'json') {
-    return output.json('rollcall.route.v1', { namespace, service, policy, versions, disobeying, ...recent, ...header });
+    const route = { namespace, service, policy, versions, disobeying };
+    return output.json('rollcall.route.v1', { ...route, ...calls, ...recent, ...header });
   }
   const nowMs = new SystemClock().wallMs();
   const rows = versions.map(({ callable, percent, registered, share, version }) => {
@@ -137,6 +149,7 @@ async function showRoute(client: RollcallClient, { namespace, output }: CliConte
     ),
     ...(rows.length === 0 ? [] : tableLines(['VERSION', 'ROUTE', 'GETS NOW', 'CALLABLE'], rows)),
   ]);
+  await printMeasured(output, calls, windowMs);
   for (const { percent, share, version } of versions) {
     if (share === 0 && (percent ?? 0) > 0)
       output.message(`${version} has no callable instance: the others get its calls`);

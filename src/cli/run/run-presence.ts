@@ -12,6 +12,7 @@ import type {
 } from '../../client/session/session-types.ts';
 import type { InstanceInput } from '../../client/types.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
+import { withDownReason } from './down-reason.ts';
 
 export interface PresenceListener {
   readonly onRegistered: (registered: SessionRegistered, sessionId: number) => void;
@@ -125,9 +126,9 @@ export class Presence {
   }
 
   /** Changes the status of the instance, as soon as the registry answers. */
-  async setStatus(status: 'up' | 'down'): Promise<void> {
+  async setStatus(status: 'up' | 'down', reason?: string): Promise<void> {
     if (this.#instance.status === status) return;
-    this.#instance = { ...this.#instance, status };
+    this.#instance = { ...this.#instance, status, metadata: withDownReason(this.#instance.metadata ?? {}, reason) };
     this.#stale = true;
     await this.#update();
   }

@@ -3,6 +3,7 @@ import { pause } from '../../client/connection/backoff.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { LostInstance } from '../../client/session/session-types.ts';
 import type { InstanceInput } from '../../client/types.ts';
+import { downReason } from './down-reason.ts';
 import type { Check } from './local-check.ts';
 import { addressOf, runCheck, targetOf } from './local-check.ts';
 import { ChildCommand } from './child-command.ts';
@@ -302,8 +303,9 @@ export class Supervisor {
       if (isDown() === wasDown) continue;
       if (wasDown) this.#notice('its check passes again: the instance is up');
       else this.#warn(`its check fails (${why}): the instance is down`);
+      const reason = why && downReason(checks[0], why);
       // Not awaited: the checks continue while the registry does not answer, and the last status is sent then.
-      this.#presence.setStatus(wasDown ? 'up' : 'down').catch((error: Error) => this.#fail(error));
+      this.#presence.setStatus(wasDown ? 'up' : 'down', reason).catch((error: Error) => this.#fail(error));
     }
   }
 

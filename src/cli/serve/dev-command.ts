@@ -7,7 +7,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import { InvalidArgumentError } from 'commander';
+import { InvalidArgumentError, Option } from 'commander';
 import { FileError } from '../../base/text/file-text.ts';
 import type { MemberConfig } from '../../server/config.ts';
 import type { ReadyInfo } from '../../server/run-member.ts';
@@ -21,6 +21,7 @@ import { parseInteger } from '../values.ts';
 const devExamples = `
 Examples:
   rollcall dev
+  rollcall dev --demo
   rollcall dev --data ./registry
   rollcall dev --port 0
   rollcall dev --otlp http://127.0.0.1:4318`;
@@ -44,6 +45,9 @@ export function addDevCommand(program: Command, io: CliIo, done: (exitCode: numb
       'Runs a single member until Ctrl-C, reachable only from this machine. Its data is in a temporary directory, ' +
         'which is removed at the end; --data keeps it.',
     )
+    .addOption(
+      new Option('--demo', 'also run a small shop with real calls, a bad canary and a dead host').conflicts('data'),
+    )
     .option('--data <dir>', 'keep the data in this directory')
     .option(
       '--port <number>',
@@ -61,9 +65,10 @@ export function addDevCommand(program: Command, io: CliIo, done: (exitCode: numb
     });
 }
 
-async function runDev(context: CliContext, { data, otlp = '' }: DevFlags, ports: Ports): Promise<number> {
+async function runDev(context: CliContext, { data, demo, otlp = '' }: DevFlags, ports: Ports): Promise<number> {
   const { memberConfigOf } = await import('../../server/config.ts');
   const { runMember } = await import('../../server/run-member.ts');
+  const shop = demo && new (await import('./demo/demo-shop.ts')).DemoShop();
   const { workingDirectory } = context.io;
   // Until the member runs, a signal ends this process at once and leaves the directory behind: do not await here.
   const temporary = data === undefined ? mkdtempSync(join(tmpdir(), 'rollcall-dev-')) : undefined;
@@ -72,10 +77,23 @@ async function runDev(context: CliContext, { data, otlp = '' }: DevFlags, ports:
     // JSON is YAML: this goes through the same checks as a configuration file.
     const text = JSON.stringify({ ...settingsOf(directory, ports), tracing: { endpoint: otlp } });
     const config = configOf(() => memberConfigOf(text, 'rollcall dev', workingDirectory, context.io.environment));
-    const onReady = (info: ReadyInfo): void => tellReady(context, info, config.dataDirectory, temporary !== undefined);
+    const onReady = (info: ReadyInfo): void => {
+      const tell = (isDemo: boolean): void =>
+        tellReady(context, info, { directory: config.dataDirectory, temporary: temporary !== undefined, isDemo });
+      if (shop === undefined) return tell(false);
+      shop.start(info.clientAddress).then(
+        () => tell(true),
+        (error: Error) => {
+          shop.stop();
+          context.output.message(`the demo did not start: ${error.message}`);
+          tell(false);
+        },
+      );
+    };
     const consul = ports.consul === undefined ? {} : { furtherWeb: { host: loopback, port: ports.consul } };
     return await runMember(config, { version: packageVersion(), onReady, releasePorts: ports.release, ...consul });
   } finally {
+    shop?.stop();
     await ports.release();
     // A failed member closes nothing: LevelDB may still write a file into the directory that is being removed.
     if (temporary !== undefined) await rm(temporary, { recursive: true, force: true, maxRetries: 10 });
@@ -99,8 +117,7 @@ function settingsOf(dataDirectory: string, ports: Ports): object {
 function tellReady(
   { io, output }: CliContext,
   { clientAddress, dnsAddress, furtherWebAddress, httpAddress, webAddress }: ReadyInfo,
-  directory: string,
-  temporary: boolean,
+  { directory, isDemo, temporary }: { directory: string; temporary: boolean; isDemo: boolean },
 ): void {
   if (output.format === 'json') {
     const web = { web: webAddress ?? null, consul: furtherWebAddress ?? null, dns: dnsAddress ?? null };
@@ -109,6 +126,19 @@ function tellReady(
     return;
   }
   const server = clientAddress === `${loopback}:${devPort}` ? '' : ` --server ${clientAddress}`;
+  const hints = [
+    'Try, in another terminal:',
+    `  ${io.programName} watch${server}`,
+    `  ${io.programName} run web --port-env PORT --endpoint 'main=http://127.0.0.1:{port}'${server} \\`,
+    `      -- sh -c 'exec python3 -m http.server --bind 127.0.0.1 $PORT'`,
+    `  ${io.programName} discover web${server}`,
+  ];
+  const demoHints = [
+    'A demo shop is running, with a bad canary and a dead host. Open the page, or try in another terminal:',
+    ...['hosts', 'route payments', 'map', 'drain --host node-4'].map(
+      (words) => `  ${io.programName} ${words}${server}`,
+    ),
+  ];
   const lines = [
     `clients (gRPC)   ${clientAddress}`,
     `metrics, health  http://${httpAddress}/metrics  http://${httpAddress}/healthz`,
@@ -117,11 +147,7 @@ function tellReady(
     ...(dnsAddress === undefined ? [] : [`DNS              ${dnsAddress}`]),
     `data             ${directory}${temporary ? ' (removed at the end)' : ''}`,
     '',
-    'Try, in another terminal:',
-    `  ${io.programName} watch${server}`,
-    `  ${io.programName} run web --port-env PORT --endpoint 'main=http://127.0.0.1:{port}'${server} \\`,
-    `      -- sh -c 'exec python3 -m http.server --bind 127.0.0.1 $PORT'`,
-    `  ${io.programName} discover web${server}`,
+    ...(isDemo ? demoHints : hints),
     '',
     'Press Ctrl-C to stop.',
   ];
@@ -152,6 +178,7 @@ function parsePort(text: string): number {
 
 interface DevFlags {
   readonly data?: string;
+  readonly demo?: true;
   readonly otlp?: string;
   readonly port: number;
 }

@@ -1,4 +1,5 @@
 import { originOf, syncKey } from '../../base/instances/copy-marks.ts';
+import { hostKey, hostName } from '../../base/instances/host.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { DrainSelector } from '../../client/types.ts';
@@ -12,11 +13,10 @@ export async function originsOf(
   const filter = { metadata: [{ key: syncKey, exists: true }] } as const;
   try {
     const { instances } = await client.discover({ namespace, service, filter, consistency: 'stale' });
-    const chosen = instances.filter((each) =>
-      Object.entries(selector).every(
-        ([field, value]) => value === true || each[field as 'id' | 'version' | 'zone'] === value,
-      ),
-    );
+    const chosen = instances.filter(({ endpoints, id, metadata, version, zone }) => {
+      const own = { id, version, zone, host: hostName(endpoints[0]?.address ?? '', metadata[hostKey]), all: true };
+      return Object.entries(selector).every(([field, value]) => own[field as keyof typeof own] === value);
+    });
     return chosen.flatMap(({ metadata }) => originOf(metadata) ?? []);
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;

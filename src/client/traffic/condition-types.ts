@@ -59,11 +59,12 @@ export type CheckFailure =
   | 'reported'
   | 'unrecognised';
 
-/** The target of a drain: one instance, a version, a zone, or the whole service. */
+/** The target of a drain: one instance, a version, a zone, a host, or the whole service. */
 export type DrainSelector =
   | { readonly id: string }
   | { readonly version: string }
   | { readonly zone: string }
+  | { readonly host: string }
   | { readonly all: true };
 
 /** An operator's drain: the instances stay registered but receive no traffic. */

@@ -86,9 +86,10 @@ export function toSelector(selector: DrainSelector): rollcall.v1.DrainSelector.$
 }
 
 function fromSelector(selector: rollcall.v1.DrainSelector.$Properties | null | undefined): DrainSelector | undefined {
-  const { all, id, version, zone } = selector ?? {};
+  const { all, host, id, version, zone } = selector ?? {};
   if (id) return { id };
   if (version) return { version };
   if (zone) return { zone };
+  if (host) return { host };
   return all === true ? { all } : undefined;
 }

@@ -5,6 +5,8 @@ export interface MapOptions extends CallOptions {
   readonly namespace?: string | undefined;
   /** Only the edges from and to this service. Default: all, of all namespaces. */
   readonly service?: string | undefined;
+  /** The time that the figures cover, 30,000 to 900,000. Default: for `map` the last reports, otherwise 900,000. */
+  readonly windowMs?: number | undefined;
 }
 
 /** A map edge: all programs of one caller that watch one service, with statistics from their last reports. */
@@ -40,4 +42,30 @@ export interface MapRead {
   readonly truncated: boolean;
   /** Members that did not respond; their clients are missing from the map. */
   readonly silentMembers: readonly string[];
+}
+
+export interface CallCounts {
+  readonly calls: number;
+  readonly errors: number;
+  /** The duration of all calls together. */
+  readonly totalUs: number;
+  readonly slowestUs: number;
+}
+
+/** The calls of all callers to one version of a service. */
+export interface VersionStats extends CallCounts {
+  readonly namespace: string;
+  readonly service: string;
+  /** '': the instances have none, the caller did not report it, or the calls found no instance. */
+  readonly version: string;
+  /** The part of the window since the first call to the service. Divide by it to get a rate. */
+  readonly spanMs: number;
+  /** Only with the option `service`. Oldest first. */
+  readonly steps: readonly CallCounts[];
+}
+
+export interface CallStatsRead extends Omit<MapRead, 'arrows'> {
+  /** Those with the most errors and calls first. */
+  readonly versions: readonly VersionStats[];
+  readonly stepMs: number;
 }

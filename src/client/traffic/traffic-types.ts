@@ -84,6 +84,8 @@ export interface InstanceReport {
     readonly failure?: CheckFailure;
     /** Why the member refuses to check the address; '': it does not. The instance counts as working. */
     readonly refused: string;
+    /** The status code that failed an HTTP check, if you may operate the service. */
+    readonly httpStatus?: number;
   }[];
 }
 

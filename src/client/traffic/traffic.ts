@@ -94,8 +94,8 @@ function fromReport(report: rollcall.v1.InstanceReport.$Properties): types.Insta
     instance: { ...fromView(instance), callable },
     ...(lease ? { lease: fieldsOf(v1.LeaseReport, lease) } : {}),
     checks: checks.map((check) => {
-      const { ageMs, failure, member, refused } = fieldsOf(v1.CheckReport, check);
-      return { member, ageMs, ...fromFailure(failure), refused };
+      const { ageMs, failure, httpStatus, member, refused } = fieldsOf(v1.CheckReport, check);
+      return { member, ageMs, ...fromFailure(failure), refused, ...(httpStatus > 0 && { httpStatus }) };
     }),
   };
 }

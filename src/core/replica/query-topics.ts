@@ -16,6 +16,8 @@ export const peerQueryTopics = [
   'recent-callers',
   'freshness',
   'missing',
+  'call-history',
+  'explain-status',
 ] as const;
 
 export type PeerQueryTopic = (typeof peerQueryTopics)[number];

@@ -22,6 +22,8 @@ export interface WatchSpec {
   readonly once: boolean;
   /** Whether the client reports that it follows routes. Default: false. */
   readonly obeysRoutes?: boolean;
+  /** The client calls none of the instances, so it is no caller and delays no drain. Default: false. */
+  readonly isObserver?: boolean;
   /** 0 = no progress marks. */
   readonly progressIntervalMs: number;
   /** The caller has passed a read barrier; the header of the first snapshot says so. */

@@ -193,7 +193,8 @@ export class WatchHub {
   *progressOf(namespace: string, service: string): Generator<WatchProgress, void, undefined> {
     for (const group of this.#index.of(namespace, service)) {
       for (const watch of group.members) {
-        const { obeysRoutes = false } = watch.spec;
+        const { isObserver, obeysRoutes = false } = watch.spec;
+        if (isObserver) continue;
         yield { ...watch.owner.opener, acknowledgedRevision: watch.acknowledged(this.#served), obeysRoutes };
       }
     }
@@ -204,7 +205,7 @@ export class WatchHub {
     for (const { members, namespace, service } of this.#index.all()) {
       if (service === '') continue;
       const target = `${namespace}/${service}`;
-      for (const { owner, spec } of members) if (!spec.once) yield { ...owner.opener, target };
+      for (const { owner, spec } of members) if (!spec.once && !spec.isObserver) yield { ...owner.opener, target };
     }
   }
 

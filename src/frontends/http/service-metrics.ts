@@ -3,12 +3,14 @@ import type { ServiceCount, ServiceCounts } from '../../registry/api/registry/se
 import type { TrafficApi } from '../../registry/api/traffic/traffic-types.ts';
 import type { Credentials } from '../../registry/auth/credentials.ts';
 import { type Clock, nextTurn } from '../../base/clock.ts';
+import type { VersionStats } from '../../gen/responses.ts';
+import { callHistoryLimits } from '../../registry/api/traffic/call-history.ts';
 import { callerOf } from './caller-of.ts';
 import type { Route } from '../../daemon/http/routes.ts';
 
 export interface ServiceMetricsOptions {
   readonly counts: Pick<ServiceCounts, 'of'>;
-  readonly traffic: Pick<TrafficApi, 'getMap'>;
+  readonly traffic: Pick<TrafficApi, 'getCallStats' | 'getMap'>;
   readonly credentials: Credentials;
   readonly clock: Clock;
 }
@@ -61,6 +63,24 @@ const edgeMetrics: readonly Metric<MapEdge>[] = [
   },
 ];
 
+const versionMetrics: readonly Metric<VersionStats>[] = [
+  {
+    name: 'rollcall_version_calls_per_second',
+    help: 'Calls per second to the version in the last 15 minutes, as reported by all callers.',
+    valueOf: ({ spanMs, total }) => total && (1_000 * Number(total.calls)) / Number(spanMs),
+  },
+  {
+    name: 'rollcall_version_errors_per_second',
+    help: 'Failed calls per second.',
+    valueOf: ({ spanMs, total }) => total && (1_000 * Number(total.errors)) / Number(spanMs),
+  },
+  {
+    name: 'rollcall_version_mean_seconds',
+    help: 'Mean call duration.',
+    valueOf: ({ total }) => total && Number(total.totalUs) / Number(total.calls) / 1e6,
+  },
+];
+
 const contentType = 'text/plain; version=0.0.4; charset=utf-8';
 /** Written in one turn of the event loop: about a millisecond. */
 const linesPerPiece = 500;
@@ -84,7 +104,20 @@ export function serviceMetricsRoutes({ clock, counts, credentials, traffic }: Se
       return { status: 200, contentType, body: textOf(edgeMetrics, arrows, edgeLabels, clock) };
     },
   };
-  return [services, map];
+  const versions: Route = {
+    path: '/metrics/versions',
+    text: 'calls to each version of a service, for Prometheus',
+    answer: async (request) => {
+      const all = { namespace: '', service: '', windowMs: callHistoryLimits.windowMsMax };
+      const stats = await traffic.getCallStats(all, await callerOf(request, credentials));
+      return { status: 200, contentType, body: textOf(versionMetrics, stats.versions, versionLabels, clock) };
+    },
+  };
+  return [services, map, versions];
+}
+
+function versionLabels(stats: VersionStats): string {
+  return `${serviceLabels(stats)},version="${escaped(stats.version)}"`;
 }
 
 function serviceLabels({ namespace, service }: Pick<ServiceCount, 'namespace' | 'service'>): string {

@@ -39,7 +39,7 @@ interface Checking extends DueEntry {
   readonly addedMs: number;
   dueMs: number;
   opinion: LocalStatus | undefined;
-  last: { readonly atMs: number; readonly failure: number; readonly refused: string } | undefined;
+  last: (Omit<CheckReport, 'ageMs' | 'id'> & { readonly atMs: number }) | undefined;
   running: AbortController | undefined;
   /** The host has responded to this member at least once. Always true without a HOST check. */
   hasAnswered: boolean;
@@ -110,8 +110,8 @@ export class Checker implements ChecksReport {
       });
       const worst = results.find(({ failure }) => failure > 0) ?? results[0];
       if (worst === undefined) return [];
-      const { atMs, failure, refused } = worst;
-      return [{ id, ageMs: Math.round(nowMs - atMs), failure, refused }];
+      const { atMs, ...result } = worst;
+      return [{ id, ageMs: Math.round(nowMs - atMs), ...result }];
     });
   }
 
@@ -225,7 +225,8 @@ export class Checker implements ChecksReport {
     const { failure, refused } = 'refused' in probed ? { ...probed, failure: unchecked } : { ...probed, refused: '' };
     const atMs = this.#options.clock.monotonicMs();
     const isFirst = checking.last === undefined;
-    checking.last = { atMs, failure: isRemark(failure) ? 0 : failure, refused };
+    const status = 'httpStatus' in probed && { httpStatus: probed.httpStatus };
+    checking.last = { atMs, failure: isRemark(failure) ? 0 : failure, refused, ...status };
     const isNew = atMs - checking.addedMs <= newMs;
     const before = checking.opinion ?? (isNew ? undefined : { failure: instance.failure, against: 0 });
     checking.opinion = nextLocalStatus(before, failure, probes);

@@ -1,5 +1,5 @@
-import { peerMessage } from '../../base/encoding/peer-message.ts';
-import { fields, listOf, text, varint } from '../../base/encoding/record-shape.ts';
+import { type PeerMessage, peerMessage } from '../../base/encoding/peer-message.ts';
+import { fields, listOf, type Shape, text, varint } from '../../base/encoding/record-shape.ts';
 import type { CheckReport } from './types.ts';
 
 // The `explain` request fetches another member's unreplicated data about instances. Ages are whole milliseconds.
@@ -33,10 +33,17 @@ export const explainPeerRequest = peerMessage(
   fields<ExplainPeerRequest>({ namespace: text, service: text, ids: listOf(text, explainedIdsMax) }),
 );
 
-export const explainPeerResponse = peerMessage(
-  'explanation',
-  fields<ExplainPeerResponse>({
-    leases: listOf(fields<ExplainedLease>({ id: text, ttlMs: varint, ageMs: varint }), explainedIdsMax),
-    checks: listOf(fields<CheckReport>({ id: text, ageMs: varint, failure: varint, refused: text }), explainedIdsMax),
-  }),
-);
+const checkFields = { id: text, ageMs: varint, failure: varint, refused: text };
+const statusCode: Shape<number | undefined> = {
+  write: (writer, status = 0) => varint.write(writer, status),
+  read: (reader) => varint.read(reader),
+};
+
+export const explainPeerResponse = responseWith(fields<Omit<CheckReport, 'httpStatus'>>(checkFields));
+/** From the feature `check-status`. */
+export const explainStatusResponse = responseWith(fields<CheckReport>({ ...checkFields, httpStatus: statusCode }));
+
+function responseWith(check: Shape<CheckReport>): PeerMessage<ExplainPeerResponse> {
+  const leases = listOf(fields<ExplainedLease>({ id: text, ttlMs: varint, ageMs: varint }), explainedIdsMax);
+  return peerMessage('explanation', fields<ExplainPeerResponse>({ leases, checks: listOf(check, explainedIdsMax) }));
+}

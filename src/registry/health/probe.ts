@@ -41,9 +41,15 @@ export interface Redirect {
   readonly location: string;
 }
 
+export interface HttpDetails {
+  readonly redirect?: Redirect;
+  /** The status code that failed the check. */
+  readonly httpStatus?: number;
+}
+
 export type ProbeResult =
   /** A CheckFailure or one of `remarks`; 0: healthy. */
-  | { readonly failure: number; readonly redirect?: Redirect }
+  | ({ readonly failure: number } & HttpDetails)
   /** No address of the target may be checked, so none was. */
   | { readonly refused: TargetProblem }
   /** Inconclusive, with the reason: the probe was aborted, DNS is down, or this machine is out of sockets. */

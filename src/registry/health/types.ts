@@ -10,6 +10,8 @@ export interface CheckReport {
   readonly failure: number;
   /** Why the member does not check the address; '': it does. */
   readonly refused: string;
+  /** The status code that failed an HTTP check. Absent or 0: none. */
+  readonly httpStatus?: number;
 }
 
 /** Access to this member's check results. */

@@ -1,5 +1,5 @@
 import type { Duplex } from 'node:stream';
-import { type ProbeTarget, type Redirect, remarks } from '../health/probe.ts';
+import { type HttpDetails, type ProbeTarget, remarks } from '../health/probe.ts';
 import { authorityOf } from './authority-header.ts';
 import { failures } from './failures.ts';
 
@@ -14,7 +14,7 @@ const interimAnswers = /^(?:HTTP\/1\.\d 1(?!01)\d\d[ \r\n][^]*?\r\n\r\n)+/;
 export function checkHttp(
   connection: Duplex,
   target: ProbeTarget,
-  end: (failure: number, redirect?: Redirect) => void,
+  end: (failure: number, details?: HttpDetails) => void,
 ): void {
   let text = '';
   let bytes = 0;
@@ -25,11 +25,13 @@ export function checkHttp(
     const mayFollow = status === undefined ? mayBecomeStatus(text) : isInterim(status);
     if (mayFollow && bytes < bytesMax) return;
     if (mayFollow || status === undefined) end(failures.protocol);
-    else if (target.redirects !== 'follow' || !/^30[12378]$/.test(status)) end(resultOf(Number(status), target));
-    else {
+    else if (target.redirects !== 'follow' || !/^30[12378]$/.test(status)) {
+      const failure = resultOf(Number(status), target);
+      end(failure, failure === failures.status ? { httpStatus: Number(status) } : {});
+    } else {
       const [head = '', body] = text.split(/(?<=\n)\r?\n/, 2);
       const location = /\nlocation:([^\n]*)\n/i.exec(head)?.[1]?.trim();
-      if (location) end(failures.status, { status: Number(status), location });
+      if (location) end(failures.status, { redirect: { status: Number(status), location } });
       else if (body !== undefined || bytes >= bytesMax) end(failures.status);
     }
   });

@@ -1,7 +1,7 @@
 import { isIP, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls';
-import type { ProbeResult, ProbeTarget, Redirect } from '../health/probe.ts';
+import type { ProbeResult, ProbeTarget, HttpDetails } from '../health/probe.ts';
 import { breakFailure, dialFailure, failures, isRefusal, mostInformative } from './failures.ts';
 import { checkGrpc } from './grpc-check.ts';
 import { checkHttp } from './http-check.ts';
@@ -53,7 +53,7 @@ export class ProbeRun {
     this.#resolve(result);
   }
 
-  readonly #fail = (failure: number, redirect?: Redirect): void => this.end({ failure, ...(redirect && { redirect }) });
+  readonly #fail = (failure: number, details?: HttpDetails): void => this.end({ failure, ...details });
 
   /** Checks the first address that accepts a connection. @param earlier Result of those that were tried already. */
   check([address, ...others]: readonly string[], earlier?: ProbeResult): void {

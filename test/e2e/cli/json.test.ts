@@ -183,6 +183,12 @@ describe('JSON output', () => {
     );
     await printed('rollcall.trace.v1', 'trace', 'traced');
     await printed('rollcall.map.v1', 'map');
+    const onHost = ['--endpoint', 'main=http://127.0.0.1:1', '--meta', 'rollcall-host=json', '--persistent'];
+    await printed('rollcall.register.v1', 'register', 'hosted', '--id', 'a', ...onHost);
+    await printed('rollcall.hosts.v1', 'hosts');
+    await printed('rollcall.host-instances.v1', 'hosts', 'json');
+    await printed('rollcall.host-drain.v1', 'drain', '--host', 'json', '--force');
+    await printed('rollcall.host-undrain.v1', 'drain', '--host', 'json', '--undo');
     await printed('rollcall.remote-set.v1', 'remote', 'add', 'eu', '--servers', '127.0.0.1:1');
     await printed('rollcall.policy-set.v1', 'fallback', 'call', 'eu');
     await printed('rollcall.policies.v1', 'fallback');

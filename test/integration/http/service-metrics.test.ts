@@ -27,7 +27,8 @@ async function scrape(found: readonly ServiceCount[], authorization?: string) {
   const onError = (error: unknown): void => {
     throw error;
   };
-  const traffic = { getMap: () => expect.fail('nobody asks for the map') };
+  const unused = () => expect.fail('nobody requests calls');
+  const traffic = { getMap: unused, getCallStats: unused };
   const routes = serviceMetricsRoutes({ counts: { of }, traffic, credentials, clock });
   server = new HttpServer({ routes, clock, onError });
   const port = await server.start('127.0.0.1', 0);
@@ -46,7 +47,8 @@ async function scrape(found: readonly ServiceCount[], authorization?: string) {
 }
 
 const count = (service: string, registered = 0, callable = 0, degraded = false): ServiceCount => {
-  return { namespace: 'default', service, registered, callable, degraded };
+  const details = { failing: 0, drained: 0, versions: [], failures: [] };
+  return { namespace: 'default', service, registered, callable, degraded, ...details };
 };
 
 afterEach(() => server.stop(100));

@@ -131,7 +131,8 @@ describe('a probe over HTTP', () => {
     const results = await Promise.all(
       [200, 204, 302, 399, 400, 404, 503].map((status) => probe({ kind: 'http', port: at, path: `/${status}` })),
     );
-    expect(results).toEqual([passes, passes, passes, passes, badStatus, badStatus, badStatus]);
+    const failing = [400, 404, 503].map((httpStatus) => ({ httpStatus, ...badStatus }));
+    expect(results).toEqual([passes, passes, passes, passes, ...failing]);
     expect(paths).toHaveLength(7);
   });
 

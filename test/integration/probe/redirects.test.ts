@@ -35,7 +35,8 @@ it.each([
   ['/302?http://[', failures.protocol, 1],
   ['/429', remarks.tooManyRequests, 1],
 ])("applies Consul's rules to %s", async (path, failure, count) => {
-  expect([await probe(path), requests.length]).toEqual([{ failure }, count]);
+  const httpStatus = path.endsWith('/503') ? 503 : undefined;
+  expect([await probe(path), requests.length]).toEqual([{ failure, httpStatus }, count]);
 });
 
 it('keeps the Host header, and the method only after 307', async () => {
@@ -46,5 +47,5 @@ it('keeps the Host header, and the method only after 307', async () => {
 it('follows no redirect to another host, to a member, or if they are disabled', async () => {
   expect(await probe(`/302?http://localhost:${portOf(server)}/503`)).toEqual({ failure: remarks.redirectNotFollowed });
   expect(await probe(`/302?http://127.0.0.1:${portOf(member)}/`)).toHaveProperty('refused');
-  expect(await probe('/302?/200', { redirects: 'fail' })).toEqual({ failure: failures.status });
+  expect(await probe('/302?/200', { redirects: 'fail' })).toEqual({ failure: failures.status, httpStatus: 302 });
 });

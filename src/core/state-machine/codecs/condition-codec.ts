@@ -6,9 +6,9 @@ import { assert } from '../../../base/assert.ts';
 import { WireReader } from '../../../base/encoding/wire-reader.ts';
 import { WireWriter } from '../../../base/encoding/wire-writer.ts';
 
-/** Selects the instances to drain. The value is the id, version or zone as registered. */
+/** Selects the instances to drain. The value is the id, version, zone or host as registered. */
 export type DrainSelector =
-  | { readonly kind: 'id' | 'version' | 'zone'; readonly value: string }
+  | { readonly kind: 'id' | 'version' | 'zone' | 'host'; readonly value: string }
   | { readonly kind: 'all'; readonly value: '' };
 
 /** A drain requested by an operator. Times are Unix ms on the leader's clock, for display only. */
@@ -39,7 +39,13 @@ export interface StoredCondition extends Health {
 export const working: Health = { failure: 0, failingSinceMs: 0 };
 
 /** In the order of the fields of rollcall.v1.DrainSelector. The index is stored on disk: append only. */
-export const selectorKinds = ['id', 'version', 'zone', 'all'] as const satisfies readonly DrainSelector['kind'][];
+export const selectorKinds = [
+  'id',
+  'version',
+  'zone',
+  'all',
+  'host',
+] as const satisfies readonly DrainSelector['kind'][];
 const writer = new WireWriter();
 
 /** Writes the condition to `field`, unless it is empty. */

@@ -14,6 +14,7 @@ import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
 import { decodeDrain, type Drain, type DrainSelector, encodeDrain, selectorKinds } from '../codecs/condition-codec.ts';
 import { recordsWith, type Table, type TableReader, type TableRecord, type TableTurn } from './table.ts';
 import type { InstanceName } from '../types.ts';
+import { hostOf } from '../codecs/host-of.ts';
 import { versionAndZoneOf } from '../codecs/view-codec.ts';
 
 export type ServiceName = Pick<InstanceName, 'namespace' | 'service'>;
@@ -102,8 +103,8 @@ export function drainFor(table: TableReader, name: InstanceName, spec: Uint8Arra
   // Fast path: this runs for every registration, and most services have no drains.
   if (first?.id.startsWith(prefix) !== true) return undefined;
   const place = versionAndZoneOf(spec);
-  const values = { all: '', id: name.id, version: place.version, zone: place.zone };
-  for (const kind of ['all', 'id', 'version', 'zone'] as const) {
+  const values = { all: '', id: name.id, version: place.version, zone: place.zone, host: hostOf(spec) };
+  for (const kind of ['all', 'id', 'version', 'zone', 'host'] as const) {
     const record = table.get(scope, `${prefix}${idOf({ kind, value: values[kind] })}`);
     if (record !== undefined) return recordOf(record.value).drain;
   }
@@ -140,7 +141,7 @@ function prefixOf({ namespace, service: name }: ServiceName): string {
   return `${namespace}/${name}/`;
 }
 
-/** Ids of instances are printable; versions and zones are any text. */
+/** Ids of instances are printable; versions, zones and hosts are any text. */
 function idOf({ kind, value }: Readonly<Record<keyof DrainSelector, string>>): string {
   return `${kind}:${kind === 'id' ? value : encodeURIComponent(value)}`;
 }

@@ -9,7 +9,8 @@ import {
 } from '../../../gen/responses.ts';
 import { encodeDrain } from '../../../core/state-machine/codecs/condition-codec.ts';
 import type { PolicyRecord } from '../../../core/state-machine/tables/policy-table.ts';
-import { parseGetMap, parseReportCalls } from '../traffic/parse-map.ts';
+import { parseListDrains, parseListHosts, parseSearchInstances } from '../inventory/parse-inventory.ts';
+import { parseGetCallStats, parseGetMap, parseReportCalls } from '../traffic/parse-map.ts';
 import { parseListPolicies, parseListRemotes, parseSetPolicy, parseSetRemote } from '../traffic/parse-policies.ts';
 import {
   parseDrain,
@@ -125,6 +126,32 @@ export const trafficMethods: Methods<'Traffic'> = {
     example: { service: 'web' },
     handle: ({ traffic }, request, caller) => traffic.getMap(parseGetMap(request), caller),
   },
+  GetCallStats: {
+    // Without a service, the response is limited to what the caller may read.
+    permission: { on: 'each', verb: 'read' },
+    errors: [],
+    errorNote: silentMembersNote,
+    example: { service: 'web' },
+    handle: ({ traffic }, request, caller) => traffic.getCallStats(parseGetCallStats(request), caller),
+  },
+  ListHosts: {
+    permission: { on: 'some', verb: 'read' },
+    errors: ['NO_LEADER'],
+    example: {},
+    handle: ({ traffic }, request, caller) => traffic.inventory.listHosts(parseListHosts(request), caller),
+  },
+  SearchInstances: {
+    permission: { on: 'some', verb: 'read' },
+    errors: ['NO_LEADER'],
+    example: { text: 'web' },
+    handle: ({ traffic }, request, caller) => traffic.inventory.searchInstances(parseSearchInstances(request), caller),
+  },
+  ListDrains: {
+    permission: { on: 'some', verb: 'read' },
+    errors: ['NO_LEADER'],
+    example: {},
+    handle: ({ traffic }, request, caller) => traffic.inventory.listDrains(parseListDrains(request), caller),
+  },
 };
 
 function toResolved({
@@ -165,7 +192,11 @@ function encodeEndpoint(endpoint: RoutedEndpoint): Uint8Array {
 function toExplanation({ instances, drains, expiry, fallback, ...rest }: ExplainResult): ExplainResponse {
   return {
     ...rest,
-    instances: instances.map(({ view, ...report }) => ({ ...report, instance: view })),
+    instances: instances.map(({ checks, view, ...report }) => ({
+      ...report,
+      checks: checks.map((check) => ({ httpStatus: 0, ...check })),
+      instance: view,
+    })),
     drains: drains.map(encodeDrain),
     expiry,
     fallback,

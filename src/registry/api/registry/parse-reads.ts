@@ -152,6 +152,7 @@ function checkedCreate(values: CreateMessage['values'], path: string): WatchCrea
     ...(cluster !== '' && { cluster }),
     ...(fallback && { fallback }),
     ...(values.obeys_routes && { obeysRoutes: true }),
+    ...(values.observer && { isObserver: true }),
     progressIntervalMs,
   };
 }

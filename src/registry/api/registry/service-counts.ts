@@ -1,15 +1,18 @@
 import type { Access } from '../../auth/access.ts';
 import type { Identity } from '../../auth/identity.ts';
-import { type Clock, nextTurn, type Timer } from '../../../base/clock.ts';
+import type { Clock, Timer } from '../../../base/clock.ts';
+import { inTurns } from '../../../base/in-turns.ts';
+import type { ServiceDetails } from '../../../base/instances/health-counts.ts';
 import { checkOf } from '../../health/check.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { Registry, ServiceName, ServiceSummary } from '../../../core/state-machine/interfaces.ts';
 import { isCallable, isOffered, metaOf, storedConditionOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import { walkServices, walkViews } from '../../../core/state-machine/walk-state.ts';
 import { serviceTarget } from '../allowed-commands.ts';
+import { ServiceTally } from './health-tally.ts';
 
 /** How many instances a service has, and how many of them can be called. */
-export interface ServiceCount extends ServiceName {
+export interface ServiceCount extends ServiceName, ServiceDetails {
   readonly registered: number;
   readonly callable: number;
   /** No instance is callable, but some are excluded only by a failing check. */
@@ -41,8 +44,6 @@ export const serviceCountLimits: ServiceCountLimits = { goneMsMax: 7 * 86_400_00
 
 /** Changes within this window cause one notification. */
 const gatherMs = 200;
-/** Instances and services that are examined in one turn of the event loop: about a millisecond. */
-const stepsPerTurn = 500;
 /** Services or instances that are read at once. */
 const pageMax = 250;
 
@@ -173,21 +174,23 @@ function* counted(
   { namespace, service, modifyRevision }: Omit<ServiceSummary, 'instances'>,
   nowMs: number,
 ): Generator<void, Counted> {
-  let [registered, callable, offered] = [0, 0, 0];
+  const tally = new ServiceTally();
+  let isAnyOffered = false;
   let dueMs = Number.POSITIVE_INFINITY;
   for (const views of walkViews(() => state, { namespace, service }, pageMax)) {
     for (const view of views) {
       const untilMs = countedUntil(view);
       if (untilMs > nowMs && untilMs < dueMs) dueMs = untilMs;
       if (untilMs <= nowMs) continue;
-      registered++;
-      if (isCallable(view)) callable++;
-      else if (isOffered(view)) offered++;
-      yield;
+      tally.add(view);
+      isAnyOffered ||= isOffered(view);
     }
+    // A page is valid only until the next change, so its steps are counted afterwards.
+    for (const _ of views) yield;
   }
-  const degraded = callable === 0 && offered > 0;
-  return { count: { namespace, service, registered, callable, degraded }, modifyRevision, dueMs };
+  const { callable, registered } = tally.total;
+  const degraded = callable === 0 && isAnyOffered;
+  return { count: { namespace, service, registered, callable, degraded, ...tally.details() }, modifyRevision, dueMs };
 }
 
 function countedUntil(view: Uint8Array): number {
@@ -208,13 +211,4 @@ function* seenBy(
     yield;
   }
   return seen;
-}
-
-/** Runs the work in slices, yielding to the event loop between them. */
-async function inTurns<T>(work: Generator<void, T>, clock: Clock): Promise<T> {
-  for (let steps = 1; ; steps++) {
-    const step = work.next();
-    if (step.done === true) return step.value;
-    if (steps % stepsPerTurn === 0) await nextTurn(clock);
-  }
 }

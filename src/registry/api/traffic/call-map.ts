@@ -8,12 +8,14 @@ import { apiLimits } from '../../../base/limits/api-limits.ts';
 import type { LocalCallers } from './local-callers.ts';
 import type { CallFigures, GetMapResponse, MapEdge, VersionFigures } from './map-types.ts';
 
+type WholeMap = Omit<GetMapResponse, 'header'>;
 type Arrows = Pick<GetMapResponse, 'arrows' | 'truncated'>;
 
 /** Versions per edge. Those with the fewest errors and calls count only in its totals. */
 const versionsMax = 16;
 
 const figures = { callsPerMinute: varint, errorsPerMinute: varint, meanUs: varint, slowestUs: varint };
+const noFigures = { callsPerMinute: 0, errorsPerMinute: 0, meanUs: 0, slowestUs: 0, versions: [] };
 const totals = { caller: text, identity: text, target: text, programs: varint, reporting: varint, ...figures };
 const question = peerMessage('question for the map', text);
 
@@ -59,18 +61,23 @@ export class CallMap {
     }
   }
 
-  /** @param sees Whether the caller may read a service. */
-  async read(name: string, sees: (target: string) => boolean): Promise<Omit<GetMapResponse, 'header'>> {
+  /**
+   * @param sees Whether the caller may read a service.
+   * @param past Its figures replace those of the last reports.
+   */
+  async read(name: string, sees: (target: string) => boolean, past?: Promise<WholeMap>): Promise<WholeMap> {
     const topic = levelAllows(this.#replica.state.featureLevel, 'version-map') ? 'version-map' : 'map';
-    const answers = await requestAll(this.#replica, topic, messages[topic], name);
-    const all = merged(answers.flatMap(({ answer }) => answer?.arrows ?? []));
+    const [answers, history] = await Promise.all([requestAll(this.#replica, topic, messages[topic], name), past]);
+    const present = answers.flatMap(({ answer }) => answer?.arrows ?? []);
+    const all = merged(history ? [...present.map((edge) => ({ ...edge, ...noFigures })), ...history.arrows] : present);
+    const silent = answers.filter(({ answer }) => answer === undefined).map(({ member }) => member);
     const { arrows, truncated } = fitting(
       all.filter(({ caller, target }) => sees(target) && (!caller || sees(caller))),
     );
     return {
       arrows: arrows.toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1)),
-      truncated: truncated || answers.some(({ answer }) => answer?.truncated),
-      silentMembers: answers.filter(({ answer }) => answer === undefined).map(({ member }) => member),
+      truncated: truncated || history?.truncated === true || answers.some(({ answer }) => answer?.truncated),
+      silentMembers: [...new Set([...silent, ...(history?.silentMembers ?? [])])],
     };
   }
 }

@@ -12,6 +12,7 @@ import {
   encodeDrainCommand,
 } from '../../../core/state-machine/tables/drain-table.ts';
 import type { Registry, ServiceName } from '../../../core/state-machine/interfaces.ts';
+import { hostOf } from '../../../core/state-machine/codecs/host-of.ts';
 import { versionAndZoneOf, specOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import { executeFor, serviceTarget, writeAllowed } from '../allowed-commands.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
@@ -49,6 +50,7 @@ export async function changeDrain(
   const isPut = 'ttlMs' in request;
   const method = isPut ? 'Drain' : 'Undrain';
   await needFeature(replica, 'selector', 'callable');
+  if (selector.kind === 'host') await needFeature(replica, 'selector.host', 'host-drain');
   if (hasNewName(service)) await needFeature(replica, 'service', 'service-underscore', underscore);
   const command: DrainCommand = isPut
     ? { kind: 'put', ...service, selector, reason, identity: actor, ttlMs: request.ttlMs }
@@ -80,6 +82,7 @@ export function countCovered(state: Registry, { namespace, service }: ServiceNam
     ...state.views(namespace, service, '', Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER).views,
     ...Array.from(missingOf(table, name), (each) => lastViewOf(table, each.name)),
   ];
+  if (kind === 'host') return views.filter((view) => hostOf(specOf(view)) === value).length;
   return kind === 'all' ? views.length : views.filter((view) => versionAndZoneOf(specOf(view))[kind] === value).length;
 }
 

@@ -1,8 +1,10 @@
+import { levelAllows } from '../../../base/feature-levels.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import {
   type ExplainedLease,
   explainPeerResponse,
   explainPeerRequest,
+  explainStatusResponse,
   type ExplainPeerRequest,
 } from '../../health/explain-messages.ts';
 import type { ChecksReport } from '../../health/types.ts';
@@ -13,33 +15,40 @@ import { requestAll } from './request-all.ts';
 import type { InstanceReport } from './traffic-types.ts';
 import type { CallableSet, Choosable } from '../../../base/instances/callable-set.ts';
 
+const responses = { explain: explainPeerResponse, 'explain-status': explainStatusResponse } as const;
+
 /** Serves peer requests for the lease ages and check results that only this member has. */
 export function serveExplainRequests(replica: Replica, checks: ChecksReport): void {
-  replica.onQuestion('explain', async (_from, bytes) => {
-    const question = explainPeerRequest.decode(bytes);
-    const { ids, namespace, service } = question;
-    return explainPeerResponse.encode({
-      leases: leasesOf(replica, question),
-      checks: checks.checksOf(namespace, service, ids),
+  for (const topic of ['explain', 'explain-status'] as const) {
+    replica.onQuestion(topic, async (_from, bytes) => {
+      const question = explainPeerRequest.decode(bytes);
+      const { ids, namespace, service } = question;
+      return responses[topic].encode({
+        leases: leasesOf(replica, question),
+        checks: checks.checksOf(namespace, service, ids),
+      });
     });
-  });
+  }
 }
 
 /**
  * Collects all members' data about these instances.
  *
  * @param replaced Ids of instances that another registration supersedes.
+ * @param withStatus Includes the status codes of HTTP checks.
  */
 export async function explainInstances(
   replica: Replica,
   { namespace, service }: ServiceName,
   views: readonly Uint8Array[],
   replaced: ReadonlySet<string>,
+  withStatus: boolean,
 ): Promise<InstanceReport[]> {
   const ids = views.map((view) => nameOf(view).id);
   if (ids.length === 0) return [];
-  const messages = { question: explainPeerRequest, answer: explainPeerResponse };
-  const answers = await requestAll(replica, 'explain', messages, { namespace, service, ids });
+  const topic = withStatus && levelAllows(replica.state.featureLevel, 'check-status') ? 'explain-status' : 'explain';
+  const messages = { question: explainPeerRequest, answer: responses[topic] };
+  const answers = await requestAll(replica, topic, messages, { namespace, service, ids });
   const leases = new Map(answers.flatMap(({ answer }) => answer?.leases ?? []).map((lease) => [lease.id, lease]));
   const checks = answers.flatMap(({ member, answer }) => (answer?.checks ?? []).map((check) => ({ member, ...check })));
   const checksById = new Map<string, typeof checks>();

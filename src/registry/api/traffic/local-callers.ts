@@ -5,6 +5,7 @@ import { type Holding, quotaKeyOf, Quotas, type SharedQuota } from '../../../bas
 import type { Registry } from '../../../core/state-machine/interfaces.ts';
 import { serviceTarget } from '../allowed-commands.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { CallHistory } from './call-history.ts';
 import type { Follower, LeaseHolder, MapEdge, ReportCallsRequest } from './map-types.ts';
 import type { Caller } from '../types.ts';
 
@@ -32,6 +33,7 @@ const unreported = { reporting: 0, callsPerMinute: 0, errorsPerMinute: 0, meanUs
 
 /** Tracks which of this member's clients watch which services. This state is not replicated. */
 export class LocalCallers {
+  readonly history: CallHistory;
   readonly #options: LocalCallersOptions;
   readonly #sources: (() => Iterable<Follower>)[] = [];
   /** The last report of each connection, oldest first. */
@@ -41,7 +43,9 @@ export class LocalCallers {
 
   constructor(options: LocalCallersOptions) {
     this.#options = options;
-    this.#digests = (options.quotas ?? new Quotas()).create('call_digests', apiLimits.mapDigestsMax);
+    const { clock, quotas = new Quotas() } = options;
+    this.history = new CallHistory(clock, quotas);
+    this.#digests = quotas.create('call_digests', apiLimits.mapDigestsMax);
   }
 
   addFollowers(source: () => Iterable<Follower>): void {
@@ -78,6 +82,8 @@ export class LocalCallers {
       throw new RollcallError('OVERLOADED', message, { retryAfterMs: mapReportMsMin });
     }
     this.#reports.set(origin, { ...request, digests, holding, identity, untilMs: nowMs + nextMs + lateMs });
+    const caller = this.#believed(identity, request.name);
+    this.history.add({ caller, identity: caller === '' ? identity : '' }, digests, request.intervalMs, key);
     return nextMs;
   }
 

@@ -21,7 +21,12 @@ export interface ReportCallsRequest {
 }
 
 /** The service '' stands for the whole map. */
-export type GetMapRequest = ServiceName;
+export interface GetMapRequest extends ServiceName {
+  /** Default: the last report of each program. */
+  readonly windowMs?: number;
+}
+
+export type GetCallStatsRequest = Required<GetMapRequest>;
 
 export interface CallFigures {
   readonly callsPerMinute: number;

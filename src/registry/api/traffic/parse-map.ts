@@ -2,16 +2,28 @@ import { invalidField } from '../../../base/errors.ts';
 import { serviceTarget } from '../allowed-commands.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { checkBytesMax, checkedNamespace, checkRange, checkService } from '../../../base/limits/field-checks.ts';
-import type { GetMapRequest, ReportCallsRequest } from './map-types.ts';
+import { callHistoryLimits } from './call-history.ts';
+import type { GetCallStatsRequest, GetMapRequest, ReportCallsRequest } from './map-types.ts';
 import { tables } from '../decoding/request-tables.ts';
 import { decodeRequest } from '../decoding/strict-decoder.ts';
 
 // Parses service map requests. For any input, these throw only INVALID_FIELD or MALFORMED_MESSAGE.
 
+const { stepMs, windowMsMax } = callHistoryLimits;
+
 export function parseGetMap(bytes: Uint8Array): GetMapRequest {
-  const { namespace, service } = decodeRequest(tables.GetMapRequest, bytes).values;
+  return checkedQuery(decodeRequest(tables.GetMapRequest, bytes).values);
+}
+
+export function parseGetCallStats(bytes: Uint8Array): GetCallStatsRequest {
+  return { windowMs: windowMsMax, ...checkedQuery(decodeRequest(tables.GetCallStatsRequest, bytes).values) };
+}
+
+function checkedQuery(values: { namespace: string; service: string; window_ms: number }): GetMapRequest {
+  const { namespace, service, window_ms: windowMs } = values;
   if (service !== '') checkService('service', service);
-  return { namespace: checkedNamespace('namespace', namespace), service };
+  if (windowMs !== 0) checkRange('window_ms', windowMs, 3 * stepMs, windowMsMax);
+  return { namespace: checkedNamespace('namespace', namespace), service, ...(windowMs !== 0 && { windowMs }) };
 }
 
 export function parseReportCalls(bytes: Uint8Array): ReportCallsRequest {

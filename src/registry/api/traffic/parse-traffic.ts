@@ -1,4 +1,5 @@
 import { invalidField } from '../../../base/errors.ts';
+import { hostBytesMax } from '../../../base/instances/host.ts';
 import type { HealthReport } from '../../health/types.ts';
 import type { DrainSelector } from '../../../core/state-machine/codecs/condition-codec.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
@@ -116,8 +117,14 @@ function serviceOf({ namespace, service }: ServiceName, path: string = ''): Serv
 
 function selectorOf(selector: Decoded<typeof tables.DrainRequest>['values']['selector']): DrainSelector {
   if (selector === undefined) throw invalidField('selector', 'is required');
-  const { all, id, version, zone } = selector.values;
-  const given = { id: id || undefined, version: version || undefined, zone: zone || undefined, all: all || undefined };
+  const { all, host, id, version, zone } = selector.values;
+  const given = {
+    id: id || undefined,
+    version: version || undefined,
+    zone: zone || undefined,
+    all: all || undefined,
+    host: host || undefined,
+  };
   // A selector that this version does not know would drain nothing, or too much.
   if (selector.unknownFields > 0) throw invalidField('selector', 'has fields that this member does not know');
   checkOneOf('selector', given);
@@ -126,6 +133,8 @@ function selectorOf(selector: Decoded<typeof tables.DrainRequest>['values']['sel
     checkInstanceId('selector.id', id);
     return { kind: 'id', value: id };
   }
+  checkBytesMax('selector.host', host, hostBytesMax);
+  if (host !== '') return { kind: 'host', value: host };
   checkBytesMax('selector.version', version, apiLimits.versionBytesMax);
   checkBytesMax('selector.zone', zone, apiLimits.localityBytesMax);
   return version === '' ? { kind: 'zone', value: zone } : { kind: 'version', value: version };

@@ -14,6 +14,9 @@ import type { Admission } from '../admission.ts';
 import { serviceTarget } from '../allowed-commands.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { CallMap } from './call-map.ts';
+import { CallStats } from './call-stats.ts';
+import type { GetCallStatsResponse } from '../../../gen/responses.ts';
+import { Inventory } from '../inventory/inventory.ts';
 import { viewRedactor } from '../check-headers.ts';
 import type { ClusterView } from './cluster-view.ts';
 import { changeDrain, countCovered } from './drains.ts';
@@ -22,7 +25,7 @@ import { needFeature } from '../caught-up.ts';
 import { type Freshness, readHeader, untilFresh, writeHeader } from '../fresh-state.ts';
 import { serveWatcherRequests, listWatchers } from './list-watchers.ts';
 import type { LocalCallers } from './local-callers.ts';
-import type { GetMapResponse, GetMapRequest, ReportCallsRequest } from './map-types.ts';
+import type { GetCallStatsRequest, GetMapResponse, GetMapRequest, ReportCallsRequest } from './map-types.ts';
 import { changePolicy, readPolicies } from './policies.ts';
 import { type NoteLookup, RecentCallers } from './recent-callers.ts';
 import { activeFallbacks, fallbackReport } from './fallback-reports.ts';
@@ -79,9 +82,11 @@ const noService: ServiceName = { namespace: '', service: '' };
 export class ReplicatedTrafficApi implements TrafficApi {
   readonly follows: FollowHub;
   readonly outages: ServiceOutages;
+  readonly inventory: Inventory;
   readonly #options: TrafficApiOptions;
   readonly #watchers: WatcherSource[];
   readonly #map: CallMap;
+  readonly #stats: CallStats;
   readonly #recent: RecentCallers;
   readonly noteLookup: NoteLookup;
 
@@ -93,6 +98,8 @@ export class ReplicatedTrafficApi implements TrafficApi {
     this.#watchers = [hub, this.follows];
     options.callers.addFollowers(() => this.follows.followers());
     this.#map = new CallMap(replica, options.callers, options.clock);
+    this.#stats = new CallStats(replica, options.callers.history);
+    this.inventory = new Inventory(options);
     this.#recent = new RecentCallers(replica, options.clock);
     this.noteLookup = this.#recent.note;
     serveWatcherRequests(replica, this.#watchers);
@@ -168,8 +175,13 @@ export class ReplicatedTrafficApi implements TrafficApi {
         drains: [...drainsOf(state.table(drainTableName), namespace, service)],
       };
       const shown = views.map(viewRedactor(access, caller, serviceTarget(request)));
+      // Clients choose the checked address, so its response may reveal something about another server.
+      const withStatus = access?.enforcement !== 'on' || access.may(caller.actor, 'operate', serviceTarget(request));
       // Everything above is of one revision; only the reports of the members come later.
-      return { ...answer, instances: await explainInstances(replica, request, shown, supersededIds(whole.set)) };
+      return {
+        ...answer,
+        instances: await explainInstances(replica, request, shown, supersededIds(whole.set), withStatus),
+      };
     });
   }
 
@@ -246,7 +258,25 @@ export class ReplicatedTrafficApi implements TrafficApi {
       // Older members do not support this request.
       await needFeature(replica, 'service', 'policies', 'asks for the map');
       const name = request.service === '' ? '' : serviceTarget(request);
-      const found = await this.#map.read(name, (target) => access?.sees(caller, target) ?? true);
+      const sees = (target: string): boolean => access?.sees(caller, target) ?? true;
+      const { windowMs } = request;
+      if (windowMs !== undefined) await needFeature(replica, 'window_ms', 'call-history');
+      const past = windowMs === undefined ? undefined : this.#stats.edges(name, windowMs, sees);
+      const found = await this.#map.read(name, sees, past);
+      return { header: readHeader(replica, 'stale'), ...found };
+    });
+  }
+
+  getCallStats(request: GetCallStatsRequest, caller: Caller): Promise<GetCallStatsResponse> {
+    const { access, replica } = this.#options;
+    return this.#read('GetCallStats', request, stale, caller, async () => {
+      await needFeature(replica, 'window_ms', 'call-history');
+      const name = request.service === '' ? '' : serviceTarget(request);
+      const found = await this.#stats.versions(
+        name,
+        request.windowMs,
+        (target) => access?.sees(caller, target) ?? true,
+      );
       return { header: readHeader(replica, 'stale'), ...found };
     });
   }

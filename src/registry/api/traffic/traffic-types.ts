@@ -4,7 +4,9 @@ import type { Drain, DrainSelector } from '../../../core/state-machine/codecs/co
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import type { Policy, PolicyRecord } from '../../../core/state-machine/tables/policy-table.ts';
 import type { Freshness } from '../fresh-state.ts';
-import type { GetMapResponse, GetMapRequest, ReportCallsRequest } from './map-types.ts';
+import type { GetCallStatsResponse } from '../../../gen/responses.ts';
+import type { Inventory } from '../inventory/inventory.ts';
+import type { GetCallStatsRequest, GetMapResponse, GetMapRequest, ReportCallsRequest } from './map-types.ts';
 import type { NoteLookup, RecentCallersListed } from './recent-callers.ts';
 import type { RemoteReport } from './remote-types.ts';
 import type { Caller, Header, StreamSink, SubscriptionStream } from '../types.ts';
@@ -189,6 +191,8 @@ export interface TrafficApi {
   /** Resolves with the delay until the next report. */
   reportCalls(request: ReportCallsRequest, caller: Caller): Promise<number>;
   getMap(request: GetMapRequest, caller: Caller): Promise<GetMapResponse>;
+  getCallStats(request: GetCallStatsRequest, caller: Caller): Promise<GetCallStatsResponse>;
+  readonly inventory: Inventory;
   /** Resolves with the time within which the next report must come. */
   reportHealth(report: HealthReport, caller: Caller): Promise<number>;
 }

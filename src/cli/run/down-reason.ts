@@ -1,0 +1,23 @@
+import { downReasonKey } from '../../base/instances/host.ts';
+import { apiLimits } from '../../base/limits/api-limits.ts';
+import type { Check } from './local-check.ts';
+
+type Metadata = Readonly<Record<string, string>>;
+
+/** Describes a failed check for all readers of the service. URLs and script output may be secret, and are left out. */
+export function downReason(check: Check | undefined, why: string): string {
+  if (check === undefined || check.kind === 'script') return 'its check script fails';
+  const status = / answers (\d{3})$/.exec(why)?.[1];
+  const cause = / (?:within \d+ ms)$/.test(why) ? 'timeout' : /ECONN[A-Z]+|not serving/.exec(why)?.[0];
+  const detail = status === undefined ? cause : `status ${status}`;
+  return `its ${check.kind} check fails${detail === undefined ? '' : `: ${detail}`}`;
+}
+
+/** Sets or removes the reason. It is omitted if the metadata is full, since the status must still be accepted. */
+export function withDownReason({ [downReasonKey]: _, ...own }: Metadata, reason: string | undefined): Metadata {
+  if (reason === undefined) return own;
+  const metadata = { ...own, [downReasonKey]: reason };
+  const pairs = Object.entries(metadata);
+  const bytes = Buffer.byteLength(pairs.flat().join(''));
+  return pairs.length <= apiLimits.metadataPairsMax && bytes <= apiLimits.metadataBytesMax ? metadata : own;
+}
