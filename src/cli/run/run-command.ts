@@ -23,6 +23,7 @@ import { noteVersion } from '../registry/version-text.ts';
 const examples = `
 The environment of CMD has ROLLCALL_SERVICE, ROLLCALL_ID, ROLLCALL_NAMESPACE and
 ROLLCALL_SERVER, with --zone ROLLCALL_ZONE, and with --port-env its port.
+ROLLCALL_RUN=1 tells the framework hooks of the libraries not to register.
 
 An endpoint without a host, or with 0.0.0.0 or [::], gets the address from which
 this machine reaches the members.
@@ -195,7 +196,7 @@ function configPlanOf(instance: string, service: string, flags: RunFlags, { io }
     const hint = 'write --on-config-change restart, or add --config-files';
     wrong('a signal cannot change the variables of a running command', hint, 'on-config-change');
   }
-  const own = ['SERVICE', 'ID', 'NAMESPACE', 'SERVER', 'CA', 'CERTIFICATE', 'KEY', 'TOKEN_FILE'];
+  const own = ['RUN', 'SERVICE', 'ID', 'NAMESPACE', 'SERVER', 'CA', 'CERTIFICATE', 'KEY', 'TOKEN_FILE'];
   return {
     service,
     instance,
@@ -243,6 +244,7 @@ async function planOf(
   const instance = runInstanceOf(service, { ...flags, endpoint }, port, context);
   const environment = {
     ...context.io.environment,
+    ROLLCALL_RUN: '1',
     ROLLCALL_SERVICE: service,
     ROLLCALL_ID: instance.id,
     ...(flags.zone === undefined ? {} : { ROLLCALL_ZONE: flags.zone }),

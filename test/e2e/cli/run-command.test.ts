@@ -78,8 +78,8 @@ describe('rollcall run', () => {
       [${JSON.stringify(launcher)}, 'discover', process.env.ROLLCALL_SERVICE, '--output', 'json']);`;
     const { service, process: each } = run(
       `${listening}
-       const { ROLLCALL_SERVICE, ROLLCALL_ID, ROLLCALL_NAMESPACE, ROLLCALL_SERVER } = process.env;
-       note(JSON.stringify({ ROLLCALL_SERVICE, ROLLCALL_ID, ROLLCALL_NAMESPACE, ROLLCALL_SERVER }));
+       const { ROLLCALL_RUN, ROLLCALL_SERVICE, ROLLCALL_ID, ROLLCALL_NAMESPACE, ROLLCALL_SERVER } = process.env;
+       note(JSON.stringify({ ROLLCALL_RUN, ROLLCALL_SERVICE, ROLLCALL_ID, ROLLCALL_NAMESPACE, ROLLCALL_SERVER }));
        process.on('SIGTERM', () => { ${discover} note(JSON.parse(rollcall).instances.length); process.exit(7); });`,
       { args: ['--tag', 'blue', '--meta', 'k=v', '--version', '1.2.3', '--zone', 'z'] },
     );
@@ -99,7 +99,7 @@ describe('rollcall run', () => {
     ]);
     expect(await each.exitCode).toBe(7);
     expect(each.stderr).toContain(`rollcall: deregistered ${service}/${id}\n`);
-    const environment = { ROLLCALL_SERVICE: service, ROLLCALL_ID: id, ROLLCALL_NAMESPACE: 'default' };
+    const environment = { ROLLCALL_RUN: '1', ROLLCALL_SERVICE: service, ROLLCALL_ID: id, ROLLCALL_NAMESPACE: 'default' };
     expect(scratch.read(service)).toBe(`${JSON.stringify({ ...environment, ROLLCALL_SERVER: address })} 0 `);
   });
 
