@@ -23,6 +23,8 @@ allowedOrigins: []
 registry:
   # Client addresses of members. Default: ["127.0.0.1:7400"]
   servers: ["127.0.0.1:7400"]
+  # Members to use while they work, such as the read replicas of this zone. Default: []
+  preferredServers: []
   # With TLS: the authority of the members, and the certificate of this gateway with its key. Default: ""
   ca: ""
   certificate: ""

@@ -18,6 +18,7 @@ export interface LocalAgentOptions extends Pick<NodeSyncOptions, 'save' | 'saved
   readonly name: string;
   /** In the order of preference. */
   readonly members: readonly URL[];
+  readonly preferredMembers?: readonly URL[];
   readonly transport: Transport;
   readonly config: NodeConfig;
   readonly readConfig: () => Promise<NodeConfig>;
@@ -40,7 +41,7 @@ export class LocalAgent {
     const { clock, config, transport } = options;
     this.#options = options;
     this.#config = config;
-    const members = (this.#members = new MemberPool(options.members, transport, clock));
+    const members = (this.#members = new MemberPool(options.members, transport, clock, options.preferredMembers));
     this.#node = new NodeSync({ ...options, members, meta: () => this.#config.meta });
     this.#node.state.setFiles(config);
     this.dns = new DnsForwarder(members, clock);

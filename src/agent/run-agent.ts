@@ -1,7 +1,8 @@
-import { randomInt } from 'node:crypto';
 import { isIPv6 } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../base/clock.ts';
+import { shuffled } from '../base/random.ts';
+import { SystemRandom } from '../base/system-random.ts';
 import { SystemClock } from '../base/system-clock.ts';
 import { letPoolRest } from '../base/system-pool.ts';
 import { httpLimits, HttpServer } from '../daemon/http/http-server.ts';
@@ -79,14 +80,15 @@ async function createAgent(
   const imports = file.saved === undefined && dataDirectory !== '';
   const headers = { [agentHeaders.node]: name, [agentHeaders.address]: address, [agentHeaders.key]: file.key };
   // Agents with the same list spread over the members.
-  const first = randomInt(flags.members.length);
+  const spread = (members: readonly URL[] = []): URL[] => shuffled(members, new SystemRandom(), 'member-order');
   const agent = new LocalAgent({
     clock,
     log,
     name,
     config,
     onLeft,
-    members: [...flags.members.slice(first), ...flags.members.slice(0, first)],
+    members: spread(flags.members),
+    preferredMembers: spread(flags.preferredMembers),
     transport: new HttpTransport(headers, () => credentials),
     saved: imports ? await readConsulData(dataDirectory, config.defaultToken, log) : file.saved,
     save: (state) => file.save(state),

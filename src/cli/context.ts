@@ -79,6 +79,8 @@ export interface CliContext {
   readonly io: CliIo;
   readonly output: Output;
   readonly servers: readonly string[];
+  /** From ROLLCALL_PREFERRED_SERVER. Empty if the command names other servers, which may be of another cluster. */
+  readonly preferredServers?: string | undefined;
   /** The user specified the servers. */
   readonly serversGiven: boolean;
   readonly timeoutMs: number;
@@ -132,10 +134,13 @@ export function contextOf(command: Command, io: CliIo): CliContext {
   // A stored token is sent only to the cluster that it was stored for.
   const login =
     isServerGiven || (io.environment['ROLLCALL_TOKEN'] ?? '') !== '' ? undefined : readLogin(io.environment);
+  const preferred = io.environment['ROLLCALL_PREFERRED_SERVER'];
+  const hasOwnServers = login !== undefined || command.getOptionValueSourceWithGlobals('server') === 'cli';
   return {
     io,
     output: new Output({ ...streamsOf(io), format: output }),
     servers: login?.servers ?? server,
+    preferredServers: preferred !== undefined && hasOwnServers ? '' : preferred,
     serversGiven: isServerGiven || login !== undefined,
     timeoutMs: timeout,
     timeoutGiven: command.getOptionValueSourceWithGlobals('timeout') !== 'default',
@@ -147,11 +152,13 @@ export function contextOf(command: Command, io: CliIo): CliContext {
 }
 
 /** Environment variables that let a child process use the same cluster. */
-export function environmentFor({ namespace, servers, tls, tokenFile }: CliContext): Readonly<Record<string, string>> {
+export function environmentFor(context: CliContext): Readonly<Record<string, string>> {
+  const { namespace, preferredServers, servers, tls, tokenFile } = context;
   const { ca, certificate, key } = tls ?? {};
   return {
     ROLLCALL_NAMESPACE: namespace,
     ROLLCALL_SERVER: servers.join(','),
+    ...(preferredServers === undefined ? {} : { ROLLCALL_PREFERRED_SERVER: preferredServers }),
     ...(ca === undefined ? {} : { ROLLCALL_CA: ca }),
     ...(certificate === undefined ? {} : { ROLLCALL_CERTIFICATE: certificate }),
     ...(key === undefined ? {} : { ROLLCALL_KEY: key }),
@@ -180,6 +187,7 @@ export async function withClient<R>(
     cacheDirectory: context.io.environment['ROLLCALL_CACHE'],
     onWarning: (message) => context.output.message(message),
     servers: context.servers,
+    preferredServers: context.preferredServers || undefined,
     tls: context.tls,
     tokenFile: context.tokenFile,
     callTimeoutMs: Math.min(context.timeoutMs, 600_000),

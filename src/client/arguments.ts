@@ -245,6 +245,7 @@ const changing = { force: flag, reason: text, signal };
 export const checkArguments = {
   client: objectOf({
     servers: anything,
+    preferredServers: anything,
     namespace: text,
     zone: text,
     id: text,

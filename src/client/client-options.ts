@@ -13,6 +13,11 @@ export interface ClientOptions {
    * the environment variable ROLLCALL_SERVER, else the members that `rollcall dev` and `npm start` run on this machine.
    */
   readonly servers?: string | readonly string[] | undefined;
+  /**
+   * Members to use before `servers`, such as the read replicas of this zone. After a failure, the client returns to
+   * them once they work again. Default: ROLLCALL_PREFERRED_SERVER, unless `servers` is set.
+   */
+  readonly preferredServers?: string | readonly string[] | undefined;
   /** The namespace of every call that names none. Default `default`. */
   readonly namespace?: string | undefined;
   /** This program's zone: calls prefer instances there, and instances that it registers get it. Default: none. */

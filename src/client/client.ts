@@ -1,9 +1,8 @@
 import type { Clock } from '../base/clock.ts';
-import { shuffled } from '../base/random.ts';
 import { SystemClock } from '../base/system-clock.ts';
-import { environmentValue } from '../base/system-environment.ts';
 import { SystemRandom } from '../base/system-random.ts';
-import { checkedAddress, checkedAddresses, localServers, splitAddresses } from './connection/addresses.ts';
+import { checkedAddress } from './connection/addresses.ts';
+import { memberOrderOf } from './connection/member-order.ts';
 import { checkArguments } from './arguments.ts';
 import type { Connect } from './connection/channel.ts';
 import { type AnswerOf, answerIn, requestBytes, type RequestOf, type SendOrder } from './calls/answers.ts';
@@ -120,21 +119,16 @@ export class RollcallClient {
     const { attemptTimeoutMs = clientLimits.attemptTimeoutMs } = options;
     checkWithin('callTimeoutMs', callTimeoutMs, 1, clientLimits.callTimeoutMsMax);
     checkWithin('attemptTimeoutMs', attemptTimeoutMs, 1, clientLimits.callTimeoutMsMax);
-    const { servers = splitAddresses(environmentValue('ROLLCALL_SERVER') ?? localServers) } = options;
-    const given = checkedAddresses(typeof servers === 'string' ? splitAddresses(servers) : servers);
     const clock = (this.#clock = options.clock ?? new SystemClock());
     const random = options.random ?? new SystemRandom();
+    const { addresses, given, preferred, spread } = memberOrderOf(options, random);
     this.access = new AccessOrders(this.#send, random);
-    const connect = (this.#connect = options.connect ?? grpcChannels(options, given));
+    const connect = (this.#connect = options.connect ?? grpcChannels(options, addresses));
     this.#callTimeoutMs = callTimeoutMs;
     this.#attemptTimeoutMs = attemptTimeoutMs;
-    // The default addresses may belong to different clusters: all programs look for the same one.
-    const spread = options.spread !== false && given.join() !== localServers;
-    // Each client has its own order, so that those that lose a member move to different ones.
-    const addresses = spread ? shuffled(given, random, 'member-order') : given;
     const { sessionStreamsPerConnection } = clientLimits;
     const routes = addresses.map((each) => new StreamLanes(each, sessionStreamsPerConnection, connect));
-    const pool = (this.#pool = new MemberPool(addresses, connect));
+    const pool = (this.#pool = new MemberPool(addresses, connect, { preferred, clock }));
     const { openTelemetry, reportCalls = true } = options;
     const { serviceName } = defaults;
     this.#spans = openTelemetry && new ClientSpans(openTelemetry, clock);
@@ -143,7 +137,7 @@ export class RollcallClient {
     const onRegistered = reporter.registered.bind(reporter);
     const shared = { clock, random, failFast, defaults };
     const listWatchers = this.listWatchers.bind(this);
-    this.#sessions = new Sessions({ listWatchers, routes, spread, callTimeoutMs, onRegistered, ...shared });
+    this.#sessions = new Sessions({ listWatchers, routes, preferred, spread, callTimeoutMs, onRegistered, ...shared });
     const writes = (this.#writes = new RepeatableWrites(this.#send, random));
     this.#keepers = new LeaseKeepers({ pool, routes, clock, random, clusterId: () => writes.clusterId });
     const { onRetry } = options;

@@ -81,6 +81,8 @@ export const clientLimits = {
   followMoveAfterMs: 250,
   /** How often a client checks whether its member has been upgraded to `Follow`. */
   followProbeMs: 60_000,
+  /** How often a client that has left its preferred members probes one of them. */
+  preferredProbeMs: 30_000,
   /** A resolver or view without a first answer accepts a stale one after this, and then reads its cache file. */
   staleAfterMs: 2_000,
   cacheAfterMs: 3_000,

@@ -44,6 +44,11 @@ export const gatewaySchema = z.strictObject({
         max: serversMax,
         tooMany: `has more than ${serversMax} addresses; a few members are enough`,
       }).default([{ host: '127.0.0.1', port: 7_400 }]),
+      preferredServers: listOf(reachableAddress(), {
+        other: 'write a list of client addresses of near members, such as ["127.0.0.1:7440"]',
+        max: serversMax,
+        tooMany: `has more than ${serversMax} addresses; a few members are enough`,
+      }).default([]),
       ca: file().default(''),
       certificate: file().default(''),
       key: file().default(''),
@@ -73,10 +78,11 @@ export const gatewaySchema = z.strictObject({
 });
 
 type CheckedConfig = z.output<typeof gatewaySchema>;
+type AddressKey = 'preferredServers' | 'servers';
 
 /** The settings of a gateway, complete and checked. Paths are absolute, '': none. */
 export interface GatewayConfig extends Omit<CheckedConfig, 'registry'> {
-  readonly registry: Omit<CheckedConfig['registry'], 'servers'> & { readonly servers: readonly string[] };
+  readonly registry: Omit<CheckedConfig['registry'], AddressKey> & Readonly<Record<AddressKey, readonly string[]>>;
 }
 
 /**
@@ -117,7 +123,7 @@ export function gatewayConfigOf(
   // Paths are relative to the configuration file, so that the whole folder can be moved.
   const folder = dirname(resolve(workingDirectory, path));
   const absolute = (each: string): string => (each === '' ? '' : resolve(folder, expandPath(each, environment)));
-  const { ca, certificate, key, servers, tokenFile } = config.registry;
+  const { ca, certificate, key, preferredServers, servers, tokenFile } = config.registry;
   const callers = Object.entries(config.callers).map(([name, caller]) => {
     if (caller.tokenFile === '') refuse(['callers', name, 'tokenFile'], 'is empty; name the file with the token');
     return [name, { ...caller, tokenFile: absolute(caller.tokenFile) }] as const;
@@ -137,6 +143,7 @@ export function gatewayConfigOf(
     services: Object.fromEntries(services),
     registry: {
       servers: servers.map(formatHostPort),
+      preferredServers: preferredServers.map(formatHostPort),
       ca: absolute(ca),
       certificate: absolute(certificate),
       key: absolute(key),

@@ -66,11 +66,12 @@ export class Gateway {
 
   constructor(options: GatewayOptions) {
     this.#options = options;
-    const { ca, cacheDirectory, certificate, key, servers, tokenFile } = options.config.registry;
+    const { ca, cacheDirectory, certificate, key, preferredServers, servers, tokenFile } = options.config.registry;
     const tls = { ca, certificate, key };
     this.#client = new RollcallClient({
       namespace: 'default',
       servers,
+      preferredServers,
       serviceName: 'gateway',
       cacheDirectory: cacheDirectory || environmentValue('ROLLCALL_CACHE'),
       onWarning: (message) => options.onWarning?.(message, undefined),

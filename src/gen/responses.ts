@@ -1154,6 +1154,7 @@ export interface MemberStatus {
   readonly replicationState: string;
   readonly lastContactMs: number;
   readonly kind: MemberKind;
+  readonly readReplica: boolean;
 }
 
 export function writeMemberStatus(writer: WireWriter, message: MemberStatus): void {
@@ -1165,6 +1166,7 @@ export function writeMemberStatus(writer: WireWriter, message: MemberStatus): vo
   writer.string(6, message.replicationState);
   writer.uint(7, Math.ceil(message.lastContactMs));
   writer.uint(8, numberOfMemberKind(message.kind));
+  writer.bool(9, message.readReplica);
 }
 
 export interface MemberActivity {

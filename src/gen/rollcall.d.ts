@@ -5390,6 +5390,9 @@ export namespace rollcall {
             /** MemberStatus kind. */
             kind: rollcall.v1.MemberKind;
 
+            /** MemberStatus readReplica. */
+            readReplica: boolean;
+
             /**
              * Creates a new MemberStatus instance using the specified properties.
              * @param [properties] Properties to set
@@ -5445,6 +5448,9 @@ export namespace rollcall {
 
                 /** MemberStatus kind */
                 kind?: (rollcall.v1.MemberKind|null);
+
+                /** MemberStatus readReplica */
+                readReplica?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

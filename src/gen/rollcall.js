@@ -7629,6 +7629,7 @@ export const rollcall = $root.rollcall = (() => {
             MemberStatus.prototype.replicationState = "";
             MemberStatus.prototype.lastContactMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             MemberStatus.prototype.kind = 0;
+            MemberStatus.prototype.readReplica = false;
 
             MemberStatus.create = function(properties) {
                 return new MemberStatus(properties);
@@ -7657,6 +7658,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(56).uint64(message.lastContactMs);
                 if (message.kind != null && $Object.hasOwnProperty.call(message, "kind") && message.kind !== 0)
                     writer.uint32(64).int32(message.kind);
+                if (message.readReplica != null && $Object.hasOwnProperty.call(message, "readReplica") && message.readReplica !== false)
+                    writer.uint32(72).bool(message.readReplica);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -7760,6 +7763,15 @@ export const rollcall = $root.rollcall = (() => {
                                 message.kind = value;
                             else
                                 delete message.kind;
+                            continue;
+                        }
+                    case 9: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.readReplica = value;
+                            else
+                                delete message.readReplica;
                             continue;
                         }
                     }

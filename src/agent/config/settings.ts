@@ -14,6 +14,7 @@ import { type ConsulConfig, consulConfigOf, type Listener } from './consul-confi
 /** The command line. It wins over the files. */
 export interface AgentFlags {
   readonly members: readonly URL[];
+  readonly preferredMembers?: readonly URL[];
   readonly dataDir: string;
   readonly configDir: readonly string[];
   readonly node?: string;

@@ -34,6 +34,7 @@ const responseMsMax = 25_000;
 const pauseMs = { min: 100, max: 1_000 };
 const reviewEveryMs = 500;
 const pingEveryMs = 1_500;
+const preferredProbeMs = 30_000;
 const pingTimeoutMs = 2_500;
 /** A member whose state is older is probably cut off. */
 const ageMsMax = 4_000;
@@ -45,9 +46,11 @@ const notApplied: ReadonlySet<unknown> = new Set([
   'MEMBER_FENCED',
 ]);
 
-/** Sends requests to one member, and moves to the next when it fails. */
+/** Sends requests to one member, and moves to the next when it fails. Returns to a preferred one that works again. */
 export class MemberPool {
   readonly #members: readonly URL[];
+  /** How many of the first members are preferred. */
+  readonly #preferred: number;
   readonly #transport: Transport;
   readonly #clock: Clock;
   readonly #calls = new Set<Call>();
@@ -60,9 +63,11 @@ export class MemberPool {
   #isDown = false;
   #isClosed = false;
   #review: Timer | undefined;
+  #probe: Timer | undefined;
 
-  constructor(members: readonly URL[], transport: Transport, clock: Clock) {
-    this.#members = members;
+  constructor(members: readonly URL[], transport: Transport, clock: Clock, preferred: readonly URL[] = []) {
+    this.#members = [...preferred, ...members.filter(({ href }) => !preferred.some((each) => each.href === href))];
+    this.#preferred = preferred.length;
     this.#transport = transport;
     this.#clock = clock;
   }
@@ -106,6 +111,7 @@ export class MemberPool {
   close(): void {
     this.#isClosed = true;
     this.#review?.cancel();
+    this.#probe?.cancel();
     for (const { abort } of this.#calls) abort.abort('the agent is stopping');
     this.#transport.close();
   }
@@ -146,6 +152,30 @@ export class MemberPool {
 
   #leave(member: URL): void {
     if (this.#members[this.#current] === member) this.#current = (this.#current + 1) % this.#members.length;
+    this.#scheduleProbe(0);
+  }
+
+  #scheduleProbe(position: number): void {
+    if (this.#isClosed || this.#preferred === 0 || this.#current < this.#preferred) return;
+    this.#probe ??= this.#clock.setTimer(preferredProbeMs, () => void this.#probePreferred(position));
+  }
+
+  /** Waiting queries stay at their member. Their successors go to the preferred one. */
+  async #probePreferred(position: number): Promise<void> {
+    const response = await this.#requestStatus(must(this.#members[position], 'a member'));
+    this.#probe = undefined;
+    if (ageMsOf(response) <= ageMsMax) this.#current = position;
+    this.#scheduleProbe((position + 1) % this.#preferred);
+  }
+
+  /** Resolves with undefined if the member does not respond in time. */
+  async #requestStatus(member: URL): Promise<MemberResponse | undefined> {
+    const timeout = new AbortController();
+    const timer = this.#clock.setTimer(pingTimeoutMs, () => timeout.abort());
+    const ping = { method: 'GET', path: 'status/leader?stale', token: undefined, signal: timeout.signal };
+    const response = await this.#transport.send(member, ping).catch(() => undefined);
+    timer.cancel();
+    return response;
   }
 
   /** A waiting request cannot tell a quiet member from a dead one, so members with such requests are pinged. */
@@ -165,15 +195,10 @@ export class MemberPool {
   async #ping(member: URL): Promise<void> {
     const startMs = this.#clock.monotonicMs();
     this.#nextPingMs.set(member, Infinity);
-    const timeout = new AbortController();
-    const timer = this.#clock.setTimer(pingTimeoutMs, () => timeout.abort());
-    const ping = { method: 'GET', path: 'status/leader?stale', token: undefined, signal: timeout.signal };
-    const response = await this.#transport.send(member, ping).catch(() => undefined);
-    timer.cancel();
+    const response = await this.#requestStatus(member);
     this.#nextPingMs.set(member, startMs + pingEveryMs);
-    // A member that rejects the agent's credentials is alive, and fails its own queries if it has no leader.
-    const isAlive = response !== undefined && response.status < 500;
-    const ageMs = isAlive ? Number(response.headers['x-consul-lastcontact'] ?? 0) : Infinity;
+    const ageMs = ageMsOf(response);
+    const isAlive = ageMs < Infinity;
     this.#leaderSeenMs = Math.max(this.#leaderSeenMs, startMs - ageMs);
     // Repeating the requests of a member that is only slow would add to an overload.
     const isSlow = response === undefined && (this.#servedMs.get(member) ?? 0) > startMs + pingTimeoutMs / 2;
@@ -183,4 +208,10 @@ export class MemberPool {
       if (call.member === member && call.mayRepeat) call.abort.abort(isAlive ? 'it has no leader' : 'no response');
     }
   }
+}
+
+/** A member that rejects the agent's credentials is alive, and fails its own queries if it has no leader. */
+function ageMsOf(response: MemberResponse | undefined): number {
+  if (response === undefined || response.status >= 500) return Infinity;
+  return Number(response.headers['x-consul-lastcontact'] ?? 0);
 }

@@ -1,7 +1,7 @@
 import { expiryWarning } from '../../base/security/certificate-age.ts';
 import type { MemberReport } from '../../client/types.ts';
 import type { SurveyedMember, ClusterView, FoundCluster } from './cluster-status.ts';
-import { mostUpToDate, kindOf, lagOf, peerOf, reportsOf } from './cluster-status.ts';
+import { isReadReplica, mostUpToDate, kindOf, lagOf, peerOf, reportsOf } from './cluster-status.ts';
 import { startHint } from '../exit-codes.ts';
 import type { JsonFields } from '../output/json-documents.ts';
 import { evenVotersText } from './membership-table.ts';
@@ -41,6 +41,7 @@ export function healthOf(view: ClusterView, servers: readonly string[], nowMs: n
     verdict: verdictOf(leader !== undefined, problems),
     members: asked.filter(({ memberId }) => memberId !== undefined).length,
     answering: reports.length,
+    readReplicas: asked.filter(isReadReplica).flatMap(({ memberId }) => memberId ?? []),
     services: best?.services ?? null,
     instances: best?.instances ?? null,
     problems,
@@ -128,7 +129,8 @@ function evenVoters({ reports, witness }: FoundCluster): Problem[] {
   const ofKind = (wanted: string) => witness.members.filter(({ kind }) => kind === wanted);
   const voters = ofKind('voter').length;
   if (voters === 0 || voters % 2 === 1 || ofKind('outgoing').length > 0) return [];
-  const [learner] = ofKind('learner');
+  // A read replica may be too far away to vote.
+  const learner = ofKind('learner').find(({ readReplica }) => !readReplica);
   const next =
     learner === undefined
       ? 'add one (`rollcall serve --join`), or remove one: `rollcall cluster remove ID`'
@@ -179,12 +181,12 @@ function problemsOf(asked: SurveyedMember, nowMs: number): Problem[] {
     add('not-ready', `waits for ${report.waitingFor}`, next);
   }
   if (report.fenced) {
-    const next = `wait while it takes the state of the leader; if it stays fenced: ${replaceWith(memberId)}`;
+    const next = `wait while it takes the state of the leader; if it stays fenced: ${replaceWith(asked)}`;
     add('fenced', 'is fenced: its state differs from that of the majority, so it serves nothing', next);
   }
   const lag = lagOf(asked) ?? 0;
-  // A learner may still be catching up.
-  if (lag > lagMax && kindOf(asked) !== 'learner') {
+  // A learner may still be catching up, but a read replica has clients.
+  if (lag > lagMax && (kindOf(asked) !== 'learner' || isReadReplica(asked))) {
     const next = 'see whether it catches up: `rollcall top`; if not, its log says why';
     add('behind', `is behind: its state lacks ${lag} committed entries`, next);
   }
@@ -220,12 +222,13 @@ function silence(asked: SurveyedMember): Problem[] {
     return [problem('silent', memberId, message, `check whether ${address} reaches it from here`)];
   }
   const next =
-    cluster?.leader === undefined
-      ? 'start it again'
-      : `start it again; if it is lost for good: ${replaceWith(memberId)}`;
+    cluster?.leader === undefined ? 'start it again' : `start it again; if it is lost for good: ${replaceWith(asked)}`;
   return [problem('silent', memberId, `member ${memberId} does not answer: ${why}`, next)];
 }
 
-function replaceWith(memberId: string | null): string {
+function replaceWith(member: SurveyedMember): string {
+  const { memberId } = member;
+  // Only a voter can be replaced.
+  if (kindOf(member) === 'learner') return `\`rollcall cluster remove ${memberId}\``;
   return `\`rollcall cluster replace ${memberId} NEW-ID\``;
 }

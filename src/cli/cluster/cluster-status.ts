@@ -103,6 +103,10 @@ export function kindOf(asked: SurveyedMember): MemberKind {
   return (peerOf(asked) ?? own)?.kind ?? 'unknown';
 }
 
+export function isReadReplica(member: SurveyedMember): boolean {
+  return peerOf(member)?.readReplica === true;
+}
+
 /**
  * How many committed entries are missing in the state of a member, or in the log of a silent one; undefined if unknown.
  */

@@ -91,11 +91,13 @@ function withoutStrays(view: ClusterView, output: Output): ClusterView {
 }
 
 function linesOf(output: Output, health: ClusterHealth, notes: readonly Note[], leaderId: string): string[] {
-  const { services, instances, problems } = health;
+  const { services, instances, problems, readReplicas } = health;
+  const replicas =
+    readReplicas.length === 0 ? [] : [`${counted(readReplicas.length, 'read replica')}: ${readReplicas.join(', ')}`];
   const held =
     services === null || instances === null
       ? []
       : [`${counted(services, 'service')}, ${counted(instances, 'instance')}`];
   const told = [...problems, ...notes].flatMap(({ message, next }) => ['', message, `  next: ${output.advice(next)}`]);
-  return [verdictText(health, leaderId), ...held, ...told].map(printable);
+  return [verdictText(health, leaderId), ...held, ...replicas, ...told].map(printable);
 }

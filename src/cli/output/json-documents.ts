@@ -81,6 +81,7 @@ const peer = part('peer', {
   replicationState: text('replication state at the leader'),
   lastContactMs: count('time since the reporting member heard it, ms'),
   kind,
+  readReplica: flag('a learner that becomes a voter only if an operator promotes it'),
 });
 
 const member = part('member', {

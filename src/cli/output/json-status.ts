@@ -53,6 +53,7 @@ export const statusDocuments = {
     term: z.int().nullable().describe('term of the leader, or null'),
     members: count('members of the cluster, as far as known'),
     answering: count('members that responded'),
+    readReplicas: list(z.string(), 'ids of the members that are read replicas'),
     services: known('services with an instance, in all namespaces'),
     instances: known('registered instances, in all namespaces'),
     problems: list(problem, 'empty if the cluster is healthy'),

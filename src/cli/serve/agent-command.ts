@@ -14,8 +14,9 @@ Examples:
   rollcall agent --members 10.0.0.1:7403,10.0.0.2:7403,10.0.0.3:7403
   rollcall agent --members 127.0.0.1:7403 --data-dir data --config-dir consul.d`;
 
-interface Options extends Omit<AgentFlags, 'configDir' | 'members'> {
+interface Options extends Omit<AgentFlags, 'configDir' | 'members' | 'preferredMembers'> {
   readonly members: string;
+  readonly preferredMembers?: string;
   readonly configDir?: readonly string[];
   readonly namespace: string;
 }
@@ -32,6 +33,11 @@ export function addAgentCommand(program: Command, io: CliIo): void {
       new Option('--members <addresses>', 'listen.web of each member, separated by commas')
         .env('ROLLCALL_MEMBERS')
         .makeOptionMandatory(),
+    )
+    .addOption(
+      new Option('--preferred-members <addresses>', 'members to use while they work, such as near read replicas').env(
+        'ROLLCALL_PREFERRED_MEMBERS',
+      ),
     )
     .option('--data-dir <directory>', 'where the agent keeps its registrations', '/var/lib/rollcall-agent')
     .option('--config-dir <directory>', `Consul's files; repeatable (default: ${consulDirectory})`, collecting(String))
@@ -61,18 +67,21 @@ function flagsOf(command: Command, { environment }: CliIo): AgentFlags {
     throw new CliError(exitCodes.usage, `--${unused ?? 'namespace'} does not apply to an agent`, 'remove it');
   }
   const usesTls = [options.ca, options.certificate].some((file = '') => file !== '');
-  const members = options.members.split(',').map((text) => parseMember(text.trim(), usesTls));
+  const parse = (flag: string, list: string): URL[] =>
+    list.split(',').map((text) => parseMember(flag, text.trim(), usesTls));
+  const members = parse('--members', options.members);
+  const preferredMembers = options.preferredMembers ? parse('--preferred-members', options.preferredMembers) : [];
   const configDir = options.configDir ?? [consulDirectory].filter(existsSync);
-  return { ...options, members, configDir, token: environment['ROLLCALL_TOKEN'] };
+  return { ...options, members, preferredMembers, configDir, token: environment['ROLLCALL_TOKEN'] };
 }
 
-function parseMember(text: string, usesTls: boolean): URL {
+function parseMember(flag: string, text: string, usesTls: boolean): URL {
   const scheme = usesTls ? 'https' : 'http';
   const written = /^[^/]+:\d+$/.test(text) ? `${scheme}://${text}` : text;
   const url = URL.canParse(written) ? new URL(written) : undefined;
   if (url !== undefined && url.href === `${url.origin}/` && [`${scheme}:`, 'https:'].includes(url.protocol)) return url;
   const next = `write listen.web of a member, such as 10.0.0.1:7403 or ${scheme}://10.0.0.1:7403`;
-  throw new CliError(exitCodes.usage, `--members: ${JSON.stringify(text)} is invalid`, next);
+  throw new CliError(exitCodes.usage, `${flag}: ${JSON.stringify(text)} is invalid`, next);
 }
 
 function parseListener(text: string): Listener {

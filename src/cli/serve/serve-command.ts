@@ -13,7 +13,8 @@ Examples:
   rollcall serve --config cluster-configs/single.yaml
   rollcall serve --config cluster-configs/three-members/a.yaml
   rollcall serve --config cluster-configs/joining/d.yaml
-  rollcall serve --config d.yaml --join 127.0.0.1:7410,127.0.0.1:7420`;
+  rollcall serve --config d.yaml --join 127.0.0.1:7410,127.0.0.1:7420
+  rollcall serve --config d.yaml --join 127.0.0.1:7410 --read-replica`;
 
 const noLeader =
   '. Start the silent members. If more than half of the voters have lost their disks, no leader comes back: see ' +
@@ -23,6 +24,7 @@ interface ServeFlags {
   readonly config: string;
   readonly join?: readonly (readonly string[])[];
   readonly learner?: boolean;
+  readonly readReplica?: boolean;
 }
 
 export function addServeCommand(program: Command, io: CliIo, done: (exitCode: number) => void): void {
@@ -40,6 +42,7 @@ export function addServeCommand(program: Command, io: CliIo, done: (exitCode: nu
       collecting(parseServers),
     )
     .option('--learner', 'join as a learner: receive the log, but do not vote until promoted')
+    .option('--read-replica', 'join as a read replica: serve clients without a vote; the same as --learner')
     .addHelpText('after', examples)
     .action(async (flags: ServeFlags, command: Command) => {
       done(await serve(flags, io, command));
@@ -49,10 +52,11 @@ export function addServeCommand(program: Command, io: CliIo, done: (exitCode: nu
 async function serve(flags: ServeFlags, io: CliIo, command: Command): Promise<number> {
   const config = await memberConfigFrom(flags.config, io);
   const servers = [...new Set(flags.join?.flat() ?? config.join)];
-  const learner = flags.learner ?? config.learner;
+  const learner = flags.readReplica ?? flags.learner ?? config.learner;
   if (learner && servers.length === 0) {
     const hint = 'name members of the running cluster with --join, or with `join` in the file';
-    throw new CliError(exitCodes.usage, 'a learner needs a cluster to join', hint, { field: 'learner' });
+    const [role, field] = flags.readReplica ? ['read replica', 'read-replica'] : ['learner', 'learner'];
+    throw new CliError(exitCodes.usage, `a ${role} needs a cluster to join`, hint, { field });
   }
   if (config.consensusThread) startWorkerEarly();
   const { runMember } = await import('../../server/run-member.ts');

@@ -70,6 +70,8 @@ export interface PeerReport {
   readonly replicationState: string;
   readonly lastContactMs: number;
   readonly kind: MemberKind;
+  /** A learner that becomes a voter only if an operator promotes it. */
+  readonly readReplica: boolean;
 }
 
 /** `unknown`: the member does not report it, because of an old version or before it belongs to a cluster. */

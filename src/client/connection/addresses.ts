@@ -7,13 +7,13 @@ import { clientLimits } from '../limits.ts';
  *
  * @throws ClientError INVALID_FIELD for anything else.
  */
-export function checkedAddress(address: string): string {
+export function checkedAddress(address: string, field: string = 'servers'): string {
   const [, bracketed, plain, port] = /^(?:\[([^\]]*)\]|([^:[\]\s/]+)):(\d{1,5})$/.exec(address) ?? [];
   const portNumber = Number(port);
   const isHost = bracketed === undefined ? plain !== undefined : isIPv6(bracketed);
   if (isHost && portNumber >= 1 && portNumber <= 65_535) return address;
   throw ClientError.invalidField(
-    'servers',
+    field,
     `"${address}" is not a valid address; write host:port, e.g. 127.0.0.1:7400 or [::1]:7400`,
   );
 }
@@ -33,7 +33,7 @@ export function splitAddresses(text: string): readonly string[] {
 
 /** The addresses of a client: at least one, without duplicates. */
 export function checkedAddresses(addresses: readonly string[]): readonly string[] {
-  const unique = [...new Set(addresses.map(checkedAddress))];
+  const unique = [...new Set(addresses.map((each) => checkedAddress(each)))];
   if (unique.length === 0) throw ClientError.invalidField('servers', 'no address given; write host:port');
   if (unique.length > clientLimits.addressesMax) {
     const max = clientLimits.addressesMax;

@@ -1,4 +1,6 @@
 import { must } from '../../base/assert.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { clientLimits } from '../limits.ts';
 import type { AnswerCallback, ByteStream, CallHeaders, Channel, Connect, RunningCall } from './channel.ts';
 
 /** One address and its connection, which the first call opens. */
@@ -31,13 +33,30 @@ export class PooledMember {
   }
 }
 
-/** The members that a client knows. It keeps using the current one until that fails. */
+export interface Preference {
+  /** How many of the first addresses are preferred. */
+  readonly preferred: number;
+  readonly clock: Clock;
+}
+
+const healthPath = '/grpc.health.v1.Health/Check';
+/** An encoded HealthCheckResponse. */
+const serving = Uint8Array.of(8, 1);
+
+/** The members that a client knows. It uses the current one until that fails, or a preferred one works again. */
 export class MemberPool {
   readonly #members: readonly PooledMember[];
+  readonly #returnListeners = new Set<() => void>();
+  /** Undefined if there is none, or the pool is closed. */
+  #preference: Preference | undefined;
   #current = 0;
+  /** Set from leaving the preferred members until one of them passes a probe. */
+  #probeTimer: Timer | undefined;
+  #probe: RunningCall | undefined;
 
   /** @param addresses In the order in which they are asked. */
-  constructor(addresses: readonly string[], connect: Connect) {
+  constructor(addresses: readonly string[], connect: Connect, preference?: Preference) {
+    this.#preference = preference?.preferred === 0 ? undefined : preference;
     this.#members = addresses.map((address) => new PooledMember(address, connect));
   }
 
@@ -52,6 +71,18 @@ export class MemberPool {
   /** Moves to the next member after `failed`, unless another call has already done so. */
   moveOn(failed: PooledMember): void {
     if (this.current === failed) this.#current = (this.#current + 1) % this.#members.length;
+    if (this.#probeTimer === undefined && this.isFallback(this.current)) this.#scheduleProbe(0);
+  }
+
+  /** Whether the client prefers other members to this one. */
+  isFallback(member: PooledMember | undefined): boolean {
+    return member !== undefined && this.#members.indexOf(member) >= (this.#preference?.preferred ?? Infinity);
+  }
+
+  /** Calls the listener when a preferred member is current again. Returns a function that removes it. */
+  onReturn(listener: () => void): () => void {
+    this.#returnListeners.add(listener);
+    return () => this.#returnListeners.delete(listener);
   }
 
   byAddress(address: string): PooledMember | undefined {
@@ -59,7 +90,27 @@ export class MemberPool {
   }
 
   close(): void {
+    this.#preference = undefined;
+    this.#probeTimer?.cancel();
+    this.#probe?.cancel();
     for (const member of this.#members) member.close();
+  }
+
+  #scheduleProbe(position: number): void {
+    if (this.#preference === undefined) return;
+    const { clock, preferred } = this.#preference;
+    const probe = (): void => {
+      const timeout = clock.setTimer(clientLimits.attemptTimeoutMs, () => this.#probe?.cancel(), { unref: true });
+      this.#probe = this.#members[position]?.call(healthPath, Buffer.alloc(0), (_, response) => {
+        timeout.cancel();
+        this.#probe = undefined;
+        if (response?.equals(serving) !== true) return this.#scheduleProbe((position + 1) % preferred);
+        this.#probeTimer = undefined;
+        this.#current = position;
+        for (const listener of this.#returnListeners) listener();
+      });
+    };
+    this.#probeTimer = clock.setTimer(clientLimits.preferredProbeMs, probe, { unref: true });
   }
 }
 

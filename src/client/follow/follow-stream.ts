@@ -72,6 +72,9 @@ export class FollowStream {
   constructor(options: WatchStreamOptions) {
     this.#options = options;
     this.#useless = new UselessAddresses(options.pool.size, options.failFast);
+    options.pool.onReturn(() => {
+      if (options.pool.isFallback(this.#connection?.member)) this.#connect();
+    });
   }
 
   /** @throws ClientError CLOSED or TOO_MANY */

@@ -14,6 +14,8 @@ export interface SessionsOptions
     'clock' | 'defaults' | 'failFast' | 'listWatchers' | 'onRegistered' | 'random' | 'routes' | 'spread'
   > {
   readonly callTimeoutMs: number;
+  /** Sessions start on, and return to, this many of the first routes. 0: any. */
+  readonly preferred: number;
 }
 
 /**
@@ -33,7 +35,7 @@ export class Sessions {
   /** As RollcallClient.openSession. */
   open(options: SessionOptions): Session {
     checkArguments.openSession('', options);
-    const { callTimeoutMs, random, routes, spread } = this.#options;
+    const { callTimeoutMs, preferred, random, routes, spread } = this.#options;
     const { ttlMs = clientLimits.sessionTtlMs, signal } = options;
     const { sessionsMax: max, sessionTtlMsMin, sessionTtlMsMax } = clientLimits;
     checkWithin('ttlMs', ttlMs, sessionTtlMsMin, sessionTtlMsMax);
@@ -45,7 +47,7 @@ export class Sessions {
       session: options,
       openSlots: this.#openSlots,
       homeSlots: this.#homeSlots,
-      start: spread ? random.below('first-member', routes.length) : 0,
+      start: spread ? random.below('first-member', preferred || routes.length) : 0,
       closeTimeoutMs: callTimeoutMs,
       onGone: (gone) => {
         this.#open.delete(gone);

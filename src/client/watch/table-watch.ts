@@ -193,6 +193,7 @@ async function* batchesOf<Entry extends TableEntry>(
     if (isOver) return;
     isOver = true;
     silence.cancel();
+    forgetReturn();
     stream.cancel();
     waiting.push(failure);
     wake();
@@ -204,6 +205,9 @@ async function* batchesOf<Entry extends TableEntry>(
   let silence = expect(pool.size > 1 ? clientLimits.watchFirstWordMs : clientLimits.watchSilenceMs);
   const end = (): void => stop();
   ended.addEventListener('abort', end);
+  const forgetReturn = pool.onReturn(() => {
+    if (pool.isFallback(member)) stop();
+  });
   stream.on('data', (bytes) => {
     silence.cancel();
     silence = expect(clientLimits.watchSilenceMs);

@@ -59,6 +59,11 @@ export class WatchStream implements WatchFeed {
   constructor(options: WatchStreamOptions) {
     this.#options = options;
     this.#useless = new UselessAddresses(options.pool.size, options.failFast);
+    options.pool.onReturn(() => {
+      if (!options.pool.isFallback(this.#connection?.member)) return;
+      this.#disconnect();
+      this.#open();
+    });
     this.#acks = new AckTimer(options.clock, clientLimits.ackIntervalMs, (watch) => this.#ack(watch));
   }
 

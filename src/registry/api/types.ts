@@ -396,6 +396,7 @@ export interface MemberStatus {
   readonly lastContactMs: number;
   /** Undefined before the member knows of a cluster. */
   readonly kind: RecordedMember['kind'] | undefined;
+  readonly readReplica?: boolean;
 }
 
 export interface ClusterStatus {

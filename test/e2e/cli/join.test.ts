@@ -14,11 +14,13 @@ describe('a member that joins a running cluster', () => {
   let dev: RollcallProcess;
   let joined: RollcallProcess;
   let address = '';
+  let replica = '';
 
   beforeAll(async () => {
     ({ process: dev, address } = await startDev());
     vi.stubEnv('ROLLCALL_SERVER', address);
     const [client, peer, http] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+    replica = client ?? '';
     const settings = {
       memberId: 'd',
       dataDirectory: scratch.file('data'),
@@ -26,7 +28,7 @@ describe('a member that joins a running cluster', () => {
       listen: { client, peer, http },
     };
     writeFileSync(scratch.file('d.yaml'), JSON.stringify(settings));
-    joined = new RollcallProcess(['serve', '--config', scratch.file('d.yaml'), '--join', address, '--learner']);
+    joined = new RollcallProcess(['serve', '--config', scratch.file('d.yaml'), '--join', address, '--read-replica']);
   });
 
   afterAll(async () => {
@@ -41,6 +43,19 @@ describe('a member that joins a running cluster', () => {
     const { members } = JSON.parse(stdout) as Members;
     return members.map(({ memberId, kind }) => `${memberId} ${kind}`);
   }
+
+  it('is listed as a read replica, and serves the commands that prefer it', async () => {
+    await joined.says('"event":"joined"');
+    const roles = async (): Promise<string> => (await cli('cluster', 'status')).stdout;
+    await expect.poll(roles, { timeout: 60_000 }).toMatch(/^d +learner \(read replica\) +0 /m);
+    expect((await cli('status', '--timeout', '10s')).stdout).toContain('\n1 read replica: d\n');
+    vi.stubEnv('ROLLCALL_PREFERRED_SERVER', replica);
+    const listing = async (...flags: string[]): Promise<string> =>
+      (await cli('services', '--output', 'json', ...flags)).stdout;
+    await expect.poll(listing, { timeout: 60_000 }).toMatch(/"member": ?"d"/);
+    expect(await listing('--server', address)).toMatch(/"member": ?"dev"/);
+    vi.stubEnv('ROLLCALL_PREFERRED_SERVER', undefined);
+  });
 
   it('is added as a learner, promoted, becomes leader, and is permanently removed', async () => {
     await joined.says('"event":"joined"');

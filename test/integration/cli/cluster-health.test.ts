@@ -51,7 +51,7 @@ function found(...answers: readonly StatusResult[]): string[] {
 describe('the health of a cluster', () => {
   it('is `well` if all members respond without problems', () => {
     const health = healthOf(viewOf([leader(), follower('b'), follower('c', { appliedIndex: 4_500 })]), [], 0);
-    const counts = { members: 3, answering: 3, services: 4, instances: 30 };
+    const counts = { members: 3, answering: 3, readReplicas: [], services: 4, instances: 30 };
     expect(health).toEqual({ verdict: 'well', ...counts, problems: [] });
   });
 
@@ -107,6 +107,14 @@ describe('the health of a cluster', () => {
     const leaving = peer('c', { kind: MEMBER_KIND_OUTGOING });
     expect(found(leader([...two, leaving]), follower('b'), follower('c'))).toEqual([]);
     expect(found(leader([peer('a')]))).toEqual([]);
+  });
+
+  it('lists read replicas, and reports one that lags or is lost', () => {
+    const replica = peer('d', { kind: MEMBER_KIND_LEARNER, readReplica: true });
+    expect(found(leader([peer('a'), replica]), follower('d', { appliedIndex: 9 }))).toEqual(['behind d']);
+    const lost = healthOf(viewOf([leader([peer('a'), { ...replica, reachable: false }]), silent('d')]), [], 0);
+    expect(lost.readReplicas).toEqual(['d']);
+    expect(lost.problems[0]?.next).toContain('rollcall cluster remove d');
   });
 
   it('is `down` without a leader that has a quorum', () => {

@@ -50,6 +50,15 @@ it('a gateway starts from its cache while no member responds', async () => {
   expect(await (await fetch(`${url}/query?name=web`)).json()).toMatchObject([{ id: 'good' }]);
 });
 
+it('a gateway uses its preferred member', async () => {
+  const empty = await startRegistry();
+  onTestFinished(() => empty.stop());
+  const members = { servers: [empty.address], preferredServers: [registry.address] };
+  const { stop, url } = await startGateway({ registry: members, anonymous: true, services: { web: {} } });
+  onTestFinished(stop);
+  expect(await (await fetch(`${url}/web/`)).text()).toBe('ok');
+});
+
 describe.each(['gateway', 'library'])('the %s', (kind) => {
   it.each(['responds with 500', 'hangs'])('avoids and reports an instance that %s', async (fault) => {
     let caller = new AbortController();

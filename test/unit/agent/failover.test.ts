@@ -5,6 +5,7 @@ import { MemberPool } from '../../../src/agent/members/member-pool.ts';
 import { ResponseCache } from '../../../src/agent/members/response-cache.ts';
 import { ConsulCluster } from '../../kit/doubles/consul-cluster.ts';
 import { MemoryAgent } from '../../kit/doubles/memory-agent.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
 
 let cluster: ConsulCluster;
 let agent: MemoryAgent;
@@ -80,4 +81,24 @@ it('limits the DNS queries that wait for a member', async () => {
   for (let i = 0; i < agentLimits.dnsQueriesInFlightMax; i++) void dns.answer(query, source);
   expect(await dns.answer(query, source)).toMatchObject({ code: 'SERVFAIL' });
   expect(sent).toBe(agentLimits.dnsQueriesInFlightMax);
+});
+
+it('returns to a preferred member once it has a leader again', async () => {
+  let near: 'serving' | 'down' | 'cut off' = 'serving';
+  const send = async ({ host }: URL) => {
+    if (host === 'near' && near === 'down') throw new Error('refused');
+    const headers = { 'x-consul-lastcontact': host === 'near' && near === 'cut off' ? '60000' : '0' };
+    return { status: 200, headers, body: Buffer.from(host) };
+  };
+  const clock = new ManualClock();
+  const pool = new MemberPool([new URL('http://far')], { send, close: () => undefined }, clock, [
+    new URL('http://near'),
+  ]);
+  const used: string[] = [];
+  for (near of ['serving', 'down', 'down', 'cut off', 'serving'] as const) {
+    clock.advance(30_000);
+    await cluster.run(5);
+    used.push((await pool.send({ method: 'GET', path: 'kv/k', token: undefined })).body.toString());
+  }
+  expect(used).toEqual(['near', 'far', 'far', 'far', 'near']);
 });

@@ -32,6 +32,7 @@ describe('the status of a member', () => {
     expect(api.status().members[3]).toEqual({
       memberId: 'd',
       peerAddress: 'd:9',
+      readReplica: false,
       clientAddress: '',
       reachable: false,
       matchIndex: 0,

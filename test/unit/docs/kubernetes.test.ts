@@ -55,9 +55,11 @@ interface KubernetesObject {
   };
 }
 
-const objects = parseAllDocuments(readText('cluster-configs/kubernetes.yaml'), { merge: true })
-  .map((document) => document.toJS() as KubernetesObject)
-  .flatMap((object) => object.items ?? [object]);
+const objectsIn = (file: string): KubernetesObject[] =>
+  parseAllDocuments(readText(`cluster-configs/${file}`), { merge: true })
+    .map((document) => document.toJS() as KubernetesObject)
+    .flatMap((object) => object.items ?? [object]);
+const objects = objectsIn('kubernetes.yaml');
 const ofKind = (kind: string): KubernetesObject[] => objects.filter((object) => object.kind === kind);
 const text = must(ofKind('ConfigMap')[0]?.data['member.yaml'], 'a configuration');
 const sets = ofKind('StatefulSet').map(({ metadata, spec }) => {
@@ -134,6 +136,23 @@ it('services and the network policy use existing ports, and only members may rea
   const named = [...services.map((port) => port.targetPort ?? port.name), ...rules.flatMap(portsOf)];
   expect(named.filter((name) => !names?.includes(name))).toEqual([]);
   expect(rules.filter((rule) => rule.from === undefined).flatMap(portsOf)).toEqual(['clients', 'http']);
+});
+
+it('a read replica joins the voters with their settings, and stays out of their disruption budget', () => {
+  const [service, , map, set] = objectsIn('kubernetes-replicas.yaml');
+  const voter = must(sets[0], 'a voter');
+  const { administrators, initialMembers, listen, tls } = memberConfigOf(text, '/member.yaml', '/', {
+    HOSTNAME: voter.id,
+  });
+  const id = `${set?.metadata.name}-0`;
+  const config = memberConfigOf(map?.data['member.yaml'] ?? '', '/member.yaml', '/', { HOSTNAME: id });
+  expect(config).toMatchObject({ administrators, listen, tls, learner: true, rejoin: true, warnings: [] });
+  expect(config.join).toEqual(initialMembers.map(({ clientAddress }) => clientAddress));
+  expect(config.peerAddress).toBe(`${id}.${service?.metadata.name}:${listen.peer.port}`);
+  const { metadata, spec } = must(set, 'a set').spec.template;
+  expect(voter.container).toMatchObject(must(spec.containers[0], 'a container'));
+  const selectors = [service?.spec.selector, ofKind('PodDisruptionBudget')[0]?.spec.selector.matchLabels];
+  expect(selectors.map((selector) => isIn(must(selector, 'a selector'), metadata.labels))).toEqual([true, false]);
 });
 
 function portsOf({ ports }: { readonly ports: readonly Port[] }): string[] {

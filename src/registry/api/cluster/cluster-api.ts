@@ -61,7 +61,8 @@ export class ReplicaClusterApi implements ClusterApi {
     const seen = new Set([self, ...peers].map(({ memberId }) => memberId));
     const unseen = [...recorded.values()].filter(({ memberId }) => !seen.has(memberId));
     const known = [self, ...peers, ...unseen.map((member) => neverSeen(member, status))];
-    const members = known.map((member) => this.#located(member));
+    const replicas = readReplicasOf([...recorded.values()]);
+    const members = known.map((member) => ({ readReplica: replicas.has(member.memberId), ...this.#located(member) }));
     const watches = hub.counts().watches + (this.#options.follows?.() ?? 0);
     const sessionStreams = this.#options.sessionStreams();
     const counts = { instances, services, leases, sessions, watches, sessionStreams };
@@ -174,4 +175,11 @@ export class ReplicaClusterApi implements ClusterApi {
 function neverSeen({ memberId, peerAddress, kind }: RecordedMember, { uptimeMs }: ReplicaStatus): MemberStatus {
   const nothing = { clientAddress: '', reachable: false, matchIndex: 0, replicationState: '' };
   return { memberId, peerAddress, ...nothing, lastContactMs: uptimeMs, kind };
+}
+
+/** A voter that has lost its directory rejoins as a learner too, but then replaces its former self. */
+function readReplicasOf(members: readonly RecordedMember[]): ReadonlySet<string> {
+  const voting = members.filter(({ autoPromote, kind }) => kind !== 'learner' || autoPromote);
+  const votingIds = new Set(voting.map(({ memberId }) => configuredIdOf(memberId)));
+  return new Set(members.map(({ memberId }) => memberId).filter((id) => !votingIds.has(configuredIdOf(id))));
 }

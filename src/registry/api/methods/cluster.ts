@@ -104,7 +104,7 @@ function toStatus({ replica, members, ...rest }: ClusterStatus): Omit<StatusResp
     appliedIndex: replica.applied,
     uptimeMs: Math.floor(replica.uptimeMs),
     featureLevelMax: replica.levels.max,
-    members: members.map((member) => ({ ...member, kind: member.kind ?? 'unspecified' })),
+    members: members.map((member) => ({ readReplica: false, ...member, kind: member.kind ?? 'unspecified' })),
   };
 }
 
