@@ -24,7 +24,7 @@ export async function expectPageWorks(path: string, notRun: NotRun, program?: st
   try {
     if (page.includes('start a member with `rollcall dev`')) await reader.type(dev);
     for (const { language, text, file } of blocksOf(page)) {
-      if (isLeftOut(text, notRun)) continue;
+      if (language === 'mermaid' || isLeftOut(text, notRun)) continue;
       if (language === 'ts') await reader.run(text);
       else if (file !== undefined) reader.write(file, text);
       else for (const step of stepsOf(text)) await reader.type(step);

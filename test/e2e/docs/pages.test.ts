@@ -10,6 +10,7 @@ import { isInstalled } from '../../kit/support/docs/terminal.ts';
 const pages = [
   'docs/guides/find-and-call.md',
   'docs/guides/register.md',
+  'docs/guides/typescript.md',
   'docs/guides/gateway.md',
   'docs/guides/settings.md',
   'docs/guides/routes.md',
@@ -26,6 +27,7 @@ const pages = [
 ];
 
 followPages(pages, {
+  'npm ci': 'installs packages',
   'otelcol ': 'needs a collector; test/release/examples/tracing.test.ts runs the example with its own',
   'shop: GET': 'is shown by Zipkin; test/release/examples/tracing.test.ts expects these spans',
   'npm install @grpc/grpc-js ': 'installs packages',

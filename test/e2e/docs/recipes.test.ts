@@ -6,8 +6,11 @@ import { expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { readText } from '../../kit/project/project.ts';
 
-it('`reload.sh` in the README gives nginx weights and empty services, and keeps the list if the registry fails', () => {
-  const [, script = ''] = must(/^```\n(#!\/bin\/sh\n.*?)^```$/ms.exec(readText('README.md')), 'a script in README.md');
+it('`reload.sh` in the manual gives nginx weights and empty services, and keeps the list if the registry fails', () => {
+  const [, script = ''] = must(
+    /^```\n(#!\/bin\/sh\n.*?)^```$/ms.exec(readText('docs/guides/interfaces.md')),
+    'a script in interfaces.md',
+  );
   const cwd = mkdtempSync(join(tmpdir(), 'rollcall-recipe-'));
   /** Runs it with a `rollcall` that answers like `rollcall resolve`. */
   const listed = (servers: string, exitCode: number): string => {

@@ -67,11 +67,11 @@ function expectSoon(script: string, pattern: RegExp, machine?: string): Promise<
   return vi.waitFor(async () => expect(await sandbox.outputOf(script, machine)).toMatch(pattern), patiently);
 }
 
-it('the README installs the archive, and its recipe makes nginx call what is registered', async (context) => {
+it('install.md installs the archive, and the recipe of interfaces.md makes nginx call what is registered', async (context) => {
   if (!isInstalled('nginx')) context.skip('needs nginx');
   const machine = await sandbox.addMachine('laptop');
   await sandbox.outputOf(`cp ${release.path}/*-linux-x64.tar.gz ${machine}`);
-  await sandbox.outputOf(asRoot(blockStarting('README.md', 'tar -xzf')), machine);
+  await sandbox.outputOf(asRoot(blockStarting('docs/guides/install.md', 'tar -xzf')), machine);
   expect(await sandbox.outputOf('command -v rollcall', machine)).toBe('/usr/local/bin/rollcall\n');
 
   // nginx is also the two instances, which answer with their ports.
@@ -84,14 +84,17 @@ it('the README installs the archive, and its recipe makes nginx call what is reg
     `mkdir -p /etc/nginx /var/log/nginx /var/lib/nginx
     printf %s ${quoted(config)} > /etc/nginx/nginx.conf
     echo 'server 127.0.0.1:1;' > upstream.conf
-    printf %s ${quoted(blockStarting('README.md', '#!/bin/sh'))} > reload.sh
+    printf %s ${quoted(blockStarting('docs/guides/interfaces.md', '#!/bin/sh'))} > reload.sh
     chmod +x reload.sh
     nginx > nginx.log 2>&1 || { cat nginx.log; false; }`,
     machine,
   );
   const member = sandbox.start('exec rollcall dev', machine);
   await member.until('it to serve', () => member.output.includes('Press Ctrl-C'));
-  const [, watch = ''] = must(/`(rollcall watch [^`]+)`/.exec(readText('README.md')), 'a watch in README.md');
+  const [, watch = ''] = must(
+    /`(rollcall watch [^`]+)`/.exec(readText('docs/guides/interfaces.md')),
+    'a watch in interfaces.md',
+  );
   sandbox.start(watch, machine);
   for (const port of [8_081, 8_082]) {
     const register = `rollcall register hello --id one --persistent --endpoint main=http://127.0.0.1:${port}`;

@@ -22,7 +22,7 @@ http {
   server { listen 127.0.0.1:${port}; location / { proxy_pass http://service; } }
 }`;
 
-/** The recipe of the README, read from there. */
+/** The recipe of the manual, read from there. */
 export const nginx: CallerKind = {
   name: 'nginx',
   groups: [],
@@ -40,9 +40,15 @@ export const nginx: CallerKind = {
 
     const { namespace, service, tag } = target;
     const query = tag === undefined ? service : `${service} --tag ${tag}`;
-    workspace.write('reload.sh', adapt(blockStarting('README.md', '#!/bin/sh'), [/resolve hello/, `resolve ${query}`]));
+    workspace.write(
+      'reload.sh',
+      adapt(blockStarting('docs/guides/interfaces.md', '#!/bin/sh'), [/resolve hello/, `resolve ${query}`]),
+    );
     workspace.write('rollcall', `#!/bin/sh\nexec "${process.execPath}" "${launcher}" "$@"`);
-    const [watch] = must(/rollcall watch hello .*?reload\.sh/.exec(readText('README.md')) ?? undefined, 'the recipe');
+    const [watch] = must(
+      /rollcall watch hello .*?reload\.sh/.exec(readText('docs/guides/interfaces.md')) ?? undefined,
+      'the recipe',
+    );
     workspace.spawn(['sh', '-c', watch.replace('hello', service)], {
       PATH: `${directory}:${process.env['PATH']}`,
       ROLLCALL_SERVER: members.addresses('callers').join(),

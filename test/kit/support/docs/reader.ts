@@ -14,7 +14,7 @@ const ports = /\b(?:74|80)\d\d\b/g;
 const devMember = '127.0.0.1:7400';
 const localMembers = '127.0.0.1:7410,127.0.0.1:7420,127.0.0.1:7430';
 /** Commands that go on until Ctrl-C. */
-const stays = /^(?:rollcall (?:dev|serve|gateway|run|watch)\b|node \S+ 80\d\d$)/;
+const stays = /^(?:rollcall (?:dev|serve|gateway|run|watch)\b|node (?:\S+ 80\d\d|service\.mjs)$)/;
 /** Warnings that a member logs when other tests starve it of CPU. */
 const slownessWarnings = /^\{"level":"warn",.*"msg":"(?:the event loop stood still|a slow [a-z ]+)"\}\n/gm;
 
@@ -79,20 +79,11 @@ export class Reader {
     if (!stays.test(command)) await expectSuccess(running);
   }
 
-  /** Runs a program to completion. If it registers a port, discovers it and then sends SIGTERM. */
+  /** Runs a program to completion. */
   async run(program: string): Promise<void> {
     const file = `program-${(this.#programs += 1)}.mjs`;
     this.write(file, program);
     const running = this.#start(`exec node ${file}`);
-    const [, port] = /\bport: (\d+)/.exec(program) ?? [];
-    if (port !== undefined) {
-      await running.until('a line', () => running.output.includes('\n'));
-      await this.type({
-        command: 'rollcall discover hello',
-        output: ['...', `... main=http://127.0.0.1:${port} ...`, '...'],
-      });
-      await running.interrupt('SIGTERM');
-    }
     await expectSuccess(running);
   }
 
@@ -174,7 +165,7 @@ function expectShown(output: string, shown: readonly string[]): void {
 }
 
 /** Masks output that varies between runs: counters, ports, ages, free space, versions, leader and column widths. */
-function comparable(text: string): string {
+export function comparable(text: string): string {
   return (
     text
       .replace(/\b(incarnation|revision) \d+/g, '$1 N')
@@ -190,7 +181,7 @@ function comparable(text: string): string {
   );
 }
 
-function patternOf(lines: readonly string[]): RegExp {
+export function patternOf(lines: readonly string[]): RegExp {
   const parts = comparable(lines.join('\n')).split('\n');
   const escaped = parts.map((line) => line.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&').replaceAll('\\.\\.\\.', '[^]*'));
   return new RegExp(`^${escaped.join('\n')}$`);

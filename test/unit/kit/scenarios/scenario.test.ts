@@ -30,6 +30,7 @@ describe('the table of docs/guides/interfaces.md', () => {
   const scenarios = readScenarios();
   const lines =
     readText('docs/guides/interfaces.md')
+      .replace(/^[^]*## What each caller can do/, '')
       .toLowerCase()
       .match(/^\| .*/gm) ?? [];
   const [head = [], ...rows] = lines.map((line) => line.slice(2, -2).split(' | '));

@@ -1,0 +1,68 @@
+// Types the tutorial's commands into one shell, because they share functions, variables and background jobs.
+import { spawn } from 'node:child_process';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import { freePortRange } from '../../kit/processes/free-ports.ts';
+import { launcher } from '../../kit/processes/process-cluster.ts';
+import { readText, root } from '../../kit/project/project.ts';
+import { blocksOf, stepsOf } from '../../kit/support/docs/page-blocks.ts';
+import { comparable, patternOf } from '../../kit/support/docs/reader.ts';
+import { TerminalCommand } from '../../kit/support/docs/terminal.ts';
+
+const waiting = { timeout: 60_000, interval: 100 };
+/** A reader types more slowly than changes spread, so the test may repeat these commands. */
+const readOnly = /^(?:curl|calls|rollcall (?:resolve|map))/;
+
+/** The counts of a canary vary a little. */
+const masked = (text: string) => text.replace(/^ +\d\d? /gm, 'SOME ').replace(/^ +/gm, '');
+
+function openShell(server: string) {
+  const shell = spawn('bash', { cwd: root, env: { ...process.env, ROLLCALL_SERVER: server }, detached: true });
+  onTestFinished(() => void process.kill(-must(shell.pid, 'the shell'), 'SIGKILL'));
+  let output = '';
+  shell.stdout.on('data', (text) => (output += String(text)));
+  // Bash's own standard error has only notices about jobs.
+  shell.stderr.resume();
+  shell.stdin.write(`rollcall() { '${launcher}' "$@" 2>&1; }\n`);
+  return {
+    output: () => output.replace(/\[exit \d+\]/, ''),
+    async type(command: string): Promise<void> {
+      output = '';
+      shell.stdin.write(`${command}\nprintf '[exit %d]' $?\n`);
+      await vi.waitFor(() => expect(output, command).toContain('[exit'), waiting);
+      expect(output, command).toContain('[exit 0]');
+    },
+  };
+}
+
+it('the tutorial works as written, and no call fails', async () => {
+  const first = await freePortRange(9);
+  const page = readText('docs/guides/tutorial.md')
+    .replaceAll('7400', `${first + 5}`)
+    .replace(/\b808(\d)\b/g, (_, offset) => `${first + Number(offset)}`);
+  const [install, dev, ...steps] = blocksOf(page).flatMap(({ text }) => stepsOf(text));
+  expect([install?.command, dev?.command]).toEqual(['npm ci && npm link', 'rollcall dev']);
+  const member = new TerminalCommand(`exec '${launcher}' dev --port ${first + 5}`, root, process.env);
+  onTestFinished(() => member.end());
+  await vi.waitFor(() => expect(comparable(member.output)).toMatch(patternOf(dev?.output ?? [])), waiting);
+
+  const shell = openShell(`127.0.0.1:${first + 5}`);
+  const responses: string[] = [];
+  for (const { command, output = [] } of steps) {
+    const isRepeatable = readOnly.test(command);
+    if (!isRepeatable) await shell.type(command);
+    await vi.waitFor(
+      async () => {
+        if (isRepeatable) await shell.type(command);
+        if (command === 'calls') responses.push(...shell.output().trimEnd().split('\n'));
+        expect(comparable(masked(shell.output())), command).toMatch(patternOf(output.map(masked)));
+      },
+      { ...waiting, interval: isRepeatable ? 2_000 : waiting.interval },
+    );
+  }
+  expect(responses.filter((line) => !/ from (?:shop|stock) v\d$/.test(line))).toEqual([]);
+}, 300_000);
+
+it('the TypeScript guide shows the example service', () => {
+  expect(readText('docs/guides/typescript.md')).toContain(readText('examples/typescript/main.ts'));
+});
