@@ -13,7 +13,8 @@ import { notesOf, webAddress, withAbsoluteLinks } from './texts.ts';
 const usage = `Usage: npm run release -- [options]
 
 Makes the npm package, and the executable for Linux x64 and arm64 as archive,
-Debian package and image. Adds checksums, a list of contents, and the notes.
+Debian package and image. Adds the libraries for Go, Python and Java,
+checksums, a list of contents, and the notes.
 Needs Debian or Ubuntu; docs/architecture/releases.md names the packages.
 
   --repository URL   where the sources are, https://...; the package's links lead
@@ -142,6 +143,7 @@ async function release(native: Architecture): Promise<void> {
     exitWithError(`this machine has no libraries for ${missing}: see docs/architecture/releases.md`);
   const makerFolder = buildWithNode(native);
   pack(out, homepage);
+  for (const language of ['go', 'python', 'java']) run('make', ['-C', `clients/${language}`, 'package', `OUT=${out}`]);
   for (const architecture of architectures) {
     const folder = architecture === native ? makerFolder : unpackNode(architecture, work, values.node);
     const [executable, node] = [join(work, `rollcall-${architecture}`), join(folder, 'bin/node')];
