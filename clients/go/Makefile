@@ -1,0 +1,55 @@
+ROOT := ../..
+EXAMPLE := $(ROOT)/examples/go
+VERSION := $(shell sed -n 's/^  "version": "\(.*\)",/\1/p' $(ROOT)/package.json)
+PROTOS := $(patsubst %,rollcall/goclient/%.proto,instance registry traffic config locks)
+PB := rollcall.example/rollcall/internal/pb
+OUT ?= build
+
+.PHONY: check generate generate-check build/pb programs package
+
+check: build/tools/staticcheck
+	gofmt -d *.go internal rollcallgrpc $(EXAMPLE)
+	go vet ./...
+	build/tools/staticcheck ./...
+	cd $(EXAMPLE) && go vet . && "$(CURDIR)/build/tools/staticcheck" .
+	go test -vet=off -timeout 5m ./...
+
+generate: build/pb
+	cp build/pb/*.pb.go internal/pb
+
+generate-check: build/pb
+	diff -rq -x methods.go build/pb internal/pb || { echo 'Run `make generate` in clients/go.'; exit 1; }
+
+# The messages get a private package name, because Go panics if a program also links its own stubs of rollcall.v1.
+# The descriptor set drops the comments, and the last step drops the version of protoc.
+build/pb: build/tools/protoc-gen-go
+	rm -rf build/proto $@
+	mkdir -p build/proto/rollcall/goclient $@
+	for file in $(PROTOS); do \
+	  sed 's|rollcall\([./]\)v1|rollcall\1goclient|' $(ROOT)/proto/rollcall/v1/$${file##*/} > build/proto/$$file || exit; \
+	done
+	protoc -I build/proto -o build/proto/set $(PROTOS)
+	protoc --descriptor_set_in=build/proto/set --plugin=$< --go_out=module=$(PB):build/proto \
+	  $(PROTOS:%=--go_opt=M%=$(PB)) $(PROTOS)
+	for file in build/proto/*.pb.go; do grep -v '^//.*protoc  ' $$file > $@/$${file##*/}; done
+
+# `go mod tidy` also downloads everything that an offline installation needs.
+programs:
+	go mod tidy -diff
+	go build -race -o build/bin/driver-race ./internal/cmd/driver
+	printf '#!/bin/sh\nGORACE=halt_on_error=1 exec "$$0-race" "$$@"\n' > build/bin/driver
+	chmod +x build/bin/driver
+	go build -o build/bin/bench ./internal/cmd/bench
+	go build -C $(EXAMPLE) -o "$(CURDIR)/build/bin/example" .
+
+package:
+	rm -rf build/_package
+	mkdir -p build/_package/rollcall-go "$(OUT)"
+	cp -R go.mod go.sum *.go internal rollcallgrpc README.md $(ROOT)/LICENSE build/_package/rollcall-go
+	tar -czf "$(OUT)/rollcall-go-$(VERSION).tar.gz" -C build/_package rollcall-go
+
+build/tools/staticcheck: tools/go.mod
+	go build -C tools -o ../$@ honnef.co/go/tools/cmd/staticcheck
+
+build/tools/protoc-gen-go: tools/go.mod
+	go build -C tools -o ../$@ google.golang.org/protobuf/cmd/protoc-gen-go

@@ -1,0 +1,224 @@
+// Package routing picks the target of each call. Members decide priorities and shares; this package adds what only
+// the caller knows, namely which targets fail.
+package routing
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"rollcall.example/rollcall/internal/pb"
+)
+
+// Priorities, as in the message Target.
+const (
+	called     = 0
+	lastResort = 2
+)
+
+const keepTime = 10 * time.Minute
+
+// Query selects the instances of a service. It is comparable, so that calls can share a follow.
+type Query struct {
+	Namespace, Service, Endpoint, Version, Cluster string
+	Tags                                           string // Each preceded by a zero byte.
+	Protocols                                      string // The preferred ones, separated by spaces.
+}
+
+// AddTag requires one more tag.
+func (q *Query) AddTag(tag string) { q.Tags += "\x00" + tag }
+
+// TagList returns the required tags.
+func (q *Query) TagList() []string { return strings.Split(q.Tags, "\x00")[1:] }
+
+// Subscribe follows a query with a *rollcall.Client, at least until release. Package rollcall sets it, so that
+// rollcallgrpc needs no public access to the client's internals.
+var Subscribe func(client any, query Query) (service *Service, release func(), err error)
+
+// Target is an endpoint in one answer. Its exported fields never change.
+type Target struct {
+	Endpoint *pb.ResolvedEndpoint
+	HostPort string
+	Key      string // The same across answers, until the instance registers again.
+	Priority uint32
+
+	share   float64
+	groupID uint32
+	kept    bool
+	group   *group
+	health  *health
+}
+
+// Service holds the targets of one query.
+type Service struct {
+	selectsRole bool // A tag may name a role, such as primary, which two instances must not have at once.
+
+	mu      sync.Mutex
+	answer  *pb.FollowResponse
+	problem error
+	changed chan struct{}
+	targets []*Target
+	groups  wheel[*group]
+
+	// Targets of a former cluster, which a restored or empty one does not know yet.
+	kept      []*Target
+	keptTotal float64 // The called share before the change of the cluster.
+	keptUntil time.Time
+
+	refreshAt   time.Time // When the wheels become outdated.
+	outcomes    uint64    // A logical clock.
+	retryCredit int
+	figures     map[string]Figures
+}
+
+// NewService returns a service without an answer.
+func NewService(query Query) *Service {
+	return &Service{
+		selectsRole: query.Tags != "",
+		changed:     make(chan struct{}),
+		retryCredit: initialRetries * callsPerRetry,
+		figures:     map[string]Figures{},
+	}
+}
+
+// Targets returns all targets, and a channel that is closed when they or the problem change.
+func (s *Service) Targets() ([]*Target, <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.targets, s.changed
+}
+
+// Problem explains why a pick has found no target. It is nil during the wait for the first answer.
+func (s *Service) Problem() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.problem
+}
+
+// Update replaces the answer, which may be nil, and reports whether targets of a former cluster remain in use.
+func (s *Service) Update(answer *pb.FollowResponse, problem error) (keeping bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if failsOpen(s.answer) && s.answer.GetHeader().GetClusterId() != answer.GetHeader().GetClusterId() {
+		if len(s.kept) == 0 {
+			s.keptUntil = time.Now().Add(keepTime)
+		}
+		s.kept, s.keptTotal = slices.Clone(s.targets), calledShare(s.targets)
+	}
+	if !failsOpen(answer) || s.selectsRole && len(answer.Targets) > 0 || !time.Now().Before(s.keptUntil) {
+		s.kept = nil
+	}
+	s.answer, s.problem = answer, problem
+	s.rebuild()
+	return len(s.kept) > 0
+}
+
+// Unreachable records a failed connection outside a call.
+func (s *Service) Unreachable(key string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.dropKept(key)
+}
+
+func (s *Service) dropKept(key string) {
+	if i := slices.IndexFunc(s.kept, func(t *Target) bool { return t.Key == key }); i >= 0 {
+		s.kept = slices.Delete(s.kept, i, i+1)
+		s.rebuild()
+	}
+}
+
+func (s *Service) rebuild() {
+	known := make(map[string]*health, len(s.targets))
+	for _, t := range s.targets {
+		known[t.Key] = t.health
+	}
+	s.targets = s.withKept(targetsOf(s.answer))
+	byID := map[uint32]*group{}
+	var groups []*group
+	for _, t := range s.targets {
+		if t.health = known[t.Key]; t.health == nil {
+			t.health = &health{}
+		}
+		if t.group = byID[t.groupID]; t.group == nil {
+			t.group = &group{open: wheel[*Target]{position: rand.Uint64()}}
+			byID[t.groupID], groups = t.group, append(groups, t.group)
+		}
+		t.group.targets = append(t.group.targets, t)
+	}
+	s.groups = wheel[*group]{position: rand.Uint64()}
+	for _, g := range groups {
+		s.groups.add(g, calledShare(g.targets))
+	}
+	s.refreshAt = time.Time{}
+	close(s.changed)
+	s.changed = make(chan struct{})
+}
+
+// withKept adds the kept targets in groups of their own. They keep their shares, and fresh targets divide the rest.
+func (s *Service) withKept(fresh []*Target) []*Target {
+	if len(s.kept) == 0 {
+		return fresh
+	}
+	listed, groups := map[string]bool{}, uint32(0)
+	for _, t := range fresh {
+		listed[t.HostPort], groups = true, max(groups, t.groupID+1)
+	}
+	s.kept = slices.DeleteFunc(s.kept, func(t *Target) bool {
+		return listed[t.HostPort] || slices.ContainsFunc(s.answer.Excluded, func(line string) bool {
+			return strings.HasPrefix(line, t.Endpoint.GetId()+": drain")
+		})
+	})
+	if len(s.kept) == 0 {
+		return fresh
+	}
+	rest, total := s.keptTotal-calledShare(s.kept), calledShare(fresh)
+	for _, t := range fresh {
+		if rest <= 0 {
+			t.Priority = max(t.Priority, lastResort)
+		} else if t.Priority == called {
+			t.share *= rest / total
+		}
+	}
+	for _, former := range s.kept {
+		t := *former
+		t.kept, t.groupID = true, groups+t.groupID
+		fresh = append(fresh, &t)
+	}
+	return fresh
+}
+
+func targetsOf(answer *pb.FollowResponse) (targets []*Target) {
+	for _, t := range answer.GetTargets() {
+		if t.Endpoint == nil {
+			continue
+		}
+		hostPort := net.JoinHostPort(t.Endpoint.Address, strconv.Itoa(int(t.Endpoint.Port)))
+		targets = append(targets, &Target{
+			Endpoint: t.Endpoint,
+			HostPort: hostPort,
+			Key:      fmt.Sprintf("%s/%d", hostPort, t.Incarnation),
+			Priority: t.Priority,
+			share:    float64(max(1, t.Share)),
+			groupID:  t.Group,
+		})
+	}
+	return targets
+}
+
+func failsOpen(answer *pb.FollowResponse) bool {
+	return answer != nil && answer.FailOpen != pb.FailOpenMode_FAIL_OPEN_MODE_OFF
+}
+
+func calledShare(targets []*Target) (sum float64) {
+	for _, t := range targets {
+		if t.Priority == called {
+			sum += t.share
+		}
+	}
+	return sum
+}

@@ -1,0 +1,109 @@
+package rollcall
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"rollcall.example/rollcall/internal/routing"
+)
+
+// QueryOption selects the instances for [Client.Pick] and [Client.Transport].
+type QueryOption func(*routing.Query)
+
+// WithNamespace looks for services in another namespace than the client's.
+func WithNamespace(name string) QueryOption { return func(q *routing.Query) { q.Namespace = name } }
+
+// WithTag selects instances that have the tag. Repeat it to require several.
+func WithTag(tag string) QueryOption { return func(q *routing.Query) { q.AddTag(tag) } }
+
+// WithVersion selects a range of semantic versions, such as "^1.2".
+func WithVersion(versions string) QueryOption { return func(q *routing.Query) { q.Version = versions } }
+
+// WithEndpoint selects the endpoint with this name.
+func WithEndpoint(name string) QueryOption { return func(q *routing.Query) { q.Endpoint = name } }
+
+// WithCluster selects the instances of a remote cluster.
+func WithCluster(name string) QueryOption { return func(q *routing.Query) { q.Cluster = name } }
+
+func queryOf(options []QueryOption) (query routing.Query) {
+	for _, option := range options {
+		option(&query)
+	}
+	return query
+}
+
+// Target is the endpoint of an instance that was picked for a call.
+type Target struct {
+	ID       string
+	Address  string // An IP address without brackets, or a host name.
+	Port     int
+	Protocol string
+	Version  string
+	Zone     string
+	Cluster  string // Empty for the client's own cluster.
+}
+
+// HostPort returns the address for [net.Dial].
+func (t Target) HostPort() string { return net.JoinHostPort(t.Address, strconv.Itoa(t.Port)) }
+
+// Pick chooses the instance for one call to a service, named "service" or "namespace/service". Only the first pick
+// of a service waits for the registry.
+//
+// Call done when the call has ended: with nil if the instance responded, or else with the error, so that further
+// picks avoid it for a while.
+func (c *Client) Pick(
+	ctx context.Context, service string, options ...QueryOption,
+) (target Target, done func(error), err error) {
+	query := queryOf(options)
+	query.Service = service
+	if namespace, name, found := strings.Cut(service, "/"); found {
+		if query.Namespace != "" && query.Namespace != namespace {
+			return Target{}, nil, invalidField("Namespace", "%q contradicts %q; name it once", query.Namespace, service)
+		}
+		query.Namespace, query.Service = namespace, name
+	}
+	a, err := c.firstAttempt(ctx, query)
+	if err != nil {
+		return Target{}, nil, err
+	}
+	var once sync.Once
+	done = func(err error) {
+		outcome := routing.NoResponse
+		if err == nil {
+			outcome = routing.Succeeded
+		} else if errors.Is(err, context.Canceled) {
+			outcome = routing.Erred
+		}
+		once.Do(func() { a.service.Done(a.target, a.start, outcome) })
+	}
+	e := a.target.Endpoint
+	return Target{e.Id, e.Address, int(e.Port), e.Protocol, e.Version, e.Zone, e.Cluster}, done, nil
+}
+
+type attempt struct {
+	service *routing.Service
+	target  *routing.Target
+	start   time.Time
+}
+
+func (c *Client) firstAttempt(ctx context.Context, query routing.Query) (attempt, error) {
+	f, err := c.follower.feed(query)
+	if err == nil {
+		err = f.wait(ctx)
+	}
+	if err != nil {
+		return attempt{}, err
+	}
+	now := time.Now()
+	target := f.service.Pick(now, nil)
+	if target == nil {
+		f.service.Missed()
+		return attempt{}, f.service.Problem()
+	}
+	return attempt{f.service, target, now}, nil
+}
