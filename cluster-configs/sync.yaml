@@ -1,5 +1,5 @@
 # Copies instances between Rollcall and other registries: rollcall sync --config cluster-configs/sync.yaml
-# Options such as --server and --token-file say where Rollcall is. docs/guides/move.md has an example for each registry.
+# Options such as --server and --token-file say where Rollcall is. docs/guides/sync.md explains the sync.
 
 # host:port for metrics (/metrics) and health (/healthz). Empty: this port is off. Default: ""
 metrics: ""
@@ -20,7 +20,7 @@ registries:
 
     # Services to copy from there to Rollcall, by their names there. A name may end in "*". Default: []
     import: ["*"]
-    # Services to copy from Rollcall to there, by their names in Rollcall. Only for consul and kubernetes. Default: []
+    # Services to copy from Rollcall to there, by their names in Rollcall. Default: []
     export: ["*"]
     # Services that are copied in neither direction. Default: []
     except: []
@@ -61,3 +61,10 @@ registries:
     # The first port of each Service that the sync creates, such as `web: 80`, or `"*": 80` for all others.
     # Default: {}, the port of the first instance
     ports: {}
+
+    # What the callers read; required for an export to etcd (grpc, kratos or go-zero) and to zookeeper (spring,
+    # curator or kratos). Default: ""
+    format: ""
+    # Only for Eureka: the address to import: hostname, ip, or auto, which takes the host name if it leads to another
+    # address or the instance has TLS. Default: auto
+    address: auto

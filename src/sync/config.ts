@@ -9,18 +9,20 @@ import {
   choice,
   duration,
   file,
+  type HostPort,
   matching,
   optionalListenAddress,
   parseHostPort,
 } from '../daemon/config/config-fields.ts';
 import { type Environment, expandPath } from '../daemon/config/data-directory.ts';
-import { type Kind, kinds, targetKinds } from './kinds.ts';
+import { type Kind, formats, kinds } from './kinds.ts';
 
 const example = 'cluster-configs/sync.yaml';
 const namesMax = 10_000;
 const registriesMax = 100;
 /** Valid in instance ids, Consul node names and Kubernetes labels. */
 const registryName = /^[a-z0-9](?:[a-z0-9-]{0,38}[a-z0-9])?$/;
+const nodePath = /^(?:\/(?!\.\.?(?:\/|$))[^/]+)*$/;
 
 const portAdvice = 'write the name of a Service and a port from 1 to 65535, such as `web: 80`';
 
@@ -65,6 +67,8 @@ const registrySchema = z.strictObject({
   context: line('write the name of a context').default(''),
   ipFamily: choice(['both', 'IPv4', 'IPv6']).default('both'),
   ports: z.record(z.string(), z.int(portAdvice).min(1, portAdvice).max(65_535, portAdvice), portAdvice).default({}),
+  format: line('write the name of a format, such as "grpc"').default(''),
+  address: choice(['auto', 'hostname', 'ip']).default('auto'),
 });
 
 /** The configuration file of a sync. This is the only place for the defaults of optional keys. */
@@ -166,6 +170,8 @@ const keyKinds: Readonly<Partial<Record<keyof CheckedRegistry, readonly Kind[]>>
   context: ['kubernetes'],
   ipFamily: ['kubernetes'],
   ports: ['kubernetes'],
+  format: ['etcd', 'zookeeper'],
+  address: ['eureka'],
 };
 
 function unsupportedKeys(registry: CheckedRegistry): readonly string[] {
@@ -180,15 +186,12 @@ function mistakesIn(name: string, registry: CheckedRegistry): (readonly [key: re
   const isPath = kind === 'zookeeper' || kind === 'dubbo';
   const renamed = Object.values(rename);
   const wrongUrl = urlMistake(registry);
+  const wrongFormat = formatMistake(registry);
   const checks: readonly (readonly [isWrong: boolean, key: string, text: string])[] = [
     [!registryName.test(name), '', 'is not a registry name; write 1 to 40 of a-z, 0-9 and "-", such as "consul"'],
     [wrongUrl !== undefined, 'url', wrongUrl ?? ''],
-    [
-      registry.export.length > 0 && !targetKinds.includes(kind),
-      'export',
-      `is not possible for ${kind}; Rollcall writes to ${targetKinds.join(' and ')}`,
-    ],
-    [isPath && !/^(?:\/[^/]+)*$/.test(scope), 'scope', 'is not a path; write one such as "/services"'],
+    [wrongFormat !== undefined, 'format', wrongFormat ?? ''],
+    [isPath && !nodePath.test(scope), 'scope', 'is not a path; write one such as "/services"'],
     [new Set(renamed).size < renamed.length, 'rename', 'gives two services the same name; give each its own'],
     [(certificate === '') !== (key === ''), 'certificate', 'and `key` belong together; write both'],
     [(user === '') !== (passwordFile === ''), 'user', 'and `passwordFile` belong together; write both'],
@@ -202,10 +205,18 @@ function mistakesIn(name: string, registry: CheckedRegistry): (readonly [key: re
   return checks.filter(([isWrong]) => isWrong).map(([, at, text]) => [at === '' ? [] : [at], text]);
 }
 
+/** There is no default format: one record that a client cannot parse can fail its lookup of the whole service. */
+export function formatMistake({ export: exported, format, kind }: CheckedRegistry): string | undefined {
+  const known = formats[kind];
+  if (known === undefined || known.includes(format) || (format === '' && exported.length === 0)) return undefined;
+  return `${format === '' ? 'is required for an export' : 'is unknown'}; write what the callers in ${kind} read, one of ${known.join(', ')}`;
+}
+
 function urlMistake({ kind, url }: CheckedRegistry): string | undefined {
   const servers = serversIn(url);
   if (kind === 'zookeeper' || kind === 'dubbo') {
-    const isRight = servers.every((each) => parseHostPort(each) !== undefined && !each.startsWith('['));
+    const ensemble = ensembleIn(url);
+    const isRight = !ensemble.servers.includes(undefined) && nodePath.test(ensemble.chroot);
     return isRight ? undefined : 'names no servers; write host:port of each, such as "10.0.0.1:2181,10.0.0.2:2181"';
   }
   if (kind === 'kubernetes' && url === '') return undefined;
@@ -221,6 +232,18 @@ function urlMistake({ kind, url }: CheckedRegistry): string | undefined {
 
 export function serversIn(url: string): readonly string[] {
   return url.split(',').map((each) => each.trim());
+}
+
+/** Parses ZooKeeper's connection string, such as `a:2181,[::1]:2181/prod`. An invalid server is undefined. */
+export function ensembleIn(url: string): {
+  readonly servers: readonly (HostPort | undefined)[];
+  readonly chroot: string;
+} {
+  const [hosts = ''] = url.split('/');
+  return {
+    servers: serversIn(hosts).map((each) => parseHostPort(each)),
+    chroot: url.slice(hosts.length).replace(/\/$/, ''),
+  };
 }
 
 /** Two scopes are often two environments, whose services of one name must not share their calls. */

@@ -8,29 +8,37 @@ import { ServiceNames } from './names.ts';
 import { ConsulSource } from './registries/consul-source.ts';
 import { ConsulTarget } from './registries/consul-target.ts';
 import { EtcdSource } from './registries/etcd-source.ts';
+import { EtcdTarget } from './registries/etcd-target.ts';
 import { eurekaSource } from './registries/eureka-source.ts';
+import { EurekaTarget } from './registries/eureka-target.ts';
 import { KubernetesSource } from './registries/kubernetes-source.ts';
 import { KubernetesTarget } from './registries/kubernetes-target.ts';
 import { nacosSource } from './registries/nacos-source.ts';
+import { NacosTarget } from './registries/nacos-target.ts';
 import { type Remote, RemoteHttp } from './registries/remote-http.ts';
 import { RollcallSource } from './registries/rollcall-source.ts';
 import { RollcallTarget } from './registries/rollcall-target.ts';
-import { curatorLayout, dubboLayout } from './registries/zookeeper-layouts.ts';
 import { ZooKeeperSource } from './registries/zookeeper-source.ts';
+import { ZooKeeperTarget } from './registries/zookeeper-target.ts';
 
 const sources: Readonly<Record<Kind, (remote: Remote) => Source>> = {
   consul: (remote) => new ConsulSource(remote),
   kubernetes: (remote) => new KubernetesSource(remote),
   eureka: eurekaSource,
   nacos: nacosSource,
-  zookeeper: (remote) => new ZooKeeperSource(remote, curatorLayout),
-  dubbo: (remote) => new ZooKeeperSource(remote, dubboLayout),
+  zookeeper: (remote) => new ZooKeeperSource(remote),
+  dubbo: (remote) => new ZooKeeperSource(remote),
   etcd: (remote) => new EtcdSource(remote),
 };
 
-const targets: Readonly<Partial<Record<Kind, (remote: Remote) => Target>>> = {
+const targets: Readonly<Record<Kind, (remote: Remote) => Target>> = {
   consul: (remote) => new ConsulTarget(remote),
   kubernetes: (remote) => new KubernetesTarget(remote),
+  eureka: (remote) => new EurekaTarget(remote),
+  nacos: (remote) => new NacosTarget(remote),
+  zookeeper: (remote) => new ZooKeeperTarget(remote),
+  dubbo: (remote) => new ZooKeeperTarget(remote),
+  etcd: (remote) => new EtcdTarget(remote),
 };
 
 export interface SyncDirectionsOptions {
@@ -46,8 +54,7 @@ export interface SyncDirectionsOptions {
 /** Both directions between Rollcall and one registry. */
 export interface SyncDirections {
   readonly import: SyncDirection & { readonly target: RollcallTarget };
-  /** Undefined: Rollcall cannot write there. */
-  readonly export: SyncDirection | undefined;
+  readonly export: SyncDirection;
   readonly http: Pick<RemoteHttp, 'url' | 'warnings'>;
   close(): Promise<void>;
 }
@@ -63,7 +70,7 @@ export function syncDirectionsOf({
   const http = new RemoteHttp(config, clock);
   const names = new ServiceNames(config, 'import');
   const remote = { clock, cluster, config, http, names };
-  const target = targets[config.kind]?.(remote);
+  const target = targets[config.kind](remote);
   return {
     import: {
       direction: 'import',
@@ -71,7 +78,7 @@ export function syncDirectionsOf({
       source: sources[config.kind](remote),
       target: new RollcallTarget(client, config, isPersistent),
     },
-    export: target && {
+    export: {
       direction: 'export',
       names: new ServiceNames(config, 'export'),
       source: new RollcallSource(client, remote),
@@ -79,7 +86,7 @@ export function syncDirectionsOf({
     },
     http,
     close: () => {
-      target?.close?.();
+      target.close?.();
       return http.close();
     },
   };

@@ -7,7 +7,7 @@ import { Differences, stuckText } from './differences.ts';
 import { lockRegistry } from './link.ts';
 import type { SyncDirection } from './mirror.ts';
 import { Owner } from './owner.ts';
-import { type Direction, directions, type LeftOut, syncNamespace } from '../format/sync-status.ts';
+import { type Direction, directions, type LeftOut, statusIn, syncNamespace } from '../format/sync-status.ts';
 import { type SyncDirections, syncDirectionsOf } from './directions.ts';
 
 export interface OnceOptions {
@@ -31,9 +31,7 @@ export interface Copied {
 /** The copies stay until somebody removes them. @param prunes Remove the orphans. */
 export function copyOnce(options: OnceOptions, direction: Direction, prunes: boolean): Promise<Copied> {
   return withDirections(options, async (ways, owner, signal) => {
-    const way: SyncDirection | undefined = ways[direction];
-    if (way === undefined) throw new SyncError(`Rollcall cannot write to ${options.config.kind}`);
-    const { names, source, target } = way;
+    const { names, source, target }: SyncDirection = ways[direction];
     const differences = new Differences(names, target);
     const warnings = direction === 'import' ? [...options.config.warnings] : [];
     for await (const list of source.follow(signal)) {
@@ -62,20 +60,30 @@ export function copyOnce(options: OnceOptions, direction: Direction, prunes: boo
 export function removeCopies(options: OnceOptions): Promise<Readonly<Record<Direction, readonly Copy[]>>> {
   const { client, config, isDryRun } = options;
   return withDirections(options, async (ways, owner, signal) => {
+    const exports = await mayHaveExported(options);
     const found = {
       import: await ways.import.target.read(signal),
-      export: (await ways.export?.target.read(signal)) ?? [],
+      export: exports ? await ways.export.target.read(signal) : [],
     };
     owner.check(found.export);
     if (isDryRun) return found;
     for (const direction of directions) {
-      const target: Target | undefined = ways[direction]?.target;
-      if (target !== undefined) await removeAll(target, found[direction], signal);
-      await target?.clear?.(signal);
+      const target: Target = ways[direction].target;
+      if (found[direction].length > 0) await removeAll(target, found[direction], signal);
+      await target.clear?.(signal);
     }
     await client.config.delete(config.name, { namespace: syncNamespace, signal });
     return found;
   });
+}
+
+/** The removal of a mere import must work after the other registry was shut down, or without permission to write. */
+async function mayHaveExported({ client, config, signal }: OnceOptions): Promise<boolean> {
+  // `rollcall export --service` needs no setting for these two kinds, and leaves no status.
+  if (['consul', 'kubernetes'].includes(config.kind) || config.export.length > 0 || config.format !== '') return true;
+  const { entry } = await client.config.get(config.name, { namespace: syncNamespace, signal });
+  const before = statusIn(config.name, entry?.text ?? '')?.directions ?? [];
+  return before.some(({ copies, direction }) => direction === 'export' && copies > 0);
 }
 
 async function removeAll(target: Target, copies: readonly Copy[], signal: AbortSignal): Promise<void> {

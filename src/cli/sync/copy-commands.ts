@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import { printable } from '../../base/text/printable.ts';
 import type { RegistryConfig } from '../../sync/config.ts';
-import { kinds, targetKinds } from '../../sync/kinds.ts';
+import { kinds, renewedKinds } from '../../sync/kinds.ts';
 import type { Copied } from '../../sync/once.ts';
 import { type Direction, directionText } from '../../format/sync-status.ts';
 import { type CliContext, type CliIo, contextOf } from '../context.ts';
@@ -11,6 +11,8 @@ import { counted } from '../output/render.ts';
 import { collecting } from '../values.ts';
 import { addIstioCommand } from './istio-command.ts';
 import { keysOf, registryIn, takeOverText, workOnce } from './sync-work.ts';
+
+const lastingKinds = kinds.filter((kind) => !renewedKinds.includes(kind));
 
 const importExamples = `
 Examples:
@@ -30,6 +32,7 @@ interface CopyFlags {
   readonly config?: string;
   readonly service?: readonly string[];
   readonly scope?: string;
+  readonly format?: string;
   readonly name?: string;
   readonly prune?: true;
   readonly dryRun?: true;
@@ -54,10 +57,11 @@ export function addExportCommand(program: Command, io: CliIo): void {
     .command('export')
     .summary('copy instances to another registry, once')
     .description(
-      `Copies instances to another registry, once. Its kind is one of ${targetKinds.join(', ')}. The copies do not ` +
+      `Copies instances to another registry, once. Its kind is one of ${lastingKinds.join(', ')}. The copies do not ` +
         'change until you export again.',
     )
     .option('--to <registry>', 'KIND=URL, or with --config a name in the file')
+    .option('--format <name>', 'for etcd: grpc, kratos or go-zero; for zookeeper: spring, curator or kratos')
     .option('--take-over', takeOverText)
     .addHelpText('after', exportExamples);
   withCopyOptions(command).action((flags: CopyFlags) => copy(contextOf(command, io), 'export', flags));
@@ -77,6 +81,10 @@ function withCopyOptions(command: Command): Command {
 async function copy(context: CliContext, direction: Direction, flags: CopyFlags): Promise<void> {
   const { output } = context;
   const config = await registryOf(context, direction, flags);
+  if (direction === 'export' && renewedKinds.includes(config.kind)) {
+    const message = `--to names ${config.kind}, which drops copies that nobody renews`;
+    throw new CliError(exitCodes.usage, message, 'run `rollcall sync` with `export` instead', { field: 'to' });
+  }
   const { copyOnce } = await import('../../sync/once.ts');
   const copied = await workOnce(context, config, flags, (options) =>
     copyOnce(options, direction, flags.prune === true),
@@ -98,27 +106,36 @@ async function copy(context: CliContext, direction: Direction, flags: CopyFlags)
 
 async function registryOf(context: CliContext, direction: Direction, flags: CopyFlags): Promise<RegistryConfig> {
   const field = direction === 'import' ? 'from' : 'to';
-  const { [field]: given = '', config: file, name, scope, service } = flags;
+  const { [field]: given = '', config: file, format, name, scope, service } = flags;
   const refuse = (option: string, message: string, hint: string): never => {
     throw new CliError(exitCodes.usage, `--${option} ${message}`, hint, { field: option });
   };
   const example = `write it as in \`rollcall ${direction} --${field} consul=http://127.0.0.1:8500\``;
   if (given === '') refuse(field, 'is missing', example);
+  const { formatMistake, givenRegistry } = await import('../../sync/config.ts');
   if (file !== undefined) {
+    if (format !== undefined) refuse('format', 'cannot be combined with --config', 'write `format` in the file');
     if ((name ?? scope) !== undefined) refuse('config', 'has name and scope already', 'leave out --name and --scope');
     const config = await registryIn(file, given, context.io);
     const wanted = service ?? config[direction];
     if (wanted.length === 0) refuse('config', `names no service to ${direction}`, 'name some there, or add --service');
+    const wrongFormat = formatMistake({ ...config, [direction]: wanted });
+    if (wrongFormat !== undefined) refuse('config', `has a mistake: format ${wrongFormat}`, 'add it to the file');
     return { ...config, [direction]: wanted, ...(context.namespaceGiven && { namespace: context.namespace }) };
   }
   const [kind = '', ...url] = given.split('=');
-  const { givenRegistry } = await import('../../sync/config.ts');
-  const fields = { kind, url: url.join('='), scope, namespace: context.namespace, [direction]: service ?? ['*'] };
+  const fields = {
+    kind,
+    url: url.join('='),
+    scope,
+    format,
+    namespace: context.namespace,
+    [direction]: service ?? ['*'],
+  };
   const config = givenRegistry(name ?? kind, fields, context.io.environment);
   if (!('mistake' in config)) return config;
   const { key, mistake } = config;
-  if (['kind', 'url', 'export'].includes(key) && !mistake.includes('"*"'))
-    return refuse(field, `has a mistake: ${key} ${mistake}`, example);
+  if (['kind', 'url'].includes(key)) return refuse(field, `has a mistake: ${key} ${mistake}`, example);
   return refuse(key === direction ? 'service' : key || 'name', mistake, 'correct it, and run the command again');
 }
 

@@ -1,30 +1,9 @@
-import * as z from 'zod';
-import { byService, type SourceRecord, type Original, type Source } from '../connector.ts';
-import { described, pairs, webEndpoints } from './fields.ts';
+import { byService, isUnusable, type Original, type Source, type Unusable } from '../connector.ts';
+import { type EurekaInstance, listEureka } from './eureka-api.ts';
+import { HostAddresses, type Lookup } from './eureka-hosts.ts';
+import { described, exceptionsOf, webEndpoints, withoutBrackets } from './fields.ts';
 import { polled } from './polled.ts';
 import type { Remote } from './remote-http.ts';
-
-/** Older servers encode a single-item list as the bare item. */
-const oneOrMore = <Item extends z.ZodType>(item: Item) => z.preprocess((value) => [value ?? []].flat(), z.array(item));
-
-const port = z
-  .object({ $: z.coerce.number(), '@enabled': z.union([z.string(), z.boolean()]) })
-  .optional()
-  .transform((given) => (String(given?.['@enabled']) === 'true' ? given?.$ : undefined));
-
-const instance = z.object({
-  instanceId: z.string().optional(),
-  hostName: z.string(),
-  ipAddr: z.string(),
-  status: z.string(),
-  port,
-  securePort: port,
-  metadata: pairs,
-});
-
-const applications = z.object({
-  applications: z.object({ application: oneOrMore(z.object({ name: z.string(), instance: oneOrMore(instance) })) }),
-});
 
 const statuses: ReadonlyMap<string, Original['status']> = new Map([
   ['UP', 'up'],
@@ -33,17 +12,45 @@ const statuses: ReadonlyMap<string, Original['status']> = new Map([
 ]);
 
 /** Reads from Eureka, at the URL that its clients use, which usually ends in `/eureka`. */
-export function eurekaSource(remote: Remote): Source {
+export function eurekaSource(remote: Remote, lookup?: Lookup): Source {
+  const { clock, config, names } = remote;
+  const hosts = new HostAddresses(clock, lookup);
+  const isExcepted = exceptionsOf(config);
+  const addressOf = ({ hostName, ipAddr, securePort }: EurekaInstance): string => {
+    if (config.address !== 'auto') return config.address === 'ip' ? ipAddr : hostName;
+    // Spring calls the host name, and certificates name it. But a container's name means nothing elsewhere, and A
+    // records need an address.
+    return securePort !== undefined || hosts.differs(withoutBrackets(hostName), ipAddr) ? hostName : ipAddr;
+  };
   return polled(remote, async (signal) => {
-    const { value } = await remote.http.json({ path: '/apps', signal }, applications);
-    const all = value.applications.application;
-    return byService(all.flatMap(({ instance: each, name }) => each.map((one) => [name, foundOf(one)] as const)));
+    const all = (await listEureka(remote, '/apps', signal)).filter(([app]) => !isExcepted(app));
+    const virtual = new Set(all.flatMap(([, instance]) => virtualNamesOf(instance)));
+    const selected = all.flatMap(([app, instance]) => {
+      // Spring finds by virtual name, and other clients by application. In a conflict, the virtual name wins.
+      const own = virtualNamesOf(instance);
+      const services = own.length > 0 && virtual.has(app.toUpperCase()) ? own : [app.toUpperCase(), ...own];
+      return services.filter((name) => names.wants(name)).map((name) => [name, instance] as const);
+    });
+    if (config.address === 'auto') {
+      await hosts.update(
+        new Set(selected.flatMap(([, each]) => (isUnusable(each) ? [] : withoutBrackets(each.hostName)))),
+        signal,
+      );
+    }
+    return byService(
+      selected.map(([name, each]) => [name, isUnusable(each) ? each : originalOf(each, addressOf(each))]),
+    );
   });
 }
 
-function foundOf(given: z.output<typeof instance>): SourceRecord {
-  const { hostName, instanceId = hostName, ipAddr, metadata, port: plain, securePort, status } = given;
-  // Certificates name the host. Otherwise the address is safer: names of containers mean nothing elsewhere.
-  const endpoints = webEndpoints(securePort === undefined ? ipAddr : hostName, plain, securePort);
-  return { ...described(metadata), id: instanceId, endpoints, status: statuses.get(status) ?? 'down' };
+function virtualNamesOf(instance: EurekaInstance | Unusable): readonly string[] {
+  return isUnusable(instance) ? [] : [...new Set(instance.vipAddress.toUpperCase().match(/[^\s,]+/g))];
+}
+
+function originalOf(
+  { hostName, instanceId, metadata, port, securePort, status }: EurekaInstance,
+  address: string,
+): Original {
+  const endpoints = webEndpoints(address, port, securePort);
+  return { ...described(metadata, 1), id: instanceId || hostName, endpoints, status: statuses.get(status) ?? 'down' };
 }

@@ -2,7 +2,9 @@
 import * as z from 'zod';
 import { parseHostPort } from '../../daemon/config/config-fields.ts';
 import type { Endpoint } from '../../client/types.ts';
+import type { RegistryConfig } from '../config.ts';
 import type { Original } from '../connector.ts';
+import { ServiceNames } from '../names.ts';
 
 /** Go and Java write an empty list as null, or leave it out. */
 export function maybeList<Item extends z.ZodType>(item: Item) {
@@ -30,14 +32,32 @@ export const pairs = z
     );
   });
 
-/** Reads the fields that programs conventionally put in metadata if the registry lacks them. */
-export function described(metadata: Readonly<Record<string, string>>): Omit<Original, 'id' | 'endpoints' | 'status'> {
+/**
+ * Reads the fields that programs conventionally put in metadata if the registry lacks them.
+ *
+ * @param defaultWeight What the registry's clients assume for an instance without a weight.
+ */
+export function described(
+  metadata: Readonly<Record<string, string>>,
+  defaultWeight: number = 100,
+): Omit<Original, 'id' | 'endpoints' | 'status'> {
   const { region, version, weight = '', zone } = metadata;
-  return { metadata, region, version, zone, weight: /^\d{1,7}$/.test(weight) ? Number(weight) : undefined };
+  return {
+    metadata,
+    region,
+    version,
+    zone,
+    weight: /^\d{1,7}$/.test(weight) ? (Number(weight) * 100) / defaultWeight : undefined,
+  };
+}
+
+export function withoutBrackets(host: string): string {
+  return host.replace(/^\[(.*)\]$/, '$1');
 }
 
 /** Builds endpoints from the plain and TLS ports of Java registries, TLS first. */
-export function webEndpoints(address: string, port: number | undefined, securePort: number | undefined): Endpoint[] {
+export function webEndpoints(host: string, port: number | undefined, securePort: number | undefined): Endpoint[] {
+  const address = withoutBrackets(host);
   return [
     ...(securePort === undefined ? [] : [{ name: 'https', protocol: 'https', address, port: securePort }]),
     ...(port === undefined ? [] : [{ name: 'http', protocol: 'http', address, port }]),
@@ -50,4 +70,10 @@ export function endpointAt(url: string): Endpoint | undefined {
   const parsed = parseHostPort(server.slice(server.lastIndexOf('@') + 1));
   const protocol = scheme.toLowerCase();
   return parsed && { name: protocol, protocol, address: parsed.host, port: parsed.port };
+}
+
+/** Tells whether `except` lists a name. An instance with several names stays out if one of them is listed. */
+export function exceptionsOf(config: RegistryConfig): (name: string) => boolean {
+  const all = new ServiceNames({ ...config, import: ['*'] }, 'import');
+  return (name) => !all.wants(name);
 }

@@ -1,82 +1,84 @@
-import * as z from 'zod';
-import { formatHostPort } from '../../daemon/config/config-fields.ts';
-import { type SourceRecord, type Source, SyncError } from '../connector.ts';
+import { byService, isUnusable, type Original, type Source, type SourceRecord } from '../connector.ts';
 import { mapConcurrently } from '../map-concurrently.ts';
-import { described, maybeList, maybeText, pairs } from './fields.ts';
+import { dubboProviderOf } from './dubbo-records.ts';
+import { serverOf } from './exported-copies.ts';
+import { described, exceptionsOf, withoutBrackets } from './fields.ts';
+import { dubboServiceIn, NacosApi, type NacosHost, type NacosServices } from './nacos-api.ts';
 import { polled } from './polled.ts';
-import { type Remote, secretIn } from './remote-http.ts';
+import type { Remote } from './remote-http.ts';
 
-const pageSize = 1_000;
-
-const login = z.object({ accessToken: z.string(), tokenTtl: z.number() });
-const servicePage = z.object({ count: z.number(), doms: maybeList(z.string()) });
-const host = z.object({
-  ip: z.string(),
-  port: z.number(),
-  weight: z.number(),
-  healthy: z.boolean(),
-  enabled: z.boolean(),
-  clusterName: maybeText,
-  metadata: pairs,
-});
-const hosts = z.object({ hosts: z.array(host) });
-
-/** Reads from Nacos through its v1 API. The scope is `NAMESPACE/GROUP`; either may be empty. */
+/** Polls Nacos. */
 export function nacosSource(remote: Remote): Source {
-  const { clock, config, http, names } = remote;
-  const [namespaceId = '', group = ''] = config.scope.split('/');
-  let token = { accessToken: '', untilMs: 0 };
-  const list = async (signal: AbortSignal): Promise<ReadonlyMap<string, readonly SourceRecord[]>> => {
-    if (config.user !== '' && clock.monotonicMs() >= token.untilMs) {
-      const body = new URLSearchParams({ username: config.user, password: await secretIn(config.passwordFile) });
-      const { value } = await http.json({ method: 'POST', path: '/v1/auth/login', body, signal }, login);
-      token = { accessToken: value.accessToken, untilMs: clock.monotonicMs() + value.tokenTtl * 500 };
-    }
-    const query = { namespaceId, groupName: group || 'DEFAULT_GROUP', accessToken: token.accessToken };
-    const wanted = (await servicesOf(remote, query, signal)).filter((name) => names.wants(name));
-    const found = await mapConcurrently(wanted, async (serviceName) => {
-      const { value } = await http.json(
-        { path: '/v1/ns/instance/list', query: { ...query, serviceName }, signal },
-        hosts,
+  const { config, names } = remote;
+  const api = new NacosApi(remote);
+  const isExcepted = exceptionsOf(config);
+  const isSelected = (name: string): boolean =>
+    names.wants(name) || (!isExcepted(name) && names.wants(dubboServiceIn(name)?.path ?? name));
+  let services: NacosServices = new Map();
+  const { groupName, namespaceId } = api.scope;
+  return polled(
+    remote,
+    async (signal) => {
+      services = await withDisabled(api, await api.list(isSelected, signal), services, signal);
+      const records = [...services].flatMap(([name, hosts]) =>
+        isUnusable(hosts)
+          ? [[names.wants(name) ? name : (dubboServiceIn(name)?.path ?? name), hosts] as const]
+          : hosts.flatMap((host) => recordsOf(name, host)),
       );
-      return [serviceName, value.hosts.map(foundOf).sort((a, b) => (a.id < b.id ? -1 : 1))] as const;
-    });
-    return new Map(found);
-  };
-  return polled(remote, (signal) =>
-    list(signal).catch((error: unknown) => {
-      // A server that has restarted may not know the token.
-      token = { accessToken: '', untilMs: 0 };
-      throw error;
-    }),
+      return byService(records.sort(([, a], [, b]) => (a.id < b.id ? -1 : 1)));
+    },
+    `Nacos has no selected instance in ${namespaceId || 'public'}/${groupName}; ` +
+      'check `import` and `scope`, which takes the ID of a namespace, not its name',
   );
 }
 
-async function servicesOf(
-  { http }: Remote,
-  query: Readonly<Record<string, string>>,
+/** Adds the instances that have left the list because they were disabled: their calls must end at once. */
+async function withDisabled(
+  api: NacosApi,
+  now: NacosServices,
+  before: NacosServices,
   signal: AbortSignal,
-): Promise<readonly string[]> {
-  const names = new Set<string>();
-  for (let pageNo = 1; ; pageNo++) {
-    const call = { path: '/v1/ns/service/list', query: { ...query, pageNo, pageSize }, signal };
-    const { count, doms } = (await http.json(call, servicePage)).value;
-    const known = names.size;
-    for (const name of doms) names.add(name);
-    if (names.size >= count) return [...names];
-    if (names.size === known) throw new SyncError(`Nacos has listed ${known} of its ${count} services`);
-  }
+): Promise<NacosServices> {
+  const services = await mapConcurrently([...now], async ([name, hosts]) => {
+    const former = before.get(name) ?? [];
+    if (isUnusable(hosts) || isUnusable(former)) return [name, hosts] as const;
+    const listed = new Set(hosts.map(idOf));
+    const all = [...hosts];
+    for (const host of former.filter((each) => !listed.has(idOf(each)))) {
+      if (await api.hidden(name, host, signal)) all.push({ ...host, enabled: false });
+    }
+    return [name, all] as const;
+  });
+  return new Map(services.map(([name, hosts]) => [name, hosts]));
 }
 
-function foundOf({ clusterName, enabled, healthy, ip, metadata, port, weight }: z.output<typeof host>): SourceRecord {
-  const protocol = metadata['protocol'] ?? (metadata['secure'] === 'true' ? 'https' : 'http');
-  const server = formatHostPort({ host: ip, port });
-  return {
+function idOf({ clusterName, ip, port }: NacosHost): string {
+  const server = serverOf({ address: withoutBrackets(ip), port });
+  return ['', 'DEFAULT'].includes(clusterName) ? server : `${server}#${clusterName}`;
+}
+
+/** A provider of Dubbo is also listed under its interface, as it is for ZooKeeper. */
+function recordsOf(service: string, host: NacosHost): (readonly [service: string, record: SourceRecord])[] {
+  const { enabled, healthy, ip, metadata, port, weight } = host;
+  // kratos names the protocol `kind`.
+  const kind = /^(?:grpc|http)s?$/.exec(metadata['kind'] ?? '')?.[0];
+  const protocol = metadata['protocol'] ?? (metadata['secure'] === 'true' ? 'https' : (kind ?? 'http'));
+  const endpoint = { name: 'main', protocol, address: withoutBrackets(ip), port };
+  const original: Original = {
     ...described(metadata),
-    id: ['', 'DEFAULT'].includes(clusterName) ? server : `${server}#${clusterName}`,
-    endpoints: [{ name: 'main', protocol, address: ip, port }],
+    id: idOf(host),
+    endpoints: [endpoint],
     weight: Math.ceil(weight * 100),
     // Its clients call no instance of weight 0.
     status: !enabled || weight <= 0 ? 'draining' : healthy ? 'up' : 'down',
   };
+  const dubbo = dubboServiceIn(service);
+  if (dubbo === undefined) return [[service, original]];
+  const provider = dubboProviderOf(endpoint, metadata);
+  const status = original.status === 'up' ? provider.status : original.status;
+  const merged = { ...original, status, weight: provider.weight ?? original.weight };
+  return [
+    [service, merged],
+    [dubbo.path, { ...merged, id: provider.id }],
+  ];
 }

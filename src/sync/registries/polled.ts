@@ -5,8 +5,12 @@ import type { Remote } from './remote-http.ts';
 
 type Services = ReadonlyMap<string, readonly SourceRecord[]>;
 
-/** Polls a source that has no change notifications. */
-export function polled({ clock, config }: Remote, list: (signal: AbortSignal) => Promise<Services>): Source {
+/** Polls a source that has no change notifications. @param ifEmpty The warning if it has no service. */
+export function polled(
+  { clock, config }: Remote,
+  list: (signal: AbortSignal) => Promise<Services>,
+  ifEmpty?: string,
+): Source {
   return {
     async *follow(signal): AsyncGenerator<SourceUpdate> {
       for (let before: Services = new Map(); !signal.aborted; ) {
@@ -15,7 +19,7 @@ export function polled({ clock, config }: Remote, list: (signal: AbortSignal) =>
         const tookMs = clock.monotonicMs() - beganMs;
         for (const [name, found] of before) if (isDeepStrictEqual(services.get(name), found)) services.set(name, found);
         before = services;
-        yield { kind: 'list', services };
+        yield { kind: 'list', services, warnings: services.size === 0 && ifEmpty !== undefined ? [ifEmpty] : [] };
         // Pause at least as long as the poll took, to limit the load on a large registry.
         await pause(clock, Math.max(config.pollEvery - tookMs, tookMs), signal);
       }

@@ -1,12 +1,29 @@
 // How programs register in ZooKeeper: a node for each service below a base, and below it a node for each instance.
 import * as z from 'zod';
-import { formatHostPort } from '../../daemon/config/config-fields.ts';
-import type { SourceRecord } from '../connector.ts';
-import { described, endpointAt, maybeList, pairs, webEndpoints } from './fields.ts';
-import { jsonIn } from './remote-http.ts';
+import type { RegistryConfig } from '../config.ts';
+import type { Original, SourceRecord } from '../connector.ts';
+import { dubboDelayMs, dubboNodeOf, dubboParametersIn, parseDubboNode } from './dubbo-records.ts';
+import {
+  copyRecordOf,
+  endpointOf,
+  hostOf,
+  markedId,
+  metadataOf,
+  sorted,
+  springCacheMs,
+  springWeightOf,
+  watchDelayMs,
+} from './exported-copies.ts';
+import { described, maybeList, maybeText, pairs, webEndpoints } from './fields.ts';
+import { formatKratos, kratosScope, parseKratos } from './kratos-records.ts';
+import { jsonIn, type Remote } from './remote-http.ts';
+
+export interface InstanceNode {
+  readonly name: string;
+  readonly data: string;
+}
 
 export interface Layout {
-  /** The base if the configuration has no scope. */
   readonly base: string;
   /** Nodes below the base that are not services. */
   readonly others: readonly string[];
@@ -14,8 +31,15 @@ export interface Layout {
   readonly below: string;
   /** False if the node name holds all the data. */
   readonly readsData: boolean;
-  foundOf(node: string, data: string): SourceRecord;
+  readonly drainDelayMs: number;
+  parse(name: string, data: string): SourceRecord;
+  /** The node of a copy, or the reason why there is none. */
+  nodeOf(remote: Remote, service: string, original: Original): InstanceNode | string;
+  /** Where the name of a copy's node has its id. */
+  copyIdIn(name: string): string;
 }
+
+const springPayload = 'org.springframework.cloud.zookeeper.discovery.ZookeeperInstance';
 
 const maybePort = z
   .number()
@@ -27,49 +51,72 @@ const curator = z.object({
   port: maybePort,
   sslPort: maybePort,
   enabled: z.boolean().optional(),
-  payload: z.object({ metadata: pairs }).catch({ metadata: {} }),
+  payload: z.object({ '@class': maybeText, metadata: pairs }).catch({ '@class': '', metadata: {} }),
 });
 
 const dubboEndpoints = maybeList(z.object({ port: z.number(), protocol: z.string() }));
 
-/** Curator's service discovery. Spring Cloud uses it, and Dubbo for its applications. */
-export const curatorLayout: Layout = {
-  base: '/services',
-  others: [],
-  below: '',
-  readsData: true,
-  foundOf: (id, data) => {
-    const instance = curator.safeParse(jsonIn(data)).data;
-    if (instance === undefined) return { id, reason: 'its data is no instance of Curator' };
-    const { address, enabled = true, payload, port, sslPort } = instance;
-    const { metadata } = payload;
-    const ofDubbo = dubboEndpoints.safeParse(jsonIn(metadata['dubbo.endpoints'] ?? '')).data ?? [];
-    const endpoints =
-      ofDubbo.length === 0
-        ? webEndpoints(address, port, sslPort)
-        : ofDubbo.map((each) => ({ ...each, name: each.protocol, address }));
-    const isOut = !enabled || (metadata['instance_status'] ?? 'UP') !== 'UP';
-    return { ...described(metadata), id, endpoints, status: isOut ? 'draining' : 'up' };
-  },
-};
+export function layoutOf({ format, kind, scope }: RegistryConfig): Layout {
+  if (kind === 'dubbo') {
+    return {
+      base: scope || '/dubbo',
+      others: ['config', 'mapping', 'metadata'],
+      below: '/providers',
+      readsData: false,
+      drainDelayMs: watchDelayMs + dubboDelayMs,
+      parse: parseDubboNode,
+      nodeOf: dubboNodeOf,
+      copyIdIn: (name) => dubboParametersIn(name)['rollcall-id'] ?? '',
+    };
+  }
+  return {
+    base: scope || (format === 'kratos' ? kratosScope : '/services'),
+    others: [],
+    below: '',
+    readsData: true,
+    drainDelayMs: watchDelayMs + (format === 'spring' ? springCacheMs : 0),
+    parse: (name, data) => copyRecordOf(name) ?? parseJsonNode(name, jsonIn(data)),
+    nodeOf: jsonNodeOf,
+    copyIdIn: (name) => name,
+  };
+}
 
-/** Dubbo's providers, by interface. */
-export const dubboLayout: Layout = {
-  base: '/dubbo',
-  others: ['config', 'mapping', 'metadata'],
-  below: '/providers',
-  readsData: false,
-  foundOf: (node) => {
-    const url = new URLSearchParams(`url=${node}`).get('url') ?? '';
-    const endpoint = endpointAt(url);
-    if (endpoint === undefined) return { id: node, reason: 'its name is not a URL with host and port' };
-    const metadata = Object.fromEntries(new URLSearchParams(url.includes('?') ? url.slice(url.indexOf('?')) : ''));
-    const { disabled, enabled, group, version } = metadata;
-    // One port may serve an interface in several groups and versions.
-    const id = [formatHostPort({ host: endpoint.address, port: endpoint.port }), group, version]
-      .filter(Boolean)
-      .join(':');
-    const isOut = disabled === 'true' || enabled === 'false';
-    return { ...described(metadata), id, endpoints: [endpoint], status: isOut ? 'draining' : 'up' };
-  },
-};
+/** Spring Cloud uses Curator's format, and so does Dubbo for its applications. */
+function parseJsonNode(id: string, value: unknown): SourceRecord {
+  const instance = curator.safeParse(value).data;
+  if (instance === undefined)
+    return parseKratos(id, value) ?? { id, reason: 'its data is not in the format of Curator or kratos' };
+  const { address, enabled = true, payload, port, sslPort } = instance;
+  const { metadata } = payload;
+  const ofDubbo = dubboEndpoints.safeParse(jsonIn(metadata['dubbo.endpoints'] ?? '')).data ?? [];
+  const endpoints =
+    ofDubbo.length === 0
+      ? webEndpoints(address, port, sslPort)
+      : ofDubbo.map((each) => ({ ...each, name: each.protocol, address }));
+  const isOut = !enabled || (metadata['instance_status'] ?? 'UP') !== 'UP';
+  const defaultWeight = payload['@class'] === springPayload ? 1 : 100;
+  return { ...described(metadata, defaultWeight), id, endpoints, status: isOut ? 'draining' : 'up' };
+}
+
+function jsonNodeOf(remote: Remote, name: string, original: Original): InstanceNode | string {
+  const { format } = remote.config;
+  const id = markedId(remote, original);
+  const endpoint = endpointOf(original);
+  if (endpoint === undefined) return 'it has no port';
+  if (format === 'kratos') return { name: id, data: formatKratos(remote, name, id, original) };
+  const metadata = sorted(metadataOf(remote, original, { weight: springWeightOf(original), instance_status: 'UP' }));
+  const parts = ['scheme', '://', 'address', ':', 'port'].map((value, i) => ({ value, variable: i % 2 === 0 }));
+  const instance = {
+    name,
+    id,
+    address: hostOf(endpoint),
+    port: endpoint.port,
+    sslPort: endpoint.protocol === 'https' ? endpoint.port : null,
+    // A class that the caller lacks would fail its lookup of the whole service.
+    payload: format === 'spring' ? { '@class': springPayload, id, name, metadata } : null,
+    registrationTimeUTC: 0,
+    serviceType: 'PERMANENT',
+    uriSpec: { parts },
+  };
+  return { name: id, data: JSON.stringify(instance) };
+}

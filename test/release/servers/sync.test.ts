@@ -1,4 +1,4 @@
-// Sources on real servers that start within seconds.
+// Sources and targets on real servers that start within seconds.
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -7,14 +7,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
-import { createClient } from 'node-zookeeper-client';
-import { expect, it, onTestFinished } from 'vitest';
+import { ACL, createClient, Id, Permission } from 'node-zookeeper-client';
+import { expect, it, onTestFinished, type TestContext } from 'vitest';
 import { EtcdSource } from '../../../src/sync/registries/etcd-source.ts';
-import { curatorLayout, dubboLayout } from '../../../src/sync/registries/zookeeper-layouts.ts';
 import { ZooKeeperSource } from '../../../src/sync/registries/zookeeper-source.ts';
+import { ZooKeeperTarget } from '../../../src/sync/registries/zookeeper-target.ts';
 import { freePorts } from '../../kit/processes/free-ports.ts';
 import { killOnExit } from '../../kit/processes/process-cluster.ts';
-import { follow, linesOf, remoteOf } from '../../kit/support/sync/helpers.ts';
+import { copyIn } from '../../kit/support/sync/copies.ts';
+import { follow, linesOf, remoteOf, secretFile } from '../../kit/support/sync/helpers.ts';
 
 /** Resolves when the port accepts connections. */
 async function start(program: string, port: number, argsIn: (directory: string) => string[]): Promise<ChildProcess> {
@@ -65,14 +66,17 @@ it('the etcd source reads all pages, follows changes, and fails when etcd stops'
   );
   expect(linesOf(await next())).toEqual(['events', 'web/1 grpc://10.0.0.7:9000 http://::1:80 up']);
   await send('put', pair('/services/web/1', { other: true }));
-  expect(linesOf(await next())).toEqual(['events', "web/1: its value is neither of gRPC's naming nor of kratos"]);
+  expect(linesOf(await next())).toEqual([
+    'events',
+    'web/1: its value is not in the format of gRPC naming, kratos or go-zero',
+  ]);
   await send('deleterange', { key: btoa('/services/web/1') });
   expect(linesOf(await next())).toEqual(['events', 'web is empty']);
   server.kill('SIGKILL');
   await expect(next()).rejects.toThrow('does not answer');
 });
 
-it('the ZooKeeper source reads Curator and Dubbo nodes, follows changes, and reports an outage', async (context) => {
+async function startZooKeeper(context: TestContext) {
   const jar = '/usr/share/java/zookeeper.jar';
   if (!existsSync(jar)) context.skip('needs the package libzookeeper-java');
   const [port = 0] = await freePorts(1);
@@ -86,7 +90,15 @@ it('the ZooKeeper source reads Curator and Dubbo nodes, follows changes, and rep
     ];
     writeFileSync(join(directory, 'zoo.cfg'), settings.join('\n'));
     const jars = [jar, '/usr/share/java/metrics-core.jar', '/usr/share/java/snappy-java.jar'].join(':');
-    return ['-Xmx128m', '-cp', jars, 'org.apache.zookeeper.server.ZooKeeperServerMain', join(directory, 'zoo.cfg')];
+    return [
+      '-Xmx128m',
+      '-XX:TieredStopAtLevel=1',
+      '-Dzookeeper.enforceQuota=true',
+      '-cp',
+      jars,
+      'org.apache.zookeeper.server.ZooKeeperServerMain',
+      join(directory, 'zoo.cfg'),
+    ];
   });
   // Its port opens before it serves, and a client that comes in between may wait for ever.
   const report = (): Promise<string> => {
@@ -98,9 +110,21 @@ it('the ZooKeeper source reads Curator and Dubbo nodes, follows changes, and rep
   const client = createClient(url);
   client.connect();
   await once(client, 'connected');
-  const call = (method: 'mkdirp' | 'create' | 'setData' | 'remove', ...args: readonly unknown[]): Promise<unknown> =>
+  const call = (
+    method: 'mkdirp' | 'create' | 'setData' | 'remove' | 'getACL',
+    ...args: readonly unknown[]
+  ): Promise<unknown> =>
     (promisify(client[method].bind(client)) as (...all: readonly unknown[]) => Promise<unknown>)(...args);
-  const curator = follow(new ZooKeeperSource(remoteOf({ kind: 'zookeeper', url }), curatorLayout));
+  const disconnect = async (): Promise<void> => {
+    client.close();
+    await once(client, 'disconnected');
+  };
+  return { call, client, disconnect, server, url };
+}
+
+it('the ZooKeeper source reads Curator and Dubbo nodes, follows changes, and reports an outage', async (context) => {
+  const { call, disconnect, server, url } = await startZooKeeper(context);
+  const curator = follow(new ZooKeeperSource(remoteOf({ kind: 'zookeeper', url })));
   // Its base does not exist yet.
   expect(linesOf(await curator())).toEqual(['list']);
   const data = (more: object): Buffer =>
@@ -111,18 +135,48 @@ it('the ZooKeeper source reads Curator and Dubbo nodes, follows changes, and rep
   const metadata = { 'dubbo.endpoints': '[{"port":20880,"protocol":"dubbo"}]', instance_status: 'OUT_OF_SERVICE' };
   await call('setData', '/services/web/1', data({ payload: { metadata } }));
   expect(linesOf(await curator())).toEqual(['events', 'web/1 dubbo://10.0.0.7:20880 draining']);
+  await call('mkdirp', '/dubbo/config/dubbo/web.configurators', Buffer.from('configs: [{parameters: {weight: 7}}]'));
+  expect((await curator()).services.get('web')).toMatchObject([{ weight: 7 }]);
   await call('remove', '/services/web/1');
   expect(linesOf(await curator())).toEqual(['events', 'web is empty']);
   const provider = encodeURIComponent('dubbo://10.0.0.7:20880/com.acme.Greeter?group=blue&version=1.2.0&weight=50');
   await call('mkdirp', `/dubbo/com.acme.Greeter/providers/${provider}`);
   await call('mkdirp', '/dubbo/mapping/providers/other');
-  const dubbo = follow(new ZooKeeperSource(remoteOf({ kind: 'dubbo', url }), dubboLayout));
+  const dubbo = follow(new ZooKeeperSource(remoteOf({ kind: 'dubbo', url })));
   expect(linesOf(await dubbo())).toEqual([
     'list',
     'com.acme.Greeter/10.0.0.7:20880:blue:1.2.0 dubbo://10.0.0.7:20880 up',
   ]);
-  client.close();
-  await once(client, 'disconnected');
+  await disconnect();
   server.kill('SIGKILL');
   await expect(curator()).rejects.toThrow(`ZooKeeper at ${url}`);
+});
+
+it('the ZooKeeper target passes on ACLs, and goes on after a quota and a denied node', async (context) => {
+  const { call, client, disconnect, url } = await startZooKeeper(context);
+  client.addAuthInfo('digest', Buffer.from('me:pw'));
+  await call('create', '/services', [new ACL(Permission.ALL, new Id('auth', ''))]);
+  await call('create', '/services/locked', [new ACL(Permission.READ, new Id('world', 'anyone'))]);
+  await call('create', '/services/full');
+  const quota = '/zookeeper/quota/services/full';
+  await call('mkdirp', quota);
+  await call('create', `${quota}/zookeeper_limits`, Buffer.from('count=-1,bytes=-1=;countHardLimit=1'));
+  await call('create', `${quota}/zookeeper_stats`, Buffer.from('count=0,bytes=0'));
+  const fields = { kind: 'zookeeper', url, format: 'spring', user: 'me', passwordFile: secretFile('pw') };
+  const target = new ZooKeeperTarget(remoteOf(fields));
+  onTestFinished(() => target.close());
+  const { signal } = context;
+  const copy = copyIn(target, 'web');
+  const rejected = await target.write([copyIn(target, 'full'), copyIn(target, 'locked'), copy], signal);
+  expect(rejected.map(({ reason }) => reason)).toEqual([
+    expect.stringContaining('quota is used up'),
+    expect.stringContaining('NO_AUTH'),
+  ]);
+  expect(await call('getACL', `/services/web/${copy.id}`)).toEqual(await call('getACL', '/services'));
+  const changed = copyIn(target, 'web', { weight: 300 });
+  await target.write([changed], signal);
+  expect([await target.read(signal), await target.hasOthers('web')]).toEqual([[changed], false]);
+  await target.remove([changed], signal);
+  expect(await target.read(signal)).toEqual([]);
+  await disconnect();
 });

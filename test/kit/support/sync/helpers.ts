@@ -1,6 +1,9 @@
 import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { onTestFinished } from 'vitest';
 import { SystemClock } from '../../../../src/base/system-clock.ts';
@@ -21,6 +24,14 @@ export function remoteOf(fields: object): Remote {
   const http = new RemoteHttp(config);
   onTestFinished(() => http.close());
   return { config, http, clock: new SystemClock(), cluster: 'ours', names: new ServiceNames(config, 'import') };
+}
+
+/** A file that exists until the test ends. */
+export function secretFile(content: string): string {
+  const directory = mkdtempSync(join(tmpdir(), 'rollcall-sync-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  writeFileSync(join(directory, 'secret'), `${content}\n`);
+  return join(directory, 'secret');
 }
 
 export interface Heard {

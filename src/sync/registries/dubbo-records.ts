@@ -1,0 +1,71 @@
+// Dubbo's providers by interface. In ZooKeeper, the name of a provider's node is its percent-encoded URL.
+import type { Endpoint } from '../../client/types.ts';
+import type { Original, SourceRecord } from '../connector.ts';
+import { endpointOf, markedId, type Metadata, metadataOf, serverOf } from './exported-copies.ts';
+import { described, endpointAt } from './fields.ts';
+import type { Remote } from './remote-http.ts';
+
+/** Consumers apply at most one change in this time. */
+export const dubboDelayMs = 5_000;
+export const noDubboEndpoint = 'it has no endpoint with the protocol dubbo, tri or grpc';
+
+const protocols = ['dubbo', 'tri', 'grpc'];
+/** Dubbo has no way to escape the other characters. */
+const plainParameter = /^[\w.-]+=[\w.,:$*-]+$/;
+
+/** @param parameters Those of the provider's URL. */
+export function dubboProviderOf(endpoint: Endpoint, parameters: Metadata): Original {
+  const { disabled, enabled, group, version } = parameters;
+  // One port may serve an interface in several groups and versions.
+  const id = [serverOf(endpoint), group, version].filter(Boolean).join(':');
+  const isOut = disabled === 'true' || enabled === 'false';
+  return { ...described(parameters), id, endpoints: [endpoint], status: isOut ? 'draining' : 'up' };
+}
+
+export function parseDubboNode(name: string): SourceRecord {
+  const endpoint = endpointAt(urlIn(name));
+  if (endpoint === undefined) return { id: name, reason: 'its name is not a URL with host and port' };
+  return dubboProviderOf(endpoint, dubboParametersIn(name));
+}
+
+export function dubboParametersIn(name: string): Metadata {
+  return Object.fromEntries(new URLSearchParams(urlIn(name).replace(/^[^?]*/, '')));
+}
+
+/** Dubbo calls gRPC servers with its Triple protocol. */
+export function dubboEndpointOf(original: Original): Endpoint | undefined {
+  const endpoint = endpointOf(original, protocols);
+  if (endpoint === undefined || !protocols.includes(endpoint.protocol)) return undefined;
+  return endpoint.protocol === 'grpc' ? { ...endpoint, protocol: 'tri' } : endpoint;
+}
+
+/** Consumers find only their own `version`, which is that of the interface, and not that of the program. */
+export function dubboParametersOf(name: string, { metadata, weight = 100 }: Original): Metadata {
+  const version = metadata?.['version'] ?? '';
+  return { interface: name, side: 'provider', category: 'providers', weight: String(weight), version };
+}
+
+/** The node of a copy, or the reason why there is none. */
+export function dubboNodeOf(
+  remote: Remote,
+  service: string,
+  original: Original,
+): { readonly name: string; readonly data: string } | string {
+  const endpoint = dubboEndpointOf(original);
+  if (endpoint === undefined) return noDubboEndpoint;
+  if (!Object.hasOwn(remote.config.rename, service) || !/^[\w.$-]+$/.test(service)) {
+    return 'Dubbo needs the exact name of its interface; add it to `rename`, as in `com.acme.Greeter: greeter`';
+  }
+  const own = { ...dubboParametersOf(service, original), dynamic: 'false', 'rollcall-id': '' };
+  const parameters = metadataOf(remote, original, own).map((each) => each.join('='));
+  // Without it, the copy would get the calls of another group or version.
+  const lost = parameters.find((each) => /^(?:group|version)=/.test(each) && !plainParameter.test(each));
+  if (lost !== undefined) return `Dubbo's URL cannot hold its metadata ${lost}`;
+  const query = parameters.filter((each) => plainParameter.test(each)).join('&');
+  const url = `${endpoint.protocol}://${serverOf(endpoint)}/${service}?${query}`;
+  return { name: encodeURIComponent(`${url}&rollcall-id=${markedId(remote, original, url)}`), data: '' };
+}
+
+function urlIn(name: string): string {
+  return new URLSearchParams(`url=${name}`).get('url') ?? '';
+}

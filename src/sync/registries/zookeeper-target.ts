@@ -1,0 +1,109 @@
+import { changeEach, type Copy, type Original, type RejectedCopy, type Target, type Unusable } from '../connector.ts';
+import { mapConcurrently } from '../map-concurrently.ts';
+import { idPrefixOf, markedCopy, markedId, whileCallable } from './exported-copies.ts';
+import type { Remote } from './remote-http.ts';
+import { type InstanceNode, type Layout, layoutOf } from './zookeeper-layouts.ts';
+import { NodeError, nodeError, ZooKeeperSession } from './zookeeper-session.ts';
+
+/** Writes persistent nodes. Ephemeral ones would end with the sync's session. */
+export class ZooKeeperTarget implements Target {
+  readonly drainDelayMs: number;
+  readonly #remote: Remote;
+  readonly #layout: Layout;
+  #session: ZooKeeperSession | undefined;
+  /** By path. They are assumed to stay while their service is unreadable, so that their removal is still tried. */
+  #known = new Map<string, Copy>();
+
+  constructor(remote: Remote) {
+    this.#remote = remote;
+    this.#layout = layoutOf(remote.config);
+    this.drainDelayMs = this.#layout.drainDelayMs;
+  }
+
+  async read(signal: AbortSignal): Promise<readonly Copy[]> {
+    const session = await this.#connect(signal);
+    const { base, readsData } = this.#layout;
+    const unreadable = new Set<string>();
+    const nodes = await mapConcurrently((await session.children(base)) ?? [], async (service) => {
+      const names = (await session.children(this.#parentOf(service)).catch(nodeError)) ?? [];
+      if (!(names instanceof NodeError))
+        return names.filter((name) => this.#isOwn(name)).map((name) => ({ service, name }));
+      unreadable.add(service);
+      return [];
+    });
+    const found = await mapConcurrently(nodes.flat(), async ({ name, service }) => {
+      const data = readsData ? await session.data(`${this.#parentOf(service)}/${name}`).catch(nodeError) : '';
+      return data === undefined ? [] : [this.#copyOf(service, { name, data: data instanceof NodeError ? '' : data })];
+    });
+    const copies = [...found.flat(), ...[...this.#known.values()].filter(({ service }) => unreadable.has(service))];
+    this.#known = new Map(copies.map((copy) => [this.#pathOf(copy), copy]));
+    return copies;
+  }
+
+  copyOf(service: string, original: Original): Copy | Unusable {
+    const isValid = !/^\.{0,2}$|[/\p{Cc}]/u.test(service) && !this.#layout.others.includes(service);
+    const node = isValid
+      ? this.#layout.nodeOf(this.#remote, service, original)
+      : 'a service cannot have this name in ZooKeeper; use `rename`';
+    if (typeof node === 'string') return { id: markedId(this.#remote, original), reason: node };
+    return whileCallable(original, this.#copyOf(service, node));
+  }
+
+  async write(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
+    const session = await this.#connect(signal);
+    const put = async (copy: Copy): Promise<void> => {
+      await session.put(this.#pathOf(copy), nodeIn(copy).data);
+      this.#known.set(this.#pathOf(copy), copy);
+    };
+    return changeEach(copies, put, reasonOf);
+  }
+
+  async remove(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
+    const session = await this.#connect(signal);
+    const remove = async (copy: Copy): Promise<void> => {
+      await session.remove(this.#pathOf(copy));
+      this.#known.delete(this.#pathOf(copy));
+    };
+    return changeEach(copies, remove, reasonOf);
+  }
+
+  /** Runs concurrently, so it opens no session. If that has ended, the error leads to a new read. */
+  async hasOthers(service: string): Promise<boolean> {
+    const names = (await this.#session?.children(this.#parentOf(service)).catch(nodeError)) ?? [];
+    return !(names instanceof NodeError) && names.some((name) => !this.#isOwn(name));
+  }
+
+  close(): void {
+    this.#session?.close();
+  }
+
+  async #connect(signal: AbortSignal): Promise<ZooKeeperSession> {
+    if (this.#session === undefined || this.#session.ended.aborted)
+      this.#session = await ZooKeeperSession.open(this.#remote, signal);
+    return this.#session;
+  }
+
+  #isOwn(name: string): boolean {
+    return this.#layout.copyIdIn(name).startsWith(idPrefixOf(this.#remote));
+  }
+
+  #copyOf(service: string, { data, name }: InstanceNode): Copy {
+    return markedCopy(service, this.#layout.copyIdIn(name), JSON.stringify({ name, data }));
+  }
+
+  #parentOf(service: string): string {
+    return `${this.#layout.base}/${service}${this.#layout.below}`;
+  }
+
+  #pathOf(copy: Copy): string {
+    return `${this.#parentOf(copy.service)}/${nodeIn(copy).name}`;
+  }
+}
+
+function nodeIn({ content }: Copy): InstanceNode {
+  return JSON.parse(content) as InstanceNode;
+}
+
+function reasonOf(error: unknown): string | undefined {
+  return error instanceof NodeError ? error.message : undefined;
+}

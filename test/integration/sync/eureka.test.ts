@@ -1,0 +1,136 @@
+import { describe, expect, it } from 'vitest';
+import { HostAddresses, hostLookupTimes, type Lookup } from '../../../src/sync/registries/eureka-hosts.ts';
+import { eurekaSource } from '../../../src/sync/registries/eureka-source.ts';
+import { EurekaTarget } from '../../../src/sync/registries/eureka-target.ts';
+import { readText } from '../../kit/project/project.ts';
+import { copyIn, originalWith } from '../../kit/support/sync/copies.ts';
+import { follow, linesOf, remoteOf, secretFile, serve } from '../../kit/support/sync/helpers.ts';
+import { ManualClock } from '../../kit/twins/manual-clock.ts';
+
+const { signal } = new AbortController();
+const recorded = JSON.parse(readText('test/integration/sync/recorded/eureka.json')) as { empty: object; apps: object };
+const addresses: Readonly<Record<string, string>> = { same: '10.0.0.1', other: '10.0.0.9' };
+const lookup: Lookup = (host) => {
+  const address = addresses[host];
+  return address === undefined ? Promise.reject(new Error('ENOTFOUND')) : Promise.resolve([{ address }]);
+};
+
+async function imported(instances: readonly object[], fields: object = {}) {
+  const common = { hostName: 'same', ipAddr: '10.0.0.1', status: 'UP', port: { $: 80, '@enabled': 'true' } };
+  const instance = instances.map((each, i) => ({ instanceId: `${i}`, ...common, ...each }));
+  const url = await serve(() => ({ applications: { application: { name: 'APP', instance } } }));
+  const remote = { ...remoteOf({ kind: 'eureka', url, ...fields }), clock: new ManualClock() };
+  return Object.fromEntries((await follow(eurekaSource(remote, lookup))()).services);
+}
+
+describe('the source', () => {
+  it('polls recorded responses with the password', async () => {
+    const responses = [recorded.apps, recorded.empty];
+    const url = await serve(({ headers }) =>
+      headers.authorization === `Basic ${btoa('me:pw')}` ? responses.shift() : {},
+    );
+    const fields = { kind: 'eureka', url, user: 'me', passwordFile: secretFile('pw'), pollEvery: '1s' };
+    const next = follow(eurekaSource(remoteOf(fields), lookup));
+    expect(linesOf(await next())).toEqual([
+      'list',
+      'WEB/web-1 http://10.1.0.1:80 up',
+      'WEB/web-2 http://10.1.0.2:80 draining',
+    ]);
+    expect(linesOf(await next())).toEqual(['list']);
+  });
+
+  it.each([
+    ['auto', 'other', 'other'],
+    ['auto', '[::1]', '::1'],
+    ['auto', 'same', '10.0.0.1'],
+    ['auto', 'container', '10.0.0.1'],
+    ['hostname', 'container', 'container'],
+    ['ip', 'other', '10.0.0.1'],
+  ])('with address: %s, imports the host %s as %s', async (address, hostName, expected) => {
+    expect(await imported([{ hostName }], { address })).toMatchObject({
+      APP: [{ endpoints: [{ address: expected }] }],
+    });
+  });
+
+  it('keeps polling, and keeps its addresses, while DNS fails', async () => {
+    const clock = new ManualClock();
+    let resolve = lookup;
+    const hosts = new HostAddresses(clock, (host) => resolve(host));
+    await hosts.update(new Set(['other']), signal);
+    clock.advance(hostLookupTimes.refreshMs);
+    resolve = () => lookup('unknown');
+    await hosts.update(new Set(['other', 'new']), signal);
+    resolve = () => new Promise(() => undefined);
+    const updated = hosts.update(new Set(['other', 'slow']), signal);
+    clock.advance(hostLookupTimes.waitMs);
+    await updated;
+    expect(hosts.differs('other', '10.0.0.1')).toBe(true);
+  });
+
+  it('imports virtual names, which take precedence over the application', async () => {
+    expect(Object.keys(await imported([{ vipAddress: 'billing, pay' }]))).toEqual(['APP', 'BILLING', 'PAY']);
+    expect(await imported([{ vipAddress: 'app' }, { vipAddress: 'canary' }])).toMatchObject({
+      APP: [{ id: '0' }],
+      CANARY: [{ id: '1' }],
+    });
+    expect(await imported([{ vipAddress: 'billing' }], { except: ['app'] })).toEqual({});
+  });
+
+  it("scales Spring's weights, and leaves out only an invalid record", async () => {
+    expect(await imported([{ metadata: { weight: '5' } }, { ipAddr: null }])).toMatchObject({
+      APP: [{ weight: 500 }, { id: '1', reason: 'its record is invalid at "ipAddr"' }],
+    });
+  });
+});
+
+/** Its cached list stays empty. It rejects the application BAD. */
+async function openTarget() {
+  const instances = new Map<string, object>();
+  const methods: string[] = [];
+  const url = await serve(({ body, method, url: { pathname } }, response) => {
+    methods.push(method);
+    if (pathname === '/apps') return recorded.empty;
+    if (pathname === '/apps/BAD') return void response.writeHead(400).end('invalid');
+    if (method === 'POST') {
+      const { instance } = JSON.parse(body) as { instance: { instanceId: string } };
+      instances.set(`${pathname}/${instance.instanceId}`, instance);
+      return void response.writeHead(204).end();
+    }
+    const instance = instances.get(pathname);
+    if (method === 'DELETE') instances.delete(pathname);
+    return instance === undefined ? void response.writeHead(404).end() : { instance };
+  });
+  const clock = new ManualClock();
+  return { clock, instances, methods, target: new EurekaTarget({ ...remoteOf({ kind: 'eureka', url }), clock }) };
+}
+
+describe('the target', () => {
+  it('goes on after a rejected copy, and finds copies that the cached list lacks', async () => {
+    const { instances, target } = await openTarget();
+    const copy = copyIn(target, 'web', {
+      weight: 300,
+      metadata: { 'a b': 'c', bell: '\u0007', 'rollcall-cluster': 'x' },
+    });
+    expect(await target.write([copyIn(target, 'bad'), copy], signal)).toMatchObject([
+      { reason: 'Eureka rejects it with 400: invalid' },
+    ]);
+    const metadata = { 'rollcall-cluster': 'ours', 'rollcall-sync': 'there', weight: '3' };
+    expect([...instances.values()]).toEqual([expect.objectContaining({ vipAddress: 'web', metadata })]);
+    expect(await target.read(signal)).toEqual([copy]);
+    expect(target.copyOf('web', originalWith({ status: 'down' }))).toEqual({ id: copy.id, reason: '' });
+    expect([await target.remove([copy, copy], signal), instances.size]).toEqual([[], 0]);
+  });
+
+  it('sends heartbeats every 30 s, and detects a restart in between', async () => {
+    const { clock, instances, methods, target } = await openTarget();
+    const copies = [copyIn(target, 'a'), copyIn(target, 'b')];
+    await target.write(copies, signal);
+    for (const ms of [0, 29_000, 1_000]) {
+      clock.advance(ms);
+      expect(await target.renewal.renew(copies, signal)).toEqual([]);
+    }
+    expect(methods.join(' ')).toBe('POST POST PUT PUT GET PUT PUT');
+    instances.clear();
+    expect(await target.renewal.renew(copies, signal)).toEqual(copies);
+  });
+});

@@ -1,0 +1,15 @@
+package registries;
+
+import org.springframework.boot.SpringApplication;
+import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
+import org.springframework.cloud.netflix.eureka.server.EnableEurekaServer;
+
+/** A Eureka server. */
+@EnableAutoConfiguration
+@EnableEurekaServer
+public class EurekaServer {
+  public static void main(String[] args) {
+    SpringApplication.run(EurekaServer.class, args);
+    System.out.println("server is ready");
+  }
+}

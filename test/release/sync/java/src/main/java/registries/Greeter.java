@@ -1,0 +1,6 @@
+package registries;
+
+/** The Dubbo service. */
+public interface Greeter {
+  String name();
+}

@@ -1,0 +1,57 @@
+import { createRequire } from 'node:module';
+import { it, vi } from 'vitest';
+import type { TerminalCommand } from '../../kit/support/docs/terminal.ts';
+import { quoted } from '../deployment/sandbox.ts';
+import { moveAndReturn } from './move.ts';
+import { dubboMove, java, restart, springMove, startDocumentedSync, webMove } from './registries.ts';
+import { Site } from './site.ts';
+
+vi.setConfig({ testTimeout: 900_000 });
+
+async function startZooKeeper(site: Site): Promise<TerminalCommand> {
+  const main = 'org.apache.zookeeper.server.ZooKeeperServerMain';
+  const server = await site.start(`${java} -Dzookeeper.admin.enableServer=false ${main} 2181 zookeeper`, '');
+  await site.sandbox.untilSucceeds('echo srvr | curl -sm 5 telnet://127.0.0.1:2181 | grep standalone', server);
+  return server;
+}
+
+/** Creates a node that only another machine may read. */
+async function createUnreadable(site: Site, parent: string, name: string): Promise<void> {
+  const script = `
+    const { ACL, createClient, Id, Permission } = require('${createRequire(import.meta.url).resolve('node-zookeeper-client')}');
+    const client = createClient('127.0.0.1:2181');
+    const acl = [new ACL(Permission.ALL, new Id('ip', '10.0.0.99'))];
+    client.connect();
+    client.mkdirp('${parent}', () => client.create('${parent}/${name}', acl, (error) => process.exit(error ? 1 : 0)));`;
+  await site.sandbox.outputOf(`${process.execPath} -e ${quoted(script)}`);
+}
+
+it('a service of Curator moves and returns, despite a restart and an unreadable node', async () => {
+  const site = await Site.open();
+  const server = await startZooKeeper(site);
+  await createUnreadable(site, '/prod/services/cart', 'secret');
+  await startDocumentedSync(site, 'zookeeper', { format: 'curator', url: '[::1]:2181/prod', drainDelay: '5s' });
+  const client = (role: string): string => `${java} registries.CuratorClient ${role} 127.0.0.1:2181/prod`;
+  await moveAndReturn(site, {
+    ...webMove(site, client('call'), client('provide')),
+    whileMoved: () => restart(site, server, () => startZooKeeper(site)),
+  });
+  await site.expectStatus('/prod/services/cart/secret: NO_AUTH');
+});
+
+it('a service of Spring Cloud moves and returns', async () => {
+  const site = await Site.open();
+  await startZooKeeper(site);
+  await startDocumentedSync(site, 'zookeeper', { drainDelay: '5s' });
+  await site.expectStatus('ZooKeeper has no node /services');
+  await moveAndReturn(site, springMove(site, 'zookeeper'));
+});
+
+it('a service of Dubbo moves and returns, beside an unreadable interface', async () => {
+  const site = await Site.open();
+  await startZooKeeper(site);
+  await createUnreadable(site, '/dubbo/com.acme.Secret', 'providers');
+  await startDocumentedSync(site, 'dubbo', { rename: { 'registries.Greeter': 'greeter' } });
+  await moveAndReturn(site, dubboMove(site, 'zookeeper://127.0.0.1:2181'));
+  await site.expectStatus('/dubbo/com.acme.Secret/providers: NO_AUTH');
+});
