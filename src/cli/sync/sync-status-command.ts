@@ -4,15 +4,13 @@ import { SystemClock } from '../../base/system-clock.ts';
 import {
   ageText,
   type DirectionStatus,
-  statusIn,
-  syncNamespace,
-  type SyncStatus,
   waitingText,
   directionText,
 } from '../../format/sync-status.ts';
 import { type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { counted } from '../output/render.ts';
+import { readSyncs, type SeenSync } from './read-syncs.ts';
 
 const examples = `
 Examples:
@@ -21,12 +19,6 @@ Examples:
 
 /** Maximum number of services listed by name. */
 const namedMax = 10;
-
-interface SeenSync extends SyncStatus {
-  /** The process that runs the sync; null: none. */
-  readonly runsAt: string | null;
-  readonly standby: number;
-}
 
 export function addStatusCommand(sync: Command, io: CliIo): void {
   const status = sync
@@ -40,16 +32,8 @@ export function addStatusCommand(sync: Command, io: CliIo): void {
     .action(async (name: string | undefined) => {
       const context = contextOf(status, io);
       const { output } = context;
-      const options = { namespace: syncNamespace };
-      const [{ entries }, { locks }] = await withRetryNotices(context, (client) =>
-        Promise.all([client.config.list(options), client.listLocks(options)]),
-      );
-      const syncs = entries
-        .flatMap(({ key, text }) => (name === undefined || key === name ? (statusIn(key, text) ?? []) : []))
-        .map((each): SeenSync => {
-          const lock = locks.find((held) => held.name === each.name);
-          return { ...each, runsAt: lock?.holder.reason ?? null, standby: lock?.waiting ?? 0 };
-        });
+      const all = await withRetryNotices(context, (client) => readSyncs(client));
+      const syncs = all.filter((each) => name === undefined || each.name === name);
       if (name !== undefined && syncs.length === 0) {
         const hint = '`rollcall sync status` lists all';
         throw new CliError(exitCodes.notFound, `no sync has run for ${name}`, hint, { reason: 'UNKNOWN_KEY' });
