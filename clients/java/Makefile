@@ -1,0 +1,50 @@
+VERSION := $(shell sed -n 's/^  "version": "\(.*\)",/\1/p' ../../package.json)
+QUICK_JVM := -XX:TieredStopAtLevel=1 -XX:+UseSerialGC
+# The formatter uses the parser of javac.
+JAVAC_EXPORTS := $(foreach p,api code comp file main parser tree util,--add-exports=jdk.compiler/com.sun.tools.javac.$(p)=ALL-UNNAMED)
+export MAVEN_OPTS += $(QUICK_JVM) -Xms256m $(JAVAC_EXPORTS)
+MVN := mvn --batch-mode --quiet -Drevision=$(VERSION) -Drollcall.version=$(VERSION)
+JAVA := java $(QUICK_JVM) -Xmx192m
+RELEASED := api client spring-boot-starter
+OUT ?= build
+
+# NAME, COMMAND
+script = printf '\#!/bin/sh\nexec %s "$$@"\n' "$(2)" >build/bin/$(1) && chmod +x build/bin/$(1)
+classpath = -cp '$(CURDIR)/$(1)/target/classes:$$(cat $(1)/target/classpath)'
+
+.PHONY: check format generate programs package install
+
+check:
+	$(MVN) --non-recursive fmt:check checkstyle:check
+	$(MVN) -Pprograms package
+
+format:
+	$(MVN) --non-recursive fmt:format
+
+generate:
+	$(MVN) --projects api generate-sources
+
+programs:
+	$(MVN) -Pprograms -DskipTests package
+	mkdir -p build/bin
+	@$(call script,driver,$(JAVA) $(call classpath,programs) io.rollcall.programs.Driver)
+	@$(call script,bench,java $(call classpath,programs) io.rollcall.programs.Bench)
+	@$(call script,example,$(JAVA) -jar '$(abspath ../../examples/java)/target/example.jar')
+
+# An archive in the layout of a Maven repository.
+package:
+	$(MVN) -DskipTests package
+	rm -rf build/repository
+	set -e; for module in $(RELEASED); do \
+	  name=rollcall-$$module; to=build/repository/io/rollcall/$$name/$(VERSION); \
+	  mkdir -p $$to; \
+	  cp $$module/target/$$name-$(VERSION).jar $$to; \
+	  cp $$module/target/.flattened-pom.xml $$to/$$name-$(VERSION).pom; \
+	  [ $$module = api ] || jar --create --file $$to/$$name-$(VERSION)-sources.jar -C $$module/src/main/java .; \
+	done
+	cp ../../LICENSE build/repository/io/rollcall
+	mkdir -p "$(OUT)"
+	tar -czf "$(OUT)/rollcall-maven-$(VERSION).tar.gz" -C build/repository io/rollcall
+
+install:
+	$(MVN) -DskipTests install

@@ -1,0 +1,201 @@
+package io.rollcall;
+
+import io.rollcall.v1.Target;
+import java.util.Arrays;
+import java.util.Collection;
+import java.util.Comparator;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.function.DoubleSupplier;
+import java.util.function.LongSupplier;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+
+/** Draws targets by their shares, avoids failing ones, and limits retries. Thread-safe. */
+final class Balancer {
+  private static final long MIN_AVOID_MS = 1_000;
+  private static final long MAX_AVOID_MS = 30_000;
+  private static final int MAX_ERRORS = 5;
+  private static final int CALLS_PER_RETRY = 5;
+  private static final int INITIAL_BUDGET = 10 * CALLS_PER_RETRY;
+  private static final int MAX_BUDGET = 100 * CALLS_PER_RETRY;
+
+  record Node(Target target, Destination destination, String authority, Health health) {}
+
+  /** The record of one incarnation at one address, which outlives answers. */
+  static final class Health {
+    private int failures;
+    private int errors;
+    /** Rises with each failure, so that concurrent calls count as one. */
+    private int ticket;
+    private long avoidedAt;
+    /** Positions in the sequence of all outcomes; 0: none. */
+    private long lastSuccess;
+    private long firstError;
+  }
+
+  private final LongSupplier clock;
+  private final DoubleSupplier random;
+  private Map<String, Node> nodes = Map.of();
+  private Map<Integer, List<Node>> groups = Map.of();
+  private Shares called = new Shares(List.of());
+  private long outcomes;
+  private int budget = INITIAL_BUDGET;
+
+  Balancer(LongSupplier clock, DoubleSupplier random) {
+    this.clock = clock;
+    this.random = random;
+  }
+
+  synchronized void update(List<Target> targets) {
+    Map<String, Node> former = nodes;
+    nodes = new LinkedHashMap<>();
+    for (Target target : targets) {
+      var destination = Destination.of(target);
+      String authority = destination.authority();
+      Node known = former.get(authority);
+      boolean fresh = known == null || known.health.errors > 0 && known.target.getIncarnation() != target.getIncarnation();
+      nodes.putIfAbsent(authority, new Node(target, destination, authority, fresh ? new Health() : known.health));
+    }
+    groups = nodes.values().stream().collect(Collectors.groupingBy(node -> node.target.getGroup()));
+    called = new Shares(nodes.values());
+  }
+
+  synchronized List<Node> nodes() {
+    return List.copyOf(nodes.values());
+  }
+
+  /** Returns null if no target is usable. The share of an unusable one stays in its group. */
+  synchronized Node pick(Predicate<Node> usable) {
+    Node drawn = called.draw(random);
+    if (drawn == null || usable.test(drawn) && (!isFailing(drawn) || !avoided(groupOf(drawn)).contains(drawn.health))) {
+      return drawn;
+    }
+    return new Shares(alternatives(drawn, usable)).draw(random);
+  }
+
+  /** Returns a usable target of the same group and priority that is not failing, or null. */
+  synchronized Node peerOf(Node node, Predicate<Node> usable) {
+    return new Shares(groupOf(node).stream().filter(peer -> peer.target.getPriority() == node.target.getPriority() && !isFailing(peer)).filter(usable).toList()).draw(random);
+  }
+
+  /** Returns null if no target is left, or the budget is exhausted. */
+  synchronized Node retry(Node failed, Set<String> tried) {
+    if (budget < CALLS_PER_RETRY) {
+      return null;
+    }
+    Predicate<Node> untried = node -> !tried.contains(node.authority);
+    // A restored cluster may list many dead instances, so prefer those that are known to work.
+    List<Node> left = called.nodes.stream().filter(untried).filter(node -> KeptTargets.isKept(node.target)).toList();
+    if (left.isEmpty() || KeptTargets.isKept(failed.target)) {
+      left = new Shares(alternatives(failed, untried)).nodes;
+    }
+    left = preferring(left, node -> node.health.errors == 0);
+    Node next = new Shares(preferring(left, node -> node.health.lastSuccess > 0)).draw(random);
+    if (next != null) {
+      budget -= CALLS_PER_RETRY;
+    }
+    return next;
+  }
+
+  /** Returns the ticket for {@link #ended}. */
+  synchronized int started(Node node, boolean isFirstAttempt) {
+    if (isFirstAttempt) {
+      budget = Math.min(MAX_BUDGET, budget + 1);
+    }
+    if (node.health.failures > 0) {
+      // This is a trial. Other calls avoid the target until it succeeds.
+      node.health.avoidedAt = clock.getAsLong();
+    }
+    return node.health.ticket;
+  }
+
+  synchronized void ended(Node node, int ticket, Outcome outcome) {
+    Health health = node.health;
+    outcomes++;
+    if (outcome == Outcome.SUCCESS) {
+      health.failures = 0;
+      health.errors = 0;
+      health.lastSuccess = outcomes;
+      return;
+    }
+    if (health.errors == 0) {
+      health.firstError = outcomes;
+    }
+    health.errors = Math.min(MAX_ERRORS, health.errors + 1);
+    if (ticket == health.ticket && (outcome == Outcome.UNAVAILABLE || outcome == Outcome.NO_RESPONSE || isOutlier(node))) {
+      health.ticket++;
+      health.failures = Math.min(16, health.failures + 1);
+      health.avoidedAt = clock.getAsLong();
+      health.firstError = outcomes;
+    }
+  }
+
+  /** If no other target succeeds, the requests or a shared dependency are at fault. */
+  private boolean isOutlier(Node node) {
+    return node.health.errors >= MAX_ERRORS && groupOf(node).stream().anyMatch(other -> other.health.lastSuccess > node.health.firstError);
+  }
+
+  private boolean isFailing(Node node) {
+    Health health = node.health;
+    if (health.failures == 0) {
+      return false;
+    }
+    // Trials must not use up the last retries.
+    long avoidMs = budget < INITIAL_BUDGET ? MAX_AVOID_MS : Math.min(MAX_AVOID_MS, MIN_AVOID_MS << (health.failures - 1));
+    return clock.getAsLong() < health.avoidedAt + avoidMs;
+  }
+
+  /** At most half of a group, or the others would be overloaded. */
+  private Set<Health> avoided(List<Node> group) {
+    return group.stream().filter(this::isFailing).map(Node::health).sorted(Comparator.comparingInt(health -> -health.failures)).limit(group.size() / 2).collect(Collectors.toSet());
+  }
+
+  private List<Node> alternatives(Node node, Predicate<Node> usable) {
+    List<Node> own = candidates(groupOf(node), usable);
+    return own.isEmpty() ? groups.values().stream().flatMap(group -> candidates(group, usable).stream()).toList() : own;
+  }
+
+  private List<Node> candidates(List<Node> group, Predicate<Node> usable) {
+    Set<Health> avoided = avoided(group);
+    return preferring(group.stream().filter(usable).toList(), node -> !avoided.contains(node.health));
+  }
+
+  /** Group numbers can change with each answer. */
+  private List<Node> groupOf(Node node) {
+    Node current = nodes.get(node.authority);
+    return current == null ? List.of() : groups.get(current.target.getGroup());
+  }
+
+  private static List<Node> preferring(List<Node> all, Predicate<Node> preferred) {
+    List<Node> some = all.stream().filter(preferred).toList();
+    return some.isEmpty() ? all : some;
+  }
+
+  /** The targets with the lowest priority number, and the running sums of their shares. */
+  private static final class Shares {
+    private final List<Node> nodes;
+    private final long[] sums;
+
+    Shares(Collection<Node> all) {
+      int lowest = all.stream().mapToInt(node -> node.target.getPriority()).min().orElse(0);
+      nodes = all.stream().filter(node -> node.target.getPriority() == lowest).toList();
+      sums = new long[nodes.size()];
+      long sum = 0;
+      for (int i = 0; i < sums.length; i++) {
+        sum += Math.max(1, nodes.get(i).target.getShare());
+        sums[i] = sum;
+      }
+    }
+
+    Node draw(DoubleSupplier random) {
+      if (sums.length == 0) {
+        return null;
+      }
+      int index = Arrays.binarySearch(sums, 1 + (long) (random.getAsDouble() * sums[sums.length - 1]));
+      return nodes.get(index < 0 ? -index - 1 : index);
+    }
+  }
+}

@@ -1,0 +1,113 @@
+package io.rollcall;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.Message;
+import com.google.protobuf.Parser;
+import java.io.IOException;
+import java.lang.System.Logger.Level;
+import java.nio.ByteBuffer;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeSet;
+import java.util.UUID;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
+import java.util.zip.CRC32;
+
+/** Files with the last responses, for a start without any member. Each begins with a checksum. */
+final class Cache {
+  private static final long WRITE_INTERVAL_MS = 1_000;
+
+  private final Loop loop;
+  private final Path directory;
+  private final String scope;
+  private final Map<Path, Optional<Message>> unwritten = new ConcurrentHashMap<>();
+  private final AtomicBoolean scheduled = new AtomicBoolean();
+  private volatile long nextWriteAt;
+  private boolean warned;
+
+  /** An empty directory disables the cache. Clients of other servers get other files. */
+  Cache(Loop loop, String directory, List<String> servers) {
+    this.loop = loop;
+    this.directory = directory.isEmpty() ? null : Path.of(directory);
+    this.scope = new TreeSet<>(servers).toString();
+  }
+
+  /** Passes a valid file to the consumer, on the loop. */
+  <T> void read(Message request, Parser<T> parser, Consumer<T> consumer) {
+    if (directory == null) {
+      return;
+    }
+    Path file = fileOf(request);
+    loop.offload(() -> {
+      try {
+        var bytes = ByteBuffer.wrap(Files.readAllBytes(file));
+        if (bytes.remaining() <= Integer.BYTES || bytes.getInt() != checksum(bytes.slice())) {
+          throw new IOException("wrong checksum");
+        }
+        T response = parser.parseFrom(bytes);
+        loop.execute(() -> consumer.accept(response));
+      } catch (IOException e) {
+        Loop.LOG.log(e instanceof NoSuchFileException ? Level.DEBUG : Level.WARNING, "ignoring the cache file " + file + ": " + e);
+      }
+    });
+  }
+
+  /** Replaces the file soon. A null response deletes it. */
+  void write(Message request, Message response) {
+    if (directory == null) {
+      return;
+    }
+    unwritten.put(fileOf(request), Optional.ofNullable(response));
+    if (!scheduled.getAndSet(true)) {
+      loop.after(Math.max(0, nextWriteAt - loop.now()), () -> loop.offload(this::flush));
+    }
+  }
+
+  synchronized void flush() {
+    nextWriteAt = loop.now() + WRITE_INTERVAL_MS;
+    scheduled.set(false);
+    for (Path file : List.copyOf(unwritten.keySet())) {
+      Optional<Message> response = unwritten.remove(file);
+      try {
+        if (response.isPresent()) {
+          replace(file, response.get().toByteArray());
+        } else {
+          Files.deleteIfExists(file);
+        }
+        warned = false;
+      } catch (IOException e) {
+        Loop.LOG.log(warned ? Level.DEBUG : Level.WARNING, "cannot write the cache; check ROLLCALL_CACHE: " + e);
+        warned = true;
+      }
+    }
+  }
+
+  private void replace(Path file, byte[] content) throws IOException {
+    // Only the owner can read a temporary file.
+    Path temporary = Files.createTempFile(Files.createDirectories(directory), "java-", ".tmp");
+    try {
+      Files.write(temporary, ByteBuffer.allocate(Integer.BYTES + content.length).putInt(checksum(ByteBuffer.wrap(content))).put(content).array());
+      Files.move(temporary, file, StandardCopyOption.ATOMIC_MOVE);
+    } finally {
+      Files.deleteIfExists(temporary);
+    }
+  }
+
+  private Path fileOf(Message request) {
+    ByteString key = ByteString.copyFromUtf8(scope + request.getClass().getSimpleName()).concat(request.toByteString());
+    return directory.resolve("java-" + UUID.nameUUIDFromBytes(key.toByteArray()) + ".bin");
+  }
+
+  private static int checksum(ByteBuffer bytes) {
+    var crc = new CRC32();
+    crc.update(bytes);
+    return (int) crc.getValue();
+  }
+}

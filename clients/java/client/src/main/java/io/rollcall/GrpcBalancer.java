@@ -1,0 +1,181 @@
+package io.rollcall;
+
+import io.grpc.ClientStreamTracer;
+import io.grpc.ConnectivityState;
+import io.grpc.LoadBalancer;
+import io.grpc.Metadata;
+import io.grpc.Status;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Collectors;
+
+/** Picks the instance for each gRPC call, and connects to an instance when it is first picked. */
+final class GrpcBalancer extends LoadBalancer {
+  private final Helper helper;
+  private final Map<String, GrpcConnection> connections = new ConcurrentHashMap<>();
+  private final Runnable onAnswer;
+  private Resolver resolver;
+  private Loop loop;
+  private Map<String, Balancer.Node> nodes = Map.of();
+  private boolean closed;
+
+  GrpcBalancer(Helper helper) {
+    this.helper = helper;
+    onAnswer = () -> loop.offload(() -> helper.getSynchronizationContext().execute(this::update));
+  }
+
+  @Override
+  public Status acceptResolvedAddresses(ResolvedAddresses addresses) {
+    var source = addresses.getAttributes().get(GrpcResolverProvider.SOURCE);
+    if (source == null) {
+      handleNameResolutionError(Status.UNAVAILABLE.withDescription("this balancer needs a rollcall: target"));
+    } else if (resolver == null) {
+      try {
+        loop = source.loop();
+        resolver = source.resolvers().subscribe(source.query(), onAnswer);
+        update();
+      } catch (RollcallException e) {
+        handleNameResolutionError(statusOf(e));
+      }
+    }
+    return Status.OK;
+  }
+
+  @Override
+  public void handleNameResolutionError(Status error) {
+    helper.updateBalancingState(ConnectivityState.TRANSIENT_FAILURE, new FixedResultPicker(PickResult.withError(error)));
+  }
+
+  @Override
+  public void shutdown() {
+    closed = true;
+    if (resolver != null) {
+      resolver.listeners().remove(onAnswer);
+    }
+    connections.values().forEach(GrpcConnection::close);
+  }
+
+  private void update() {
+    if (closed) {
+      return;
+    }
+    Map<String, Balancer.Node> former = nodes;
+    nodes = resolver.balancer().nodes().stream().collect(Collectors.toMap(Balancer.Node::authority, node -> node));
+    connections.forEach((authority, connection) -> {
+      Balancer.Node node = nodes.get(authority);
+      // A restarted instance need not wait for the backoff of its predecessor.
+      if (node == null || connection.failure() != null && node.target().getIncarnation() != former.get(authority).target().getIncarnation()) {
+        connections.remove(authority).close();
+      }
+    });
+    publish();
+  }
+
+  private void connect(String authority) {
+    Balancer.Node node = nodes.get(authority);
+    if (!closed && node != null) {
+      connections.computeIfAbsent(authority, key -> new GrpcConnection(helper, loop, node.destination(), this::publish, () -> resolver.unreachable(key))).request();
+    }
+  }
+
+  /** A new picker makes gRPC pick again for waiting calls. */
+  private void publish() {
+    ConnectivityState state = ConnectivityState.READY;
+    if (connections.values().stream().allMatch(connection -> connection.ready() == null)) {
+      Balancer.Node next = resolver.balancer().pick(this::isUsable);
+      if (next != null && connections.values().stream().noneMatch(GrpcConnection::isConnecting)) {
+        // Programs may wait for READY before their first call.
+        connect(next.authority());
+      }
+      state = next == null && failure() != null ? ConnectivityState.TRANSIENT_FAILURE : ConnectivityState.CONNECTING;
+    }
+    helper.updateBalancingState(state, new Picker());
+  }
+
+  private boolean isUsable(Balancer.Node node) {
+    GrpcConnection connection = connections.get(node.authority());
+    return connection == null || connection.isUsable();
+  }
+
+  private Subchannel readyAt(Balancer.Node node) {
+    GrpcConnection connection = node == null ? null : connections.get(node.authority());
+    return connection == null ? null : connection.ready();
+  }
+
+  /** Returns null while an answer or a connection may still arrive. */
+  private Status failure() {
+    RollcallException whyEmpty = resolver.whyEmpty();
+    Status failure = whyEmpty == null ? null : statusOf(whyEmpty);
+    for (Balancer.Node node : resolver.balancer().nodes()) {
+      GrpcConnection connection = connections.get(node.authority());
+      failure = connection == null ? null : connection.failure();
+      if (failure == null) {
+        break;
+      }
+    }
+    return failure;
+  }
+
+  private static Status statusOf(RollcallException error) {
+    return Status.UNAVAILABLE.withDescription(error.getMessage()).withCause(error);
+  }
+
+  private final class Picker extends SubchannelPicker {
+    @Override
+    public PickResult pickSubchannel(PickSubchannelArgs args) {
+      Balancer.Node node = resolver.balancer().pick(GrpcBalancer.this::isUsable);
+      if (node == null) {
+        Status failure = failure();
+        if (failure != null && !args.getCallOptions().isWaitForReady()) {
+          resolver.countMiss();
+        }
+        return failure == null ? PickResult.withNoResult() : PickResult.withError(failure);
+      }
+      Subchannel subchannel = readyAt(node);
+      if (subchannel == null) {
+        String authority = node.authority();
+        helper.getSynchronizationContext().execute(() -> connect(authority));
+        node = resolver.balancer().peerOf(node, peer -> readyAt(peer) != null);
+        subchannel = readyAt(node);
+      }
+      return subchannel == null ? PickResult.withNoResult() : PickResult.withSubchannel(subchannel, new Reporting(node));
+    }
+  }
+
+  private final class Reporting extends ClientStreamTracer.Factory {
+    private final Balancer.Node node;
+
+    Reporting(Balancer.Node node) {
+      this.node = node;
+    }
+
+    @Override
+    public ClientStreamTracer newClientStreamTracer(ClientStreamTracer.StreamInfo info, Metadata headers) {
+      var pick = new Pick(resolver, node, null);
+      return new ClientStreamTracer() {
+        private volatile boolean responded;
+
+        @Override
+        public void inboundHeaders() {
+          responded = true;
+        }
+
+        @Override
+        public void inboundTrailers(Metadata trailers) {
+          responded = true;
+        }
+
+        @Override
+        public void streamClosed(Status status) {
+          pick.done(switch (status.getCode()) {
+            case UNAVAILABLE -> responded ? Outcome.UNAVAILABLE : Outcome.NO_RESPONSE;
+            case DEADLINE_EXCEEDED -> responded ? Outcome.ERROR : Outcome.NO_RESPONSE;
+            case CANCELLED -> responded ? Outcome.SUCCESS : Outcome.ABANDONED;
+            case UNKNOWN, INTERNAL, DATA_LOSS, RESOURCE_EXHAUSTED -> Outcome.ERROR;
+            default -> Outcome.SUCCESS;
+          });
+        }
+      };
+    }
+  }
+}

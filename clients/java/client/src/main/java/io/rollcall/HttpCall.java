@@ -1,0 +1,180 @@
+package io.rollcall;
+
+import java.io.IOException;
+import java.net.ConnectException;
+import java.net.URI;
+import java.net.http.HttpClient;
+import java.net.http.HttpConnectTimeoutException;
+import java.net.http.HttpRequest;
+import java.net.http.HttpResponse;
+import java.net.http.HttpResponse.BodyHandler;
+import java.net.http.HttpResponse.BodySubscriber;
+import java.net.http.HttpResponse.PushPromiseHandler;
+import java.net.http.HttpResponse.ResponseInfo;
+import java.net.http.HttpTimeoutException;
+import java.time.Duration;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeoutException;
+
+/** The attempts of one HTTP request, which share its timeout. */
+final class HttpCall<T> {
+  private final HttpClient http;
+  private final HttpRequest request;
+  private final BodyHandler<T> handler;
+  private final long startNanos = System.nanoTime();
+
+  HttpCall(HttpClient http, HttpRequest request, BodyHandler<T> handler) {
+    this.http = http;
+    this.request = request;
+    this.handler = Objects.requireNonNull(handler, "handler");
+  }
+
+  HttpResponse<T> send(CompletableFuture<Pick> first) throws IOException, InterruptedException {
+    Attempt attempt;
+    try {
+      attempt = new Attempt(first.get());
+    } catch (ExecutionException e) {
+      throw unresolved(e.getCause());
+    }
+    while (true) {
+      try {
+        HttpResponse<T> response = http.send(attempt.request(), attempt);
+        if (attempt.next == null) {
+          return response;
+        }
+      } catch (IOException e) {
+        attempt.failed(e);
+        if (attempt.next == null) {
+          throw e;
+        }
+      } finally {
+        attempt.pick.done(Outcome.ABANDONED);
+      }
+      attempt = attempt.next;
+    }
+  }
+
+  CompletableFuture<HttpResponse<T>> sendAsync(CompletableFuture<Pick> first, PushPromiseHandler<T> pushes) {
+    var result = new CompletableFuture<HttpResponse<T>>();
+    first.whenComplete((pick, error) -> {
+      if (error == null) {
+        new Attempt(pick).sendAsync(pushes, result);
+      } else {
+        result.completeExceptionally(unresolved(unwrapped(error)));
+      }
+    });
+    return result;
+  }
+
+  /** Callers of an HttpClient expect an IOException. */
+  private IOException unresolved(Throwable cause) {
+    return cause instanceof TimeoutException ? new HttpTimeoutException("no member resolved " + request.uri().getHost() + " in time; check ROLLCALL_SERVER") : new IOException(cause.getMessage(), cause);
+  }
+
+  private static Throwable unwrapped(Throwable error) {
+    return error instanceof CompletionException ? error.getCause() : error;
+  }
+
+  private Optional<Duration> timeLeft() {
+    return request.timeout().map(timeout -> timeout.minusNanos(System.nanoTime() - startNanos));
+  }
+
+  /** A body of unknown length may be a stream that can be read only once. */
+  private boolean isRepeatable() {
+    return Pick.isIdempotent(request.method(), request.headers().map()::containsKey) && request.bodyPublisher().map(body -> body.contentLength() >= 0).orElse(true);
+  }
+
+  /** Decides about a retry at the headers, so that the program's handler sees only one response. */
+  private final class Attempt implements BodyHandler<T> {
+    private final Pick pick;
+    private volatile boolean responded;
+    private volatile Attempt next;
+
+    Attempt(Pick pick) {
+      this.pick = pick;
+    }
+
+    HttpRequest request() throws ConnectException {
+      URI uri = request.uri();
+      Destination destination = pick.destination();
+      String scheme = "https".equals(destination.protocol()) ? "https" : uri.getScheme();
+      String query = uri.getRawQuery() == null ? "" : "?" + uri.getRawQuery();
+      var copy = HttpRequest.newBuilder(request, (name, value) -> true);
+      timeLeft().ifPresent(left -> copy.timeout(left.isNegative() || left.isZero() ? Duration.ofMillis(1) : left));
+      try {
+        return copy.uri(URI.create(scheme + "://" + destination.authority() + uri.getRawPath() + query)).build();
+      } catch (IllegalArgumentException e) {
+        throw new ConnectException("Java cannot call the address " + destination.authority());
+      }
+    }
+
+    @Override
+    public BodySubscriber<T> apply(ResponseInfo response) {
+      responded = true;
+      var outcome = Outcome.ofHttpStatus(response.statusCode());
+      pick.done(outcome);
+      if (outcome == Outcome.UNAVAILABLE && isRepeatable()) {
+        planRetry();
+      }
+      return next == null ? handler.apply(response) : new UnreadBody<>();
+    }
+
+    void failed(Throwable error) {
+      if (responded || !(error instanceof IOException)) {
+        pick.done(Outcome.ABANDONED);
+        return;
+      }
+      pick.done(Outcome.NO_RESPONSE);
+      boolean unconnected = error instanceof ConnectException || error instanceof HttpConnectTimeoutException;
+      boolean timedOut = !unconnected && error instanceof HttpTimeoutException;
+      // After a redirect, a failed connection does not prove that the request is unsent.
+      if (!timedOut && (isRepeatable() || unconnected && http.followRedirects() == HttpClient.Redirect.NEVER)) {
+        planRetry();
+      }
+    }
+
+    void sendAsync(PushPromiseHandler<T> pushes, CompletableFuture<HttpResponse<T>> result) {
+      if (result.isDone()) {
+        return;
+      }
+      CompletableFuture<HttpResponse<T>> sent = start(pushes);
+      result.exceptionally(error -> {
+        pick.done(Outcome.ABANDONED);
+        if (!sent.isDone()) {
+          sent.cancel(true);
+        }
+        return null;
+      });
+      sent.whenComplete((response, error) -> {
+        if (error != null && !result.isDone()) {
+          failed(unwrapped(error));
+        }
+        if (next != null) {
+          next.sendAsync(pushes, result);
+        } else if (error != null) {
+          result.completeExceptionally(error);
+        } else {
+          result.complete(response);
+        }
+      });
+    }
+
+    private CompletableFuture<HttpResponse<T>> start(PushPromiseHandler<T> pushes) {
+      try {
+        return http.sendAsync(request(), this, pushes);
+      } catch (ConnectException | RuntimeException e) {
+        return CompletableFuture.failedFuture(e);
+      }
+    }
+
+    private void planRetry() {
+      if (!timeLeft().map(Duration::isNegative).orElse(false)) {
+        next = pick.retry().map(Attempt::new).orElse(null);
+      }
+    }
+  }
+}

@@ -1,0 +1,59 @@
+package io.rollcall;
+
+import java.util.HashSet;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Predicate;
+
+/** The instance for one attempt of a call. Report the end of the attempt with {@link #done}. */
+public final class Pick {
+  private static final int MAX_ATTEMPTS = 3;
+  private static final Set<String> IDEMPOTENT_METHODS = Set.of("GET", "HEAD", "OPTIONS", "TRACE", "PUT", "DELETE");
+
+  private final Resolver resolver;
+  private final Balancer.Node node;
+  private final Pick previous;
+  private final int ticket;
+  private final long startNanos = System.nanoTime();
+  private final AtomicBoolean done = new AtomicBoolean();
+
+  Pick(Resolver resolver, Balancer.Node node, Pick previous) {
+    this.resolver = resolver;
+    this.node = node;
+    this.previous = previous;
+    this.ticket = resolver.balancer().started(node, previous == null);
+  }
+
+  /** Returns whether an HTTP request may be retried after it was sent. */
+  public static boolean isIdempotent(String method, Predicate<String> hasHeader) {
+    return IDEMPOTENT_METHODS.contains(method) || hasHeader.test("Idempotency-Key");
+  }
+
+  /** Returns where to send the call. */
+  public Destination destination() {
+    return node.destination();
+  }
+
+  /** Reports the outcome to the balancer and to the map. Only the first report counts. */
+  public void done(Outcome outcome) {
+    Objects.requireNonNull(outcome, "outcome");
+    if (!done.getAndSet(true)) {
+      resolver.ended(node, ticket, outcome, (System.nanoTime() - startNanos) / 1_000);
+    }
+  }
+
+  /**
+   * Picks another instance for a call that is unsent or idempotent.
+   *
+   * @return empty after three attempts, without another instance, or if over a fifth of all calls are retried
+   */
+  public Optional<Pick> retry() {
+    Set<String> tried = new HashSet<>();
+    for (Pick pick = this; pick != null; pick = pick.previous) {
+      tried.add(pick.node.authority());
+    }
+    return tried.size() >= MAX_ATTEMPTS ? Optional.empty() : Optional.ofNullable(resolver.balancer().retry(node, tried)).map(next -> new Pick(resolver, next, this));
+  }
+}

@@ -1,0 +1,63 @@
+package io.rollcall;
+
+import io.grpc.MethodDescriptor;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
+
+/** A unary call that is repeated at one member after another. */
+final class RepeatedCall<Q, R> {
+  private final Loop loop;
+  private final Members members;
+  private final MethodDescriptor<Q, R> method;
+  private final Supplier<Q> request;
+  private final CompletableFuture<R> result;
+  private RollcallException failure;
+
+  RepeatedCall(Context context, MethodDescriptor<Q, R> method, Supplier<Q> request) {
+    this.loop = context.loop();
+    this.members = context.members();
+    this.method = method;
+    this.request = request;
+    this.result = loop.promise();
+  }
+
+  /** Cancelling the result ends the attempts. */
+  CompletableFuture<R> start(String action, long attemptMs, long totalMs) {
+    return start(attemptMs, totalMs, () -> RollcallException.timeout(action, failure));
+  }
+
+  private CompletableFuture<R> start(long attemptMs, long totalMs, Supplier<RollcallException> timeout) {
+    loop.unlessDone(result, totalMs, () -> result.completeExceptionally(timeout.get()));
+    loop.execute(() -> attempt(attemptMs, 0));
+    return result;
+  }
+
+  /** For a request with a request id. */
+  CompletableFuture<R> write(String action, long totalMs) {
+    return start(Members.RESPONSE_TIMEOUT_MS, Math.min(totalMs, Members.REPEAT_WRITE_MS), () -> {
+      var error = RollcallException.timeout(action, failure);
+      return error.is("UNREACHABLE") ? error : error.withUnknownOutcome();
+    });
+  }
+
+  private void attempt(long attemptMs, int failures) {
+    if (result.isDone()) {
+      return;
+    }
+    Members.Member member = members.current();
+    CompletableFuture<R> attempt = members.call(member, method, request.get(), attemptMs << Math.min(2, failures / members.size()));
+    result.whenComplete((value, error) -> attempt.cancel(false));
+    attempt.whenComplete((response, thrown) -> {
+      if (thrown == null) {
+        result.complete(response);
+      } else if (thrown instanceof RollcallException error && error.isRetryable()) {
+        // A request that may have arrived outweighs those that were not sent.
+        failure = failure != null && error.is("UNREACHABLE") ? failure : error;
+        members.leave(member);
+        loop.after(Math.max(error.retryAfterMs(), members.backoffMs(failures)), () -> attempt(attemptMs, failures + 1));
+      } else {
+        result.completeExceptionally(thrown);
+      }
+    });
+  }
+}

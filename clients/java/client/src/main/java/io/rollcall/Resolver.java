@@ -1,0 +1,184 @@
+package io.rollcall;
+
+import io.rollcall.v1.Consistency;
+import io.rollcall.v1.FollowOpen;
+import io.rollcall.v1.FollowResponse;
+import io.rollcall.v1.ResponseHeader;
+import java.lang.System.Logger.Level;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.ThreadLocalRandom;
+
+/** The routing answer of one query. The loop updates it, and any thread picks from it. */
+final class Resolver {
+  private final Context context;
+  private final Loop loop;
+  private final Follows follows;
+  private final CallReporter reporter;
+  private final FollowOpen request;
+  private final CallReporter.Service service;
+  private final Balancer balancer;
+  private final KeptTargets kept;
+  private final List<Runnable> listeners = new CopyOnWriteArrayList<>();
+  private volatile FollowResponse answer;
+  /** Fails at once after a rejection, and is replaced after a timeout. */
+  private volatile CompletableFuture<Void> ready;
+  private volatile RollcallException startFailure;
+  private RollcallException interruption;
+  
+  private boolean allowStale;
+  private boolean rereading;
+  
+
+  Resolver(Context context, Follows follows, CallReporter reporter, Query query) {
+    this.context = context;
+    this.loop = context.loop();
+    this.follows = follows;
+    this.reporter = reporter;
+    request = query.toRequest(context);
+    service = new CallReporter.Service(request.getQuery().getNamespace(), query.service());
+    balancer = new Balancer(loop::now, () -> ThreadLocalRandom.current().nextDouble());
+    kept = new KeptTargets(loop, request.getQuery().getFilter().getTagsCount() > 0, () -> publish(answer));
+    ready = loop.promise();
+  }
+
+  void start() {
+    reporter.add(service);
+    follows.add(this);
+    loop.unlessDone(ready, Context.STALE_AFTER_MS, () -> {
+      allowStale = true;
+      follows.reopen(this);
+    });
+    loop.unlessDone(ready, Math.min(Context.CACHE_AFTER_MS, context.timeoutMs() / 2), () -> context.cache().read(request, FollowResponse.parser(), this::cached));
+    limitWait();
+  }
+
+  void stop(RollcallException reason) {
+    
+    follows.remove(this);
+    reporter.remove(service);
+    failStart(ready, reason);
+  }
+
+  Balancer balancer() {
+    return balancer;
+  }
+
+  /** The listeners to call after each change, on the loop. */
+  List<Runnable> listeners() {
+    return listeners;
+  }
+
+  CompletableFuture<Void> ready() {
+    return ready;
+  }
+
+  /** Call it only after {@link #ready}. */
+  Pick pick() {
+    Balancer.Node node = balancer.pick(any -> true);
+    if (node == null) {
+      countMiss();
+      throw whyEmpty();
+    }
+    return new Pick(this, node, null);
+  }
+
+  /** Returns null while the first answer is still expected. */
+  RollcallException whyEmpty() {
+    FollowResponse last = answer;
+    if (last == null) {
+      return startFailure;
+    }
+    return RollcallException.unavailable("NOT_CALLABLE", last.getWhyEmpty().isEmpty() ? "no instance is callable; run `rollcall explain " + service.name() + "`" : last.getWhyEmpty());
+  }
+
+  void countMiss() {
+    reporter.count(service, "", true, 0);
+  }
+
+  void ended(Balancer.Node node, int ticket, Outcome outcome, long micros) {
+    balancer.ended(node, ticket, outcome);
+    reporter.count(service, node.destination().version(), outcome != Outcome.SUCCESS && outcome != Outcome.ABANDONED, micros);
+    if (outcome == Outcome.NO_RESPONSE) {
+      unreachable(node.authority());
+    }
+  }
+
+  void unreachable(String authority) {
+    loop.execute(() -> {
+      if (kept.drop(authority)) {
+        publish(answer);
+      }
+    });
+  }
+
+  /** Has no cluster id, so that a new cluster withholds nothing: see {@link KeptTargets}. */
+  FollowOpen request(String caller) {
+    var open = request.toBuilder().setCallerService(reporter.caller());
+    open.getQueryBuilder().setCaller(caller).setConsistency(allowStale ? Consistency.CONSISTENCY_STALE : Consistency.CONSISTENCY_LINEARIZABLE);
+    return open.build();
+  }
+
+  /** Returns false if the answer is outdated, and the follow must be opened again. */
+  boolean answered(FollowResponse next) {
+    ResponseHeader header = next.getHeader();
+    allowStale = false;
+    // The second read is linearizable, and counts even if the cluster has lost revisions.
+    rereading = !rereading && answer != null && header.getClusterId().equals(answer.getHeader().getClusterId()) && header.getRevision() < answer.getHeader().getRevision();
+    if (rereading) {
+      return false;
+    }
+    accept(next);
+    // Otherwise the file keeps the former cluster's answer, which knows more.
+    if (kept.isEmpty()) {
+      context.cache().write(request, next.getTargetsCount() == 0 ? null : next);
+    }
+    return true;
+  }
+
+  /** Errors never clear an answer. */
+  void failed(RollcallException error, boolean isFinal) {
+    interruption = error.orClearer(interruption);
+    if (isFinal && answer == null) {
+      failStart(ready, error);
+    }
+  }
+
+  private void cached(FollowResponse cached) {
+    if (!ready.isDone()) {
+      Loop.LOG.log(Level.WARNING, "no member responds; using the cached instances of " + service.name());
+      accept(cached);
+    }
+  }
+
+  private void accept(FollowResponse next) {
+    
+    kept.update(next);
+    publish(next);
+    CompletableFuture<Void> waiting = ready;
+    ready = CompletableFuture.completedFuture(null);
+    waiting.complete(null);
+  }
+
+  private void publish(FollowResponse next) {
+    balancer.update(kept.targets());
+    answer = next;
+    listeners.forEach(Runnable::run);
+  }
+
+  private void limitWait() {
+    loop.unlessDone(ready, context.timeoutMs(), () -> {
+      CompletableFuture<Void> waiting = ready;
+      ready = loop.promise();
+      limitWait();
+      failStart(waiting, RollcallException.timeout("resolve " + service.name(), interruption));
+    });
+  }
+
+  private void failStart(CompletableFuture<Void> waiting, RollcallException error) {
+    startFailure = error;
+    waiting.completeExceptionally(error);
+    listeners.forEach(Runnable::run);
+  }
+}

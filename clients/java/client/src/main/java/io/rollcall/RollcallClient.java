@@ -1,0 +1,349 @@
+package io.rollcall;
+
+import io.grpc.ChannelCredentials;
+import io.grpc.Grpc;
+import io.grpc.ManagedChannelBuilder;
+import io.grpc.NameResolverProvider;
+import io.grpc.NameResolverRegistry;
+import io.grpc.Status;
+import io.rollcall.v1.Consistency;
+import io.rollcall.v1.ListServicesRequest;
+import io.rollcall.v1.RegistryGrpc;
+import java.net.http.HttpClient;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Semaphore;
+import java.util.function.Function;
+
+/**
+ * Registers instances, calls services, follows settings and takes locks. A program needs one client, which is
+ * thread-safe and connects on first use. Methods throw {@link RollcallException}; an interrupted wait has the reason
+ * {@code CANCELLED}, and leaves the thread's interrupt flag set.
+ */
+public final class RollcallClient implements AutoCloseable {
+  /** A member accepts 128 streams on a connection, and short calls need some of them. */
+  static final int MAX_STREAMS = 100;
+
+  private final Context context;
+  private final CallReporter reporter;
+  private final Resolvers resolvers;
+  private final Set<Session> sessions = ConcurrentHashMap.newKeySet();
+  private final Set<Settings<?>> watches = ConcurrentHashMap.newKeySet();
+  private final Semaphore streams = new Semaphore(MAX_STREAMS);
+  private final Object closing = new Object();
+  private boolean closed;
+  private HttpClient http;
+
+  private RollcallClient(Context context, String serviceName) {
+    this.context = context;
+    reporter = new CallReporter(context, serviceName);
+    resolvers = new Resolvers(context, reporter);
+  }
+
+  /** Returns a client that the {@code ROLLCALL_*} environment variables configure. */
+  public static RollcallClient create() {
+    return builder().build();
+  }
+
+  /** Returns a builder whose defaults are the {@code ROLLCALL_*} environment variables. */
+  public static Builder builder() {
+    return new Builder(System.getenv());
+  }
+
+  /** Registers an instance, whose port must already listen, and waits for the confirmation. */
+  public Registration register(Instance instance) {
+    Session session = open(instance);
+    session.limitFirstWait();
+    try {
+      Loop.await(session.registered);
+    } catch (RollcallException e) {
+      session.retire();
+      throw e;
+    }
+    return new Registration(session);
+  }
+
+  /** Registers an instance as soon as a member responds, so that a program can start during an outage. */
+  public Registration registerInBackground(Instance instance) {
+    return new Registration(open(instance));
+  }
+
+  /** Returns a shared client for {@code http://SERVICE/PATH}, with HTTP/1.1 and a connect timeout of 1 s. */
+  public synchronized HttpClient httpClient() {
+    if (http == null) {
+      http = httpClient(HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).connectTimeout(Duration.ofSeconds(1)).executor(context.loop()::offload).build(), Query::of);
+    }
+    return http;
+  }
+
+  /**
+   * Returns a client for {@code http://SERVICE/PATH}.
+   *
+   * @param delegate sends the requests; give it a connect timeout, so that calls leave a dead machine
+   * @param queryOfHost such as {@code Query::of}; its results are cached
+   */
+  public HttpClient httpClient(HttpClient delegate, Function<String, Query> queryOfHost) {
+    return new ServiceHttpClient(delegate, resolvers, queryOfHost);
+  }
+
+  /** Returns the builder of a gRPC channel to {@code rollcall://[NAMESPACE]/SERVICE[?tag=TAG]}. */
+  public ManagedChannelBuilder<?> channelBuilder(String target, ChannelCredentials credentials) {
+    var registry = new NameResolverRegistry();
+    registry.register(new GrpcResolverProvider(resolvers, context.loop(), false));
+    return Grpc.newChannelBuilder(target, credentials, registry).defaultLoadBalancingPolicy(GrpcResolverProvider.NAME);
+  }
+
+  /**
+   * Returns a provider for gRPC's default registry, for channels that a framework builds. Unlike {@link #channelBuilder}, it
+   * replaces their default service config.
+   */
+  public NameResolverProvider nameResolverProvider() {
+    return new GrpcResolverProvider(resolvers, context.loop(), true);
+  }
+
+  /** Picks an instance of {@code SERVICE} or {@code NAMESPACE/SERVICE}. */
+  public Pick pick(String service) {
+    return pick(Query.of(service));
+  }
+
+  /** Picks an instance for one call. Only the first use of a query waits for a member. */
+  public Pick pick(Query query) {
+    return Loop.await(pickAsync(query));
+  }
+
+  /** Like {@link #pick(Query)}, but never blocks. */
+  public CompletableFuture<Pick> pickAsync(Query query) {
+    return resolvers.pick(query);
+  }
+
+  /** Lists the callable instances, with standby ones. To obey routes and zones, pick instead. */
+  public List<Destination> destinations(Query query) {
+    Resolver resolver = resolvers.get(query);
+    Loop.await(resolver.ready());
+    return resolver.balancer().nodes().stream().map(Balancer.Node::destination).toList();
+  }
+
+  /** Lists the services of the client's namespace. It needs a member, but no leader. */
+  public List<String> services() {
+    List<String> names = new ArrayList<>();
+    var request = ListServicesRequest.newBuilder().setNamespace(context.namespace()).setConsistency(Consistency.CONSISTENCY_STALE);
+    do {
+      var page = Loop.await(new RepeatedCall<>(context, RegistryGrpc.getListServicesMethod(), request::build).start("list services", Members.RESPONSE_TIMEOUT_MS, context.timeoutMs()));
+      page.getServicesList().forEach(service -> names.add(service.getService()));
+      request.setPageToken(page.getNextPageToken());
+    } while (!request.getPageToken().isEmpty());
+    return names;
+  }
+
+  /** Waits for the settings under a prefix, and follows them. Keys are without the prefix. */
+  public Settings<Map<String, String>> settings(String prefix) {
+    return settings(prefix, Function.identity());
+  }
+
+  /** Like {@link #settings(String)}. If the parser throws at a later change, the last value stays. */
+  public <T> Settings<T> settings(String prefix, Function<Map<String, String>, T> parser) {
+    Objects.requireNonNull(prefix, "prefix");
+    Objects.requireNonNull(parser, "parser");
+    reserveStream();
+    var settings = new Settings<>(context, prefix, parser);
+    track(watches, settings, settings.closed());
+    return settings.start();
+  }
+
+  /** Takes a lock with a time to live of 15 s. */
+  public FencedLock lock(String name, Duration wait) {
+    return lock(name, wait, Duration.ofSeconds(15));
+  }
+
+  /**
+   * Takes a lock.
+   *
+   * @param wait how long to queue behind other holders, up to 7 days; then it fails with {@code LOCKED}
+   * @param ttl how long the lock outlives a crash, from 1 s to 24 h
+   */
+  public FencedLock lock(String name, Duration wait, Duration ttl) {
+    if (name == null || !name.matches("[!-~]{1,512}")) {
+      throw RollcallException.invalid("name", "use 1 to 512 ASCII characters without spaces");
+    }
+    reserveStream();
+    try {
+      return FencedLock.acquire(context, name, Checks.millis("wait", wait, 0, 604_800_000), Checks.ttl(ttl));
+    } finally {
+      streams.release();
+    }
+  }
+
+  /** Retires all instances, signals the loss of all locks, and ends the client's threads. */
+  @Override
+  public void close() {
+    // Calls must continue during the drain, so this does not hold the client's monitor.
+    synchronized (closing) {
+      synchronized (this) {
+        if (closed) {
+          return;
+        }
+        closed = true;
+      }
+      List<Session> open = List.copyOf(sessions);
+      open.forEach(Session::retire);
+      open.forEach(session -> new Registration(session).close());
+      watches.forEach(Settings::close);
+      resolvers.close();
+      CompletableFuture.runAsync(context.members()::close, context.loop()).join();
+      context.cache().flush();
+      context.loop().close();
+      synchronized (this) {
+        // Java 17 cannot close an HttpClient, but ends its thread once it is unreachable.
+        http = null;
+      }
+    }
+  }
+
+  private synchronized Session open(Instance instance) {
+    reporter.registered(instance.service());
+    reserveStream();
+    var session = new Session(context, instance);
+    track(sessions, session, session.ended);
+    context.loop().execute(session::connect);
+    return session;
+  }
+
+  private synchronized void reserveStream() {
+    if (closed) {
+      throw RollcallException.closed();
+    }
+    if (!streams.tryAcquire()) {
+      throw new RollcallException(Status.Code.RESOURCE_EXHAUSTED, "TOO_MANY", MAX_STREAMS + " registrations, settings and lock requests are open; close some");
+    }
+  }
+
+  private <T> void track(Set<T> open, T stream, CompletableFuture<?> ended) {
+    open.add(stream);
+    ended.whenComplete((value, error) -> {
+      open.remove(stream);
+      streams.release();
+    });
+  }
+
+  /** The options of a client. Each replaces an environment variable; an empty string unsets it. */
+  public static final class Builder {
+    private static final String LOCAL_SERVERS = "127.0.0.1:7400,127.0.0.1:7410,127.0.0.1:7420,127.0.0.1:7430";
+
+    private final Map<String, String> environment;
+    private final Map<String, String> options = new HashMap<>();
+    private long timeoutMs = 10_000;
+
+    Builder(Map<String, String> environment) {
+      this.environment = environment;
+    }
+
+    /** Sets the members, as host:port. Default: ROLLCALL_SERVER, or the local ports. */
+    public Builder servers(String... addresses) {
+      String list = String.join(",", addresses);
+      Checks.addresses("servers", list);
+      options.putIfAbsent("PREFERRED_SERVER", "");
+      return set("SERVER", list);
+    }
+
+    /** Sets the members to use while they work. Default, without {@link #servers}: ROLLCALL_PREFERRED_SERVER. */
+    public Builder preferredServers(String... addresses) {
+      return set("PREFERRED_SERVER", String.join(",", addresses));
+    }
+
+    /** Sets the namespace. Default: ROLLCALL_NAMESPACE, or {@code default}. */
+    public Builder namespace(String namespace) {
+      return set("NAMESPACE", namespace);
+    }
+
+    /** Sets the zone of own instances, which calls prefer. Default: ROLLCALL_ZONE. */
+    public Builder zone(String zone) {
+      return set("ZONE", zone);
+    }
+
+    /** Sets the name on the map. Default: ROLLCALL_SERVICE, or the first registered service. */
+    public Builder serviceName(String name) {
+      return set("SERVICE", name);
+    }
+
+    /** Sets the id for own instances and for gradual releases of settings. Default: ROLLCALL_ID. */
+    public Builder id(String id) {
+      return set("ID", id);
+    }
+
+    /** Sets where to save instances and settings for a start during an outage. Default: ROLLCALL_CACHE. */
+    public Builder cacheDirectory(Path directory) {
+      return set("CACHE", directory.toString());
+    }
+
+    /** Enables TLS with this certificate authority, as a path or PEM text. Default: ROLLCALL_CA. */
+    public Builder ca(String ca) {
+      return set("CA", ca);
+    }
+
+    /** Sets the client certificate, as a path or PEM text. Default: ROLLCALL_CERTIFICATE. */
+    public Builder certificate(String certificate) {
+      return set("CERTIFICATE", certificate);
+    }
+
+    /** Sets the certificate's PKCS #8 key, as a path or PEM text. Default: ROLLCALL_KEY. */
+    public Builder key(String key) {
+      return set("KEY", key);
+    }
+
+    /** Sets the token, in place of a token file. Default: ROLLCALL_TOKEN. */
+    public Builder token(String token) {
+      return set("TOKEN", token).set("TOKEN_FILE", "");
+    }
+
+    /** Sets a file with the token, which may be renewed. Default: ROLLCALL_TOKEN_FILE. */
+    public Builder tokenFile(Path file) {
+      return set("TOKEN_FILE", file.toString());
+    }
+
+    /** Sets the longest wait for the members. Default: 10 s. Writes wait at most 45 s. */
+    public Builder timeout(Duration timeout) {
+      timeoutMs = Checks.millis("timeout", timeout, 1, 600_000);
+      return this;
+    }
+
+    /** Validates the options and creates the client, without waiting for a member. */
+    public RollcallClient build() {
+      return build(new Loop());
+    }
+
+    RollcallClient build(Loop loop) {
+      List<String> servers = Checks.addresses("servers", option("SERVER").orElse(LOCAL_SERVERS));
+      List<String> preferred = option("PREFERRED_SERVER").map(list -> Checks.addresses("preferredServers", list)).orElse(List.of());
+      String namespace = option("NAMESPACE").map(Checks::namespace).orElse("default");
+      String service = option("SERVICE").map(Checks::service).orElse("");
+      String id = option("ID").map(Checks::id).orElse("");
+      var credentials = new Credentials(text("CA"), text("CERTIFICATE"), text("KEY"), text("TOKEN"), text("TOKEN_FILE"));
+      var cache = new Cache(loop, text("CACHE"), servers);
+      var members = new Members(loop, credentials, servers, preferred);
+      return new RollcallClient(new Context(loop, members, cache, namespace, text("ZONE"), id, timeoutMs), service);
+    }
+
+    private Builder set(String name, String value) {
+      options.put(name, Objects.requireNonNull(value, name.toLowerCase(Locale.ROOT)));
+      return this;
+    }
+
+    private String text(String name) {
+      return options.getOrDefault(name, environment.getOrDefault("ROLLCALL_" + name, ""));
+    }
+
+    private Optional<String> option(String name) {
+      return Optional.of(text(name)).filter(value -> !value.isEmpty());
+    }
+  }
+}

@@ -1,0 +1,109 @@
+package io.rollcall;
+
+import java.io.IOException;
+import java.net.Authenticator;
+import java.net.CookieHandler;
+import java.net.ProxySelector;
+import java.net.http.HttpClient;
+import java.net.http.HttpRequest;
+import java.net.http.HttpResponse;
+import java.net.http.HttpResponse.BodyHandler;
+import java.net.http.HttpResponse.PushPromiseHandler;
+import java.time.Duration;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.SSLParameters;
+
+/** Sends each request to an instance of the service that its host names. */
+final class ServiceHttpClient extends HttpClient {
+  private final HttpClient delegate;
+  private final Resolvers resolvers;
+  private final Function<String, Query> queryOfHost;
+  private final Map<String, Query> queries = new ConcurrentHashMap<>();
+
+  ServiceHttpClient(HttpClient delegate, Resolvers resolvers, Function<String, Query> queryOfHost) {
+    this.delegate = delegate;
+    this.resolvers = resolvers;
+    this.queryOfHost = host -> queryOfHost.apply(host.toLowerCase(Locale.ROOT)).prefer("http", "https");
+  }
+
+  @Override
+  public <T> HttpResponse<T> send(HttpRequest request, BodyHandler<T> handler) throws IOException, InterruptedException {
+    return new HttpCall<>(delegate, request, handler).send(pick(request));
+  }
+
+  @Override
+  public <T> CompletableFuture<HttpResponse<T>> sendAsync(HttpRequest request, BodyHandler<T> handler) {
+    return sendAsync(request, handler, null);
+  }
+
+  @Override
+  public <T> CompletableFuture<HttpResponse<T>> sendAsync(HttpRequest request, BodyHandler<T> handler, PushPromiseHandler<T> pushes) {
+    return new HttpCall<>(delegate, request, handler).sendAsync(pick(request), pushes);
+  }
+
+  private CompletableFuture<Pick> pick(HttpRequest request) {
+    if (request.uri().getPort() >= 0) {
+      throw RollcallException.invalid("uri", "has a port; write http://SERVICE/PATH, or use a plain HttpClient");
+    }
+    if (queries.size() > Resolvers.MAX_QUERIES) {
+      queries.clear();
+    }
+    CompletableFuture<Pick> pick = resolvers.pick(queries.computeIfAbsent(request.uri().getHost(), queryOfHost));
+    request.timeout().ifPresent(timeout -> pick.orTimeout(TimeUnit.NANOSECONDS.convert(timeout), TimeUnit.NANOSECONDS));
+    return pick;
+  }
+
+  @Override
+  public Optional<CookieHandler> cookieHandler() {
+    return delegate.cookieHandler();
+  }
+
+  @Override
+  public Optional<Duration> connectTimeout() {
+    return delegate.connectTimeout();
+  }
+
+  @Override
+  public Redirect followRedirects() {
+    return delegate.followRedirects();
+  }
+
+  @Override
+  public Optional<ProxySelector> proxy() {
+    return delegate.proxy();
+  }
+
+  @Override
+  public SSLContext sslContext() {
+    return delegate.sslContext();
+  }
+
+  @Override
+  public SSLParameters sslParameters() {
+    return delegate.sslParameters();
+  }
+
+  @Override
+  public Optional<Authenticator> authenticator() {
+    return delegate.authenticator();
+  }
+
+  @Override
+  public Version version() {
+    return delegate.version();
+  }
+
+  @Override
+  public Optional<Executor> executor() {
+    return delegate.executor();
+  }
+
+}
