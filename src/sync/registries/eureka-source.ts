@@ -1,7 +1,8 @@
+import { originOf } from '../../base/instances/copy-marks.ts';
 import { byService, isUnusable, type Original, type Source, type Unusable } from '../connector.ts';
 import { type EurekaInstance, listEureka } from './eureka-api.ts';
 import { HostAddresses, type Lookup } from './eureka-hosts.ts';
-import { described, exceptionsOf, webEndpoints, withoutBrackets } from './fields.ts';
+import { described, distinctNames, exceptionsOf, webEndpoints, withoutBrackets } from './fields.ts';
 import { polled } from './polled.ts';
 import type { Remote } from './remote-http.ts';
 
@@ -29,7 +30,7 @@ export function eurekaSource(remote: Remote, lookup?: Lookup): Source {
       // Spring finds by virtual name, and other clients by application. In a conflict, the virtual name wins.
       const own = virtualNamesOf(instance);
       const services = own.length > 0 && virtual.has(app.toUpperCase()) ? own : [app.toUpperCase(), ...own];
-      return services.filter((name) => names.wants(name)).map((name) => [name, instance] as const);
+      return distinctNames(names, services).map((name) => [name, instance] as const);
     });
     if (config.address === 'auto') {
       await hosts.update(
@@ -44,7 +45,9 @@ export function eurekaSource(remote: Remote, lookup?: Lookup): Source {
 }
 
 function virtualNamesOf(instance: EurekaInstance | Unusable): readonly string[] {
-  return isUnusable(instance) ? [] : [...new Set(instance.vipAddress.toUpperCase().match(/[^\s,]+/g))];
+  // An exported copy must not take the application's name from its originals.
+  if (isUnusable(instance) || originOf(instance.metadata) !== undefined) return [];
+  return [...new Set(instance.vipAddress.toUpperCase().match(/[^\s,]+/g))];
 }
 
 function originalOf(

@@ -77,3 +77,10 @@ export function exceptionsOf(config: RegistryConfig): (name: string) => boolean 
   const all = new ServiceNames({ ...config, import: ['*'] }, 'import');
   return (name) => !all.wants(name);
 }
+
+/** The selected names of one instance, without those that become the same name in Rollcall as an earlier one. */
+export function distinctNames(names: ServiceNames, all: readonly string[]): readonly string[] {
+  const distinct = new Map<string, string>();
+  for (const name of all) if (names.wants(name) && !distinct.has(names.of(name))) distinct.set(names.of(name), name);
+  return [...distinct.values()];
+}

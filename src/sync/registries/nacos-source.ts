@@ -2,7 +2,7 @@ import { byService, isUnusable, type Original, type Source, type SourceRecord } 
 import { mapConcurrently } from '../map-concurrently.ts';
 import { dubboProviderOf } from './dubbo-records.ts';
 import { serverOf } from './exported-copies.ts';
-import { described, exceptionsOf, withoutBrackets } from './fields.ts';
+import { described, distinctNames, exceptionsOf, withoutBrackets } from './fields.ts';
 import { dubboServiceIn, NacosApi, type NacosHost, type NacosServices } from './nacos-api.ts';
 import { polled } from './polled.ts';
 import type { Remote } from './remote-http.ts';
@@ -12,18 +12,23 @@ export function nacosSource(remote: Remote): Source {
   const { config, names } = remote;
   const api = new NacosApi(remote);
   const isExcepted = exceptionsOf(config);
-  const isSelected = (name: string): boolean =>
-    names.wants(name) || (!isExcepted(name) && names.wants(dubboServiceIn(name)?.path ?? name));
+  // A provider of Dubbo is also listed under its interface, as it is for ZooKeeper.
+  const namesOf = (service: string): readonly string[] =>
+    isExcepted(service) ? [] : distinctNames(names, [service, dubboServiceIn(service)?.path ?? service]);
+  const isSelected = (service: string): boolean => namesOf(service).length > 0;
   let services: NacosServices = new Map();
   const { groupName, namespaceId } = api.scope;
   return polled(
     remote,
     async (signal) => {
       services = await withDisabled(api, await api.list(isSelected, signal), services, signal);
-      const records = [...services].flatMap(([name, hosts]) =>
-        isUnusable(hosts)
-          ? [[names.wants(name) ? name : (dubboServiceIn(name)?.path ?? name), hosts] as const]
-          : hosts.flatMap((host) => recordsOf(name, host)),
+      const records = [...services].flatMap(([service, hosts]) =>
+        namesOf(service).flatMap((name) => {
+          const all: readonly SourceRecord[] = isUnusable(hosts)
+            ? [hosts]
+            : hosts.map((host) => originalOf(service, name, host));
+          return all.map((record) => [name, record] as const);
+        }),
       );
       return byService(records.sort(([, a], [, b]) => (a.id < b.id ? -1 : 1)));
     },
@@ -57,10 +62,10 @@ function idOf({ clusterName, ip, port }: NacosHost): string {
   return ['', 'DEFAULT'].includes(clusterName) ? server : `${server}#${clusterName}`;
 }
 
-/** A provider of Dubbo is also listed under its interface, as it is for ZooKeeper. */
-function recordsOf(service: string, host: NacosHost): (readonly [service: string, record: SourceRecord])[] {
+/** @param name The service, or its Dubbo interface. */
+function originalOf(service: string, name: string, host: NacosHost): Original {
   const { enabled, healthy, ip, metadata, port, weight } = host;
-  // kratos names the protocol `kind`.
+  // kratos names the protocol `kind`, appends it to the service, and has a default weight of 100.
   const kind = /^(?:grpc|http)s?$/.exec(metadata['kind'] ?? '')?.[0];
   const protocol = metadata['protocol'] ?? (metadata['secure'] === 'true' ? 'https' : (kind ?? 'http'));
   const endpoint = { name: 'main', protocol, address: withoutBrackets(ip), port };
@@ -68,17 +73,17 @@ function recordsOf(service: string, host: NacosHost): (readonly [service: string
     ...described(metadata),
     id: idOf(host),
     endpoints: [endpoint],
-    weight: Math.ceil(weight * 100),
+    weight: Math.ceil(weight * (service.endsWith(`.${kind}`) ? 1 : 100)),
     // Its clients call no instance of weight 0.
     status: !enabled || weight <= 0 ? 'draining' : healthy ? 'up' : 'down',
   };
-  const dubbo = dubboServiceIn(service);
-  if (dubbo === undefined) return [[service, original]];
+  if (dubboServiceIn(service) === undefined) return original;
   const provider = dubboProviderOf(endpoint, metadata);
   const status = original.status === 'up' ? provider.status : original.status;
-  const merged = { ...original, status, weight: provider.weight ?? original.weight };
-  return [
-    [service, merged],
-    [dubbo.path, { ...merged, id: provider.id }],
-  ];
+  return {
+    ...original,
+    id: name === service ? original.id : provider.id,
+    status,
+    weight: provider.weight ?? original.weight,
+  };
 }

@@ -41,6 +41,8 @@ export class NacosTarget implements Target {
   readonly #api: NacosApi;
   /** Copies that wait for an original to release their address. */
   #blocked: Copy[] = [];
+  /** They are assumed to stay while their service is unreadable, so that a drain does not count them as removed. */
+  #renewed: readonly Copy[] = [];
   #onReleased: (() => void) | undefined;
 
   constructor(remote: Remote) {
@@ -51,7 +53,9 @@ export class NacosTarget implements Target {
   async read(signal: AbortSignal): Promise<readonly Copy[]> {
     this.#blocked = [];
     return [...(await this.#api.list(() => true, signal))].flatMap(([service, hosts]) =>
-      isUnusable(hosts) ? [] : hosts.filter((host) => this.#isOwn(host)).map((host) => copyOf(service, host)),
+      isUnusable(hosts)
+        ? this.#renewed.filter((copy) => copy.service === service)
+        : hosts.filter((host) => this.#isOwn(host)).map((host) => copyOf(service, host)),
     );
   }
 
@@ -116,6 +120,7 @@ export class NacosTarget implements Target {
 
   /** A heartbeat alone would keep an original alive, and r-nacos would recreate a forgotten copy without its mark. */
   async #renew(copies: readonly Copy[], signal: AbortSignal): Promise<readonly Copy[]> {
+    this.#renewed = copies;
     const blocked = new Set(this.#blocked);
     const forgotten: Copy[] = [];
     await this.#changeEach([...copies, ...blocked], signal, async (copy, present) => {

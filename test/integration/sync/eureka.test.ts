@@ -76,6 +76,12 @@ describe('the source', () => {
     expect(await imported([{ vipAddress: 'billing' }], { except: ['app'] })).toEqual({});
   });
 
+  it("keeps the application's name beside a copy, and under a `rename` to the virtual name", async () => {
+    const copy = { vipAddress: 'app', metadata: { 'rollcall-sync': 'there' } };
+    expect((await imported([{ vipAddress: 'billing' }, copy]))['APP']).toHaveLength(2);
+    expect(Object.keys(await imported([{ vipAddress: 'billing' }], { rename: { app: 'billing' } }))).toEqual(['APP']);
+  });
+
   it("scales Spring's weights, and leaves out only an invalid record", async () => {
     expect(await imported([{ metadata: { weight: '5' } }, { ipAddr: null }])).toMatchObject({
       APP: [{ weight: 500 }, { id: '1', reason: 'its record is invalid at "ipAddr"' }],

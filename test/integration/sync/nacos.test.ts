@@ -46,15 +46,24 @@ it('an unreadable service leaves out only itself', async () => {
   ]);
 });
 
+it('a copy in an unreadable service does not count as removed', async () => {
+  const { nacos, target } = await open('v1');
+  const copies = [copyIn(target, 'web')];
+  await target.write(copies, signal);
+  nacos.forbidden = 'web';
+  expect([await target.renewal.renew(copies, signal), await target.read(signal)]).toEqual([[], copies]);
+  expect(await target.remove(copies, signal)).toHaveLength(1);
+});
+
 it('imports Dubbo and kratos as their callers see them', async () => {
   const { nacos, next } = await open('v1', { except: ['providers:secret*'] });
   nacos.add('providers:com.acme.Greeter::', { metadata: { protocol: 'tri', weight: '50' } });
   nacos.add('providers:secret.Vault::');
-  nacos.add('web.grpc', { metadata: { kind: 'grpc' } });
+  nacos.add('web.grpc', { weight: 100, metadata: { kind: 'grpc' } });
   expect(Object.fromEntries((await next()).services)).toMatchObject({
     'com.acme.Greeter': [{ weight: 50, endpoints: [{ protocol: 'tri' }] }],
     'providers:com.acme.Greeter::': [{ weight: 50 }],
-    'web.grpc': [{ endpoints: [{ protocol: 'grpc' }] }],
+    'web.grpc': [{ weight: 100, endpoints: [{ protocol: 'grpc' }] }],
   });
   expect((await next()).services.size).toBe(3);
 });
