@@ -1,0 +1,127 @@
+package routing
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	. "rollcall.example/rollcall/internal/membertest"
+	"rollcall.example/rollcall/internal/pb"
+)
+
+func serviceWith(query Query, answers ...*pb.FollowResponse) *Service {
+	s := NewService(query)
+	for _, answer := range answers {
+		s.Update(answer, nil)
+	}
+	return s
+}
+
+// shares checks the percentages of 1,000 picks. The wheel keeps each within one point, wherever it starts.
+func shares(t *testing.T, s *Service, want map[string]int) {
+	t.Helper()
+	got := map[string]int{}
+	for range 1000 {
+		id := s.Pick(time.Now(), nil).Endpoint.Id
+		if got[id]++; want[id] == 0 {
+			t.Fatalf("picked %s", id)
+		}
+	}
+	for id, percent := range want {
+		Between(t, got[id], percent*10-10, percent*10+10)
+	}
+}
+
+func finish(s *Service, outcome Outcome, indexes ...int) {
+	for _, i := range indexes {
+		s.Done(s.targets[i], time.Now(), outcome)
+	}
+}
+
+func TestShareOfAFailingTargetStaysInItsGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		answer := Answer("one", 1, "near", "far", "canary", "off")
+		answer.Targets[0].Share, answer.Targets[1].Priority, answer.Targets[2].Group = 9000, 1, 1
+		answer.Targets[3].Group, answer.Targets[3].Priority = 2, lastResort
+		s := serviceWith(Query{}, answer)
+		shares(t, s, map[string]int{"near": 90, "canary": 10})
+		finish(s, NoResponse, 0, 2)
+		s.Update(answer, nil)
+		shares(t, s, map[string]int{"far": 90, "canary": 10})
+		Equal(t, s.Retry(time.Now(), s.targets[:1]).Endpoint.Id, "far")
+		answer.Targets[0].Incarnation++
+		s.Update(answer, nil)
+		shares(t, s, map[string]int{"near": 90, "canary": 10})
+	})
+}
+
+func TestAvoidanceDoublesUntilASuccess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := serviceWith(Query{}, Answer("one", 1, "a", "b"))
+		for _, count := range []time.Duration{1, 2, 4, 8, 16, 30, 30} {
+			finish(s, Unavailable, 0, 0)
+			time.Sleep(count*time.Second - time.Millisecond)
+			shares(t, s, map[string]int{"b": 100})
+			time.Sleep(time.Millisecond)
+			shares(t, s, map[string]int{"a": 9, "b": 91})
+		}
+		finish(s, Succeeded, 0)
+		shares(t, s, map[string]int{"a": 50, "b": 50})
+	})
+}
+
+func TestAtMostHalfIsAvoided(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := serviceWith(Query{}, Answer("one", 1, "a", "b", "c"))
+		finish(s, NoResponse, 0, 1, 2)
+		shares(t, s, map[string]int{"b": 50, "c": 50})
+	})
+}
+
+func TestServerErrorsCountOnlyIfOthersSucceed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := serviceWith(Query{}, Answer("one", 1, "a", "b"))
+		finish(s, Erred, 0, 0, 0, 0, 0, 0)
+		shares(t, s, map[string]int{"a": 50, "b": 50})
+		finish(s, Succeeded, 1)
+		finish(s, Erred, 0)
+		shares(t, s, map[string]int{"b": 100})
+	})
+}
+
+func TestOneCallInFiveIsRetried(t *testing.T) {
+	s, retries := serviceWith(Query{}, Answer("one", 1, "a", "b")), 0
+	for range 1000 {
+		if s.Retry(time.Now(), []*Target{s.Pick(time.Now(), nil)}) != nil {
+			retries++
+		}
+	}
+	Equal(t, retries, initialRetries+200)
+}
+
+func TestNewClusterKeepsFormerTargets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		answer := Answer("two", 1, "new")
+		s := serviceWith(Query{}, Answer("one", 9, "a", "b", "c", "d"), answer)
+		shares(t, s, map[string]int{"a": 25, "b": 25, "c": 25, "d": 25})
+		finish(s, NoResponse, 1)
+		answer.Excluded = []string{"b: drained"}
+		s.Update(answer, nil)
+		shares(t, s, map[string]int{"new": 50, "c": 25, "d": 25})
+		s.Update(Answer("two", 2, "c"), nil)
+		s.Update(answer, nil)
+		shares(t, s, map[string]int{"new": 75, "d": 25})
+		time.Sleep(keepTime)
+		shares(t, s, map[string]int{"new": 100})
+	})
+}
+
+func TestNewClusterKeepsNoSecondPrimary(t *testing.T) {
+	var query Query
+	query.AddTag("primary")
+	shares(t, serviceWith(query, Answer("one", 9, "old"), Answer("two", 1)), map[string]int{"old": 100})
+	shares(t, serviceWith(query, Answer("one", 9, "old"), Answer("two", 1, "new")), map[string]int{"new": 100})
+	off := Answer("one", 9, "old")
+	off.FailOpen = pb.FailOpenMode_FAIL_OPEN_MODE_OFF
+	Equal(t, serviceWith(Query{}, off, Answer("two", 1)).Pick(time.Now(), nil), nil)
+}
