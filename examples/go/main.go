@@ -31,7 +31,8 @@ func main() {
 	service, version := cmp.Or(os.Getenv("ROLLCALL_SERVICE"), "stock"), cmp.Or(os.Getenv("VERSION"), "v1")
 	web := &http.Client{Transport: client.Transport(nil), Timeout: 10 * time.Second}
 
-	http.HandleFunc("GET /", func(w http.ResponseWriter, _ *http.Request) {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /", func(w http.ResponseWriter, _ *http.Request) {
 		var rest io.Reader = http.NoBody
 		if upstream := os.Getenv("UPSTREAM"); upstream != "" {
 			response, err := web.Get("http://" + upstream + "/")
@@ -46,7 +47,7 @@ func main() {
 		fmt.Fprintln(w, cmp.Or(settings.Get()["greeting"], "hello"), "from", service, version)
 		io.Copy(w, rest)
 	})
-	server := &http.Server{Addr: "127.0.0.1:" + cmp.Or(os.Getenv("PORT"), "8080")}
+	server := &http.Server{Addr: "127.0.0.1:" + cmp.Or(os.Getenv("PORT"), "8080"), Handler: mux}
 	if err := client.ListenAndServe(ctx, server, rollcall.Instance{Service: service, Version: version}); err != nil {
 		log.Fatal(err)
 	}
