@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { RollcallClient } from '../../src/client/client.ts';
-import { statusIn, syncNamespace } from '../../src/format/sync-status.ts';
+import { directions, statusIn, syncNamespace } from '../../src/format/sync-status.ts';
 import {
   killOnExit,
   launcher,
@@ -21,12 +21,14 @@ const help = `Usage: npm run bench -- sync --consul FILE [options]    (Linux; af
 
   --consul FILE     the Consul executable
   --services N      on each side, with 20 instances each (default 1000)
+  --import-only     skip the export
 `;
 
 const { values } = readOptions({
   options: {
     consul: { type: 'string' },
     services: { type: 'string', default: '1000' },
+    'import-only': { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
   },
 });
@@ -34,6 +36,7 @@ const { values } = readOptions({
 const perService = 20;
 /** Long enough for the sync to read its target twice. */
 const quietMs = 120_000;
+const betweenChangesMs = 3_000;
 const copyMsMax = 900_000;
 
 interface Sides {
@@ -87,17 +90,19 @@ async function measure(sides: Sides, direction: 'import' | 'export', services: n
   const before = usageOf(sync.pid ?? 0);
   await pause(quietMs);
   const after = usageOf(sync.pid ?? 0);
-  const service = `${direction}-0`;
-  await add(sides, service, [perService]);
-  const change = await seconds('the change', async () => {
+  const changes: string[] = [];
+  for (const position of [0.1, 0.3, 0.5, 0.7, 0.9]) {
+    const service = `${direction}-${Math.floor(position * services)}`;
+    await add(sides, service, [perService]);
     const there = async (): Promise<unknown> => (await fetch(`${url}/v1/health/service/${service}`)).json();
-    const copies =
+    const copies = async (): Promise<readonly unknown[]> =>
       direction === 'import' ? (await client.discover({ service })).instances : ((await there()) as unknown[]);
-    return copies.length > perService;
-  });
+    changes.push(await seconds('the change', async () => (await copies()).length > perService));
+    await pause(betweenChangesMs);
+  }
   sync.kill('SIGKILL');
   const share = ((100 * (after.cpuMs - before.cpuMs)) / quietMs).toFixed(1);
-  return `| ${direction} | ${first} | ${change} | ${after.rssMib.toFixed(0)} MiB | ${share} % of a core |`;
+  return `| ${direction} | ${first} | ${changes.join(', ')} | ${after.rssMib.toFixed(0)} MiB | ${share} % of a core |`;
 }
 
 async function main(program: string): Promise<void> {
@@ -110,8 +115,10 @@ async function main(program: string): Promise<void> {
     cluster.startAll();
     await cluster.whole(60_000);
     const sides = { client, directory, servers: cluster.clientAddresses.join(), url: consul.urls[0] ?? '' };
-    process.stdout.write('| | first copy | one change | memory | while nothing changes |\n|---|---|---|---|---|\n');
-    for (const direction of ['import', 'export'] as const)
+    process.stdout.write(
+      '| | first copy | five single changes | memory | while nothing changes |\n|---|---|---|---|---|\n',
+    );
+    for (const direction of values['import-only'] ? (['import'] as const) : directions)
       process.stdout.write(`${await measure(sides, direction, services)}\n`);
   } finally {
     client.close();

@@ -1,6 +1,7 @@
 // The interface between a sync and a registry, including Rollcall itself.
 import type { Endpoint } from '../client/types.ts';
 import { mapConcurrently } from './map-concurrently.ts';
+import type { ConsulDetails } from './registries/consul-details.ts';
 
 /** A source instance, named as in its own registry. */
 export interface Original {
@@ -18,6 +19,8 @@ export interface Original {
   readonly metadata?: Readonly<Record<string, string>> | undefined;
   readonly zone?: string | undefined;
   readonly region?: string | undefined;
+  /** For a Consul registration. Only then may the port be 0. */
+  readonly consul?: ConsulDetails | undefined;
 }
 
 /** A record that cannot be copied. */
@@ -27,7 +30,7 @@ export interface Unusable {
   readonly original?: string;
   /** '': nothing is wrong, so the status does not list it. */
   readonly reason: string;
-  /** Its instances may still exist, so their copies count as missing from a list, and not as removed. */
+  /** It may still exist, so its copy only counts as missing. With the id `*`, the whole service keeps its copies. */
   readonly isUnreadable?: boolean;
 }
 
@@ -57,6 +60,8 @@ export interface SourceUpdate {
 export const emptyUpdate: SourceUpdate = { kind: 'events', services: new Map() };
 
 export interface Source {
+  /** It cannot lose a change for good, so it is not opened again periodically. */
+  readonly staysOpen?: boolean;
   /**
    * Yields a complete list, then each change, until the signal is aborted. Throws if the source fails, times out, or
    * may have truncated a list. May omit services that are not selected.

@@ -184,7 +184,8 @@ export class Differences {
       // If the target rejects the change that ends the calls, a removal ends them.
       const isOutdated = ({ id, isCallable }: Copy): boolean =>
         isCallable && refused.get(id)?.copy.isCallable === false;
-      const isOrphan = (copy: Copy): boolean => !wanted.has(copy.id) || isOutdated(copy);
+      const isKnown = !service.unusable.some(({ id, isUnreadable }) => isUnreadable && id === '*');
+      const isOrphan = (copy: Copy): boolean => (isKnown && !wanted.has(copy.id)) || isOutdated(copy);
       for (const [id, { copy }] of stuck) if (!isOrphan(copy)) stuck.delete(id);
       const all = [...present.values()].filter(isOrphan);
       if (all.length > 0) {

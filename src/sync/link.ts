@@ -113,10 +113,10 @@ export class Link {
     const ways = syncDirectionsOf({ client, clock, config, cluster: header.clusterId, isPersistent: false });
     const owner = new Owner(header.clusterId, this.#takesOver);
     this.#mirrors = directions.flatMap((direction) => {
-      const way: SyncDirection | undefined = ways[direction];
+      const way: SyncDirection = ways[direction];
       const former = before.find((each) => each.direction === direction);
       // A direction removed from the configuration keeps running until its copies are gone.
-      if (way === undefined || (config[direction].length === 0 && (former?.copies ?? 0) === 0)) return [];
+      if (config[direction].length === 0 && (former?.copies ?? 0) === 0) return [];
       return new Mirror({
         ...way,
         clock,

@@ -73,8 +73,7 @@ export class SourceReader {
         this.#onUpdate();
         return () => undefined;
       }, signal);
-      // A source that takes acknowledgements loses no event, and a drain does not wait for a closed watch.
-      if (update.acknowledge === undefined && this.#clock.monotonicMs() >= relistMs) return;
+      if (this.#source.staysOpen !== true && this.#clock.monotonicMs() >= relistMs) return;
     }
     throw new SyncError('the source has ended its response');
   }

@@ -11,3 +11,8 @@ export const clusterKey = 'rollcall-cluster';
 export function originOf(metadata: Readonly<Record<string, string>>): string | undefined {
   return Object.hasOwn(metadata, syncKey) ? (metadata[originKey] ?? metadata[syncKey]) : undefined;
 }
+
+/** Whether the instance was copied into Rollcall. Its Consul node, if any, belongs to the other registry. */
+export function isImported(metadata: Readonly<Record<string, string>> | null | undefined): boolean {
+  return metadata?.[syncKey] !== undefined && metadata[originKey] !== undefined;
+}

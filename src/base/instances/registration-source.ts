@@ -25,15 +25,15 @@ const consulWeightMax = 65_535;
 /** The routing fields that depend on how an instance was registered. */
 export function sourceFields(registration: Registration): Pick<Choosable, 'owner' | 'source' | 'weight'> {
   const { consul, isCopy, leaseId, weight } = registration;
-  if (isCopy) return { source: 'copy', owner: undefined, weight };
+  if (isCopy && consul === '') return { source: 'copy', owner: undefined, weight };
   if (consul === '') return { source: undefined, owner: leaseId || undefined, weight };
   const { checks, node, warning, warningWeight = 1 } = parse(consul);
   const warns =
     Array.isArray(checks) && checks.some((check: { status?: unknown } | null) => check?.status === 'warning');
   const isValid = typeof warningWeight === 'number' && warningWeight >= 0 && warningWeight <= consulWeightMax;
   return {
-    source: 'consul',
-    owner: typeof node?.name === 'string' ? node.name : undefined,
+    source: isCopy ? 'copy' : 'consul',
+    owner: !isCopy && typeof node?.name === 'string' ? node.name : undefined,
     weight:
       (warning === true || warns) && isValid
         ? Math.min(apiLimits.weightMax, Math.round(warningWeight * consulWeightUnit))

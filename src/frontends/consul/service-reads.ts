@@ -9,6 +9,7 @@ import type { NoteLookup } from '../../registry/api/traffic/recent-callers.ts';
 import type { ServiceView } from '../../registry/api/traffic/service-view.ts';
 import type { Caller } from '../../registry/api/types.ts';
 import type { Access } from '../../registry/auth/access.ts';
+import { isImported } from '../../base/instances/copy-marks.ts';
 import type { Clock } from '../../base/clock.ts';
 import { untilCalled } from '../../base/until-called.ts';
 import { matchAll } from '../../core/filter/compile-filter.ts';
@@ -187,6 +188,7 @@ export class ServiceReads {
   /** A node's record applies to all its services. */
   entryOf(instance: Instance, isOffered: boolean): ServiceEntry {
     const written = consulFieldsOf(instance);
+    if (isImported(instance.spec?.metadata)) return entryOf(instance, isOffered, this.#site, written);
     const namespace = instance.spec?.namespace || 'default';
     const record = written && this.#options.registered.recordEntry(namespace, written.node.name)?.recordFields;
     return entryOf(instance, isOffered, this.#site, written, record);

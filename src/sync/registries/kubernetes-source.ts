@@ -1,28 +1,23 @@
-import * as z from 'zod';
-import { pause } from '../../client/connection/backoff.ts';
-import { type SourceRecord, isUnusable, type SourceUpdate, emptyUpdate, type Source, SyncError } from '../connector.ts';
+import { type SourceRecord, isUnusable, type SourceUpdate, type Source } from '../connector.ts';
 import { SourceRecords } from './source-records.ts';
 import {
   type EndpointSlice,
   endpointSlice,
+  kubernetesService,
   listObjects,
   manager,
   managerLabel,
+  namespaceOf,
   serviceLabel,
-  slicesPath,
+  watchObjects,
 } from './kubernetes-objects.ts';
-import { type Remote, remoteHttpLimits } from './remote-http.ts';
-
-const event = z.union([
-  z.object({ type: z.enum(['ADDED', 'MODIFIED', 'DELETED']), object: endpointSlice }),
-  z.object({ type: z.literal('BOOKMARK'), object: z.object({ metadata: z.object({ resourceVersion: z.string() }) }) }),
-  z.object({ type: z.literal('ERROR'), object: z.object({ code: z.number(), message: z.string() }) }),
-]);
+import { inServiceOrder, protocolOf } from './kubernetes-ports.ts';
+import { type Remote, unlessStatus } from './remote-http.ts';
 
 /** Excludes copies created by any sync. */
 const labelSelector = `${managerLabel}!=${manager}`;
-const gone = 410;
-const restMs = 100;
+const unorderedText =
+  'the order of the ports is unknown, so callers may get the wrong one; allow the sync to `list` the `services`';
 
 /** Kubernetes: the EndpointSlices of one namespace. */
 export class KubernetesSource implements Source {
@@ -33,42 +28,62 @@ export class KubernetesSource implements Source {
   }
 
   async *follow(signal: AbortSignal): AsyncGenerator<SourceUpdate> {
-    const path = slicesPath(this.#remote);
+    const remote = this.#remote;
+    const slices = { resource: 'endpointslices', labelSelector, signal } as const;
+    const place = `namespace ${await namespaceOf(remote)}`;
     for (;;) {
       const records = new SourceRecords();
-      const { items, version } = await listObjects(this.#remote, { path, labelSelector, signal }, endpointSlice);
-      for (const slice of items) this.#put(records, slice);
-      yield onceEach(records.list());
-      yield* this.#watch(records, version, signal);
-    }
-  }
-
-  /** Returns if the server no longer has the changes after the version. */
-  async *#watch(records: SourceRecords, version: string, signal: AbortSignal): AsyncGenerator<SourceUpdate> {
-    const { clock, http } = this.#remote;
-    const { watchMs } = remoteHttpLimits;
-    const watch = { watch: 'true', labelSelector, allowWatchBookmarks: 'true', timeoutSeconds: watchMs / 1_000 };
-    for (let resourceVersion = version; ; await pause(clock, restMs, signal)) {
-      const call = { path: slicesPath(this.#remote), query: { ...watch, resourceVersion }, waitMs: watchMs, signal };
-      for await (const events of http.lines(call, event)) {
-        for (const { object, type } of events) {
-          if (type === 'ERROR' && object.code === gone) return;
-          if (type === 'ERROR') throw new SyncError(`Kubernetes has ended the watch: ${object.message}`);
-          resourceVersion = object.metadata.resourceVersion;
-          if (type === 'DELETED') records.delete(object.metadata.name);
-          else if (type !== 'BOOKMARK') this.#put(records, object);
+      const orders = new PortOrders(remote, signal);
+      const put = async (slice: EndpointSlice): Promise<void> => {
+        const service = slice.metadata.labels[serviceLabel] ?? '';
+        if (!this.#wants(service, slice)) return records.delete(slice.metadata.name);
+        const ports = [...inServiceOrder(slice.ports, await orders.of(service, slice))];
+        records.set(slice.metadata.name, service, foundIn({ ...slice, ports }, place));
+      };
+      const { items, version } = await listObjects(remote, slices, endpointSlice);
+      for (const slice of items) await put(slice);
+      yield { ...onceEach(records.list()), warnings: orders.warnings };
+      for await (const changes of watchObjects(remote, slices, endpointSlice, version)) {
+        for (const { isDeleted, object } of changes) {
+          if (isDeleted) records.delete(object.metadata.name);
+          else await put(object);
         }
-        yield onceEach(records.events());
+        yield { ...onceEach(records.events()), warnings: orders.warnings };
       }
-      yield emptyUpdate;
     }
   }
 
-  #put(records: SourceRecords, slice: EndpointSlice): void {
-    const service = slice.metadata.labels[serviceLabel] ?? '';
+  #wants(service: string, { addressType }: EndpointSlice): boolean {
     const { config, names } = this.#remote;
-    const isWanted = service !== '' && names.wants(service);
-    records.set(slice.metadata.name, service, isWanted ? foundIn(slice, `namespace ${config.scope || 'default'}`) : []);
+    const isOfFamily = config.ipFamily === 'both' || [config.ipFamily, 'FQDN'].includes(addressType);
+    return service !== '' && names.wants(service) && isOfFamily;
+  }
+}
+
+/** The port names of Services. They are read once, and again for a slice with an unknown port. */
+class PortOrders {
+  warnings: readonly string[] = [];
+  readonly #remote: Remote;
+  readonly #signal: AbortSignal;
+  readonly #orders = new Map<string, readonly string[]>();
+
+  constructor(remote: Remote, signal: AbortSignal) {
+    this.#remote = remote;
+    this.#signal = signal;
+  }
+
+  async of(service: string, { ports }: EndpointSlice): Promise<readonly string[]> {
+    const known = this.#orders.get(service) ?? [];
+    if (ports.length < 2 || this.warnings.length > 0 || ports.every(({ name }) => known.includes(name))) return known;
+    const fieldSelector = this.#orders.size === 0 ? '' : `metadata.name=${service}`;
+    const selection = { resource: 'services', fieldSelector, signal: this.#signal } as const;
+    const listed = await listObjects(this.#remote, selection, kubernetesService).catch(unlessStatus(403));
+    if (listed === undefined) this.warnings = [unorderedText];
+    for (const { metadata, spec } of listed?.items ?? []) {
+      const names = spec.ports.map(({ name }) => name);
+      this.#orders.set(metadata.name, names);
+    }
+    return this.#orders.get(service) ?? [];
   }
 }
 
@@ -86,12 +101,6 @@ function foundIn({ addressType, endpoints, ports }: EndpointSlice, place: string
       status: ready !== false ? 'up' : terminating === true && serving !== false ? 'draining' : 'down',
     };
   });
-}
-
-/** Many Services indicate the protocol only in the port name. */
-function protocolOf({ appProtocol, name, protocol }: EndpointSlice['ports'][number]): string {
-  const named = /^(https?|grpc)(?:-|$)/.exec(name)?.[1];
-  return appProtocol.slice(appProtocol.lastIndexOf('/') + 1) || named || protocol || 'tcp';
 }
 
 /** A pod may be in two slices for a while. It counts once, and as ready if one of them says so. */

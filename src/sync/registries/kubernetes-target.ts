@@ -1,28 +1,32 @@
 import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
-import * as z from 'zod';
+import { isDeepStrictEqual } from 'node:util';
 import { clusterKey, syncKey } from '../../base/instances/copy-marks.ts';
-import type { Copy, Original, RejectedCopy, Target, Unusable } from '../connector.ts';
+import {
+  changeEach,
+  type Copy,
+  type Original,
+  type RejectedCopy,
+  SyncError,
+  type Target,
+  type Unusable,
+} from '../connector.ts';
 import { mapConcurrently } from '../map-concurrently.ts';
-import { maybeList, maybeText, pairs } from './fields.ts';
 import {
   type EndpointSlice,
   endpointSlice,
+  kubernetesService,
   listObjects,
   manager,
   managerLabel,
-  objectMetadata,
+  pathOf,
+  type Selection,
+  type Service,
   serviceLabel,
-  servicesPath,
-  slicesPath,
+  watchObjects,
 } from './kubernetes-objects.ts';
+import { slicePorts } from './kubernetes-ports.ts';
 import { type Remote, StatusError, unlessStatus } from './remote-http.ts';
-
-const service = z.object({
-  metadata: objectMetadata,
-  spec: z.object({ type: maybeText, selector: pairs, ports: maybeList(z.object({ name: maybeText })) }),
-});
-type Service = z.output<typeof service>;
 
 /** A slice as the sync writes it. */
 type Slice = Omit<EndpointSlice, 'metadata'> & {
@@ -31,55 +35,105 @@ type Slice = Omit<EndpointSlice, 'metadata'> & {
 
 const idAnnotation = 'rollcall-id';
 const serviceName = /^[a-z](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
-const anything = z.unknown();
+
+/** A Service that must not get copies. */
+class ReadOnlyService extends SyncError {}
 
 /**
  * Copies in Kubernetes: one EndpointSlice for each instance, since all endpoints of a slice share their ports. They
  * belong to a Service without a selector, which is created if it is missing.
  */
 export class KubernetesTarget implements Target {
+  /** kube-proxy applies changes once a second. */
+  readonly drainDelayMs = 2_000;
   readonly #remote: Remote;
   #services = new Map<string, Service>();
-  /** The resource versions of this sync's slices, by name. */
-  #versions = new Map<string, string>();
+  #versions = { services: '', slices: '' };
+  /** This sync's slices, by name. */
+  #slices = new Map<string, EndpointSlice>();
+  /** The Services on which the copies depend. */
+  readonly #used = new Set<string>();
+  /** Services that have their selector back, but no ready pod yet. */
+  #returning = new Set<string>();
 
   constructor(remote: Remote) {
     this.#remote = remote;
   }
 
+  get warnings(): readonly string[] {
+    const served = new Map<string, Set<string>>();
+    for (const slice of this.#slices.values()) {
+      const names = served.get(serviceOf(slice)) ?? new Set<string>();
+      for (const { name } of slice.ports) names.add(name);
+      served.set(serviceOf(slice), names);
+    }
+    return [...served].flatMap(([name, names]) => {
+      const service = this.#services.get(name);
+      const ports = service?.spec.ports ?? [];
+      const warnings = ports
+        .filter((port) => !names.has(port.name))
+        .map((port) => `no copy serves the port ${port.name} of the Service ${name}; add an endpoint of that name`);
+      const number = this.#configuredPort(name);
+      if (service && this.#isOwn(service) && number !== undefined && number !== ports[0]?.port)
+        warnings.push(`\`ports\` applies only to new Services; change the port of ${name} to ${number} with kubectl`);
+      return warnings;
+    });
+  }
+
   async read(signal: AbortSignal): Promise<readonly Copy[]> {
-    const remote = this.#remote;
-    const labelSelector = `${managerLabel}=${manager},${syncKey}=${remote.config.name}`;
-    const services = await listObjects(remote, { path: servicesPath(remote), signal }, service);
-    const { items } = await listObjects(remote, { path: slicesPath(remote), labelSelector, signal }, endpointSlice);
+    const services = await listObjects(this.#remote, { resource: 'services', signal }, kubernetesService);
+    const { items, version } = await listObjects(this.#remote, this.#ownSlices(signal), endpointSlice);
     this.#services = new Map(services.items.map((each) => [each.metadata.name, each]));
-    this.#versions = new Map(items.map(({ metadata }) => [metadata.name, metadata.resourceVersion]));
+    this.#slices = new Map(items.map((each) => [each.metadata.name, each]));
+    this.#versions = { services: services.version, slices: version };
+    this.#used.clear();
+    const selecting = [...new Set(items.map(serviceOf))].filter((name) => hasSelector(this.#services.get(name)));
+    const unserved = await mapConcurrently(selecting, async (name) =>
+      (await this.hasOthers(name, signal)) ? [] : name,
+    );
+    this.#returning = new Set(unserved.flat());
     // If somebody has deleted the Service, the next write creates it again.
     return items.map(copyOf).map((copy) => (this.#services.has(copy.service) ? copy : { ...copy, content: '' }));
+  }
+
+  untilChanged(signal: AbortSignal): Promise<void> {
+    const remote = this.#remote;
+    const slices = async (): Promise<void> => {
+      for await (const changes of watchObjects(remote, this.#ownSlices(signal), endpointSlice, this.#versions.slices))
+        if (changes.some(({ isDeleted, object }) => isDeleted && this.#slices.has(object.metadata.name))) return;
+    };
+    const services = async (): Promise<void> => {
+      const selection = { resource: 'services', signal } as const;
+      for await (const changes of watchObjects(remote, selection, kubernetesService, this.#versions.services)) {
+        for (const { isDeleted, object } of changes) {
+          const { name } = object.metadata;
+          const isChanged = isDeleted || !isDeepStrictEqual(object.spec, this.#services.get(name)?.spec);
+          if (isChanged && this.#used.has(name)) return;
+          if (isDeleted) this.#services.delete(name);
+          else this.#services.set(name, object);
+        }
+      }
+    };
+    // Without the permission to watch, the periodic read finds the changes.
+    return new Promise((resolve, reject) => {
+      for (const watch of [slices, services]) watch().then(resolve, unlessStatus(403)).catch(reject);
+    });
   }
 
   copyOf(name: string, { endpoints, id, status, zone = '' }: Original): Copy | Unusable {
     const address = endpoints[0]?.address ?? '';
     const family = isIP(address);
     const sliceName = `${name}-rollcall-${hashOf(`${this.#remote.config.name} ${id} ${family}`)}`;
+    this.#used.add(name);
     const known = this.#services.get(name);
+    const usable = endpoints.filter((each) => each.address === address);
+    const ports = slicePorts(usable, known?.spec.ports ?? []);
     const reason = !serviceName.test(name)
       ? 'Kubernetes allows only a-z, 0-9 and "-" in the name of a Service; use `rename`'
       : family === 0
         ? `Kubernetes sends calls only to IP addresses, and it has the host name ${address}`
-        : known && whyOnlyRead(known);
+        : known && (this.#whyReadOnly(known) ?? whyUncalled(known, { addressType: `IPv${family}`, ports }));
     if (reason !== undefined) return { id: sliceName, reason };
-    // A Service finds the ports of its slices by their names.
-    const [only, second] = known?.spec.ports ?? [];
-    const usable = endpoints.filter((each) => each.address === address);
-    const isRenamed =
-      only !== undefined && second === undefined && !usable.some((each) => portName(each.name) === only.name);
-    const ports = usable.map((each, i) => ({
-      name: isRenamed && i === 0 ? only.name : portName(each.name),
-      port: each.port,
-      protocol: each.protocol === 'udp' ? 'UDP' : 'TCP',
-      appProtocol: ['tcp', 'udp'].includes(each.protocol) ? '' : each.protocol.replace(/[^a-z0-9]/g, '-'),
-    }));
     const labels = { [serviceLabel]: name, [syncKey]: this.#remote.config.name, [clusterKey]: this.#remote.cluster };
     return copyOf({
       metadata: { name: sliceName, labels, annotations: { [idAnnotation]: id } },
@@ -91,86 +145,137 @@ export class KubernetesTarget implements Target {
   }
 
   async write(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
-    const firsts = new Map(copies.map((copy) => [copy.service, copy]));
-    const hindrances = new Map(
-      await mapConcurrently(
-        [...firsts],
-        async ([name, copy]) => [name, await refusal(this.#prepare(copy, signal))] as const,
-      ),
-    );
-    const results = await mapConcurrently(copies, async (copy) => {
-      const reason = hindrances.get(copy.service) ?? (await refusal(this.#put(copy, signal)));
-      return reason === undefined ? [] : [{ copy, reason }];
-    });
-    return results.flat();
+    // One copy shapes a new Service. IPv4 is preferred, since many clusters reject a Service of IPv6.
+    const models = [...copies, ...copies.filter((copy) => sliceIn(copy).addressType === 'IPv4')];
+    const byService = new Map(models.map((copy) => [copy.service, copy]));
+    const unprepared = await changeEach([...byService.values()], (copy) => this.#prepare(copy, signal), reasonOf);
+    const reasons = new Map(unprepared.map(({ copy, reason }) => [copy.service, reason]));
+    const put = async (copy: Copy): Promise<void> => {
+      if (reasons.has(copy.service)) throw new ReadOnlyService(reasons.get(copy.service));
+      await this.#put(copy, signal);
+    };
+    return changeEach(copies, put, reasonOf);
   }
 
-  async remove(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
-    await mapConcurrently(copies, async ({ id }) => {
-      await this.#delete(`${slicesPath(this.#remote)}/${id}`, signal);
-      this.#versions.delete(id);
-    });
-    return [];
+  remove(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
+    const remove = async ({ id }: Copy): Promise<void> => {
+      // First, so that the watch does not take it for somebody else's deletion.
+      this.#slices.delete(id);
+      await this.#delete('endpointslices', id, signal);
+    };
+    return changeEach(copies, remove, reasonOf);
+  }
+
+  async hasOthers(service: string, signal: AbortSignal): Promise<boolean> {
+    const labelSelector = `${serviceLabel}=${service},${syncKey}!=${this.#remote.config.name}`;
+    const { items } = await listObjects(
+      this.#remote,
+      { resource: 'endpointslices', labelSelector, signal },
+      endpointSlice,
+    );
+    return items.some((slice) => copyOf(slice).isCallable);
   }
 
   /** Deletes the sync's Services. Empty ones are kept until now, because a recreated one gets a new address. */
   async clear(signal: AbortSignal): Promise<void> {
-    const own = [...this.#services.values()].filter(
-      (each) => each.metadata.labels[syncKey] === this.#remote.config.name && whyOnlyRead(each) === undefined,
-    );
-    await mapConcurrently(own, ({ metadata }) =>
-      this.#delete(`${servicesPath(this.#remote)}/${metadata.name}`, signal),
-    );
+    const { items } = await listObjects(this.#remote, { resource: 'services', signal }, kubernetesService);
+    const own = items.filter((each) => this.#isOwn(each) && !hasSelector(each) && !this.#whyReadOnly(each));
+    await mapConcurrently(own, ({ metadata }) => this.#delete('services', metadata.name, signal));
   }
 
-  /** Reads or creates the Service. Resolves to the reason why it must not get copies, if any. */
-  async #prepare({ content, service: name }: Copy, signal: AbortSignal): Promise<string | undefined> {
+  #ownSlices(signal: AbortSignal): Selection {
+    const labelSelector = `${managerLabel}=${manager},${syncKey}=${this.#remote.config.name}`;
+    return { resource: 'endpointslices', labelSelector, signal };
+  }
+
+  #isOwn({ metadata }: Service): boolean {
+    return metadata.labels[syncKey] === this.#remote.config.name;
+  }
+
+  #configuredPort(name: string): number | undefined {
+    const { ports } = this.#remote.config;
+    return ports[Object.hasOwn(ports, name) ? name : '*'];
+  }
+
+  #whyReadOnly(service: Service): string | undefined {
+    const { labels, name } = service.metadata;
+    if (name === 'kubernetes' && labels['component'] === 'apiserver')
+      return 'Kubernetes keeps this name for its API server; use `rename`';
+    if (service.spec.type === 'ExternalName') return 'the Service is of the type ExternalName, which has no endpoints';
+    if (!hasSelector(service) || this.#returning.has(name)) return undefined;
+    return 'the Service has a selector, so it is only read; remove the selector, or `rename` the service';
+  }
+
+  /** Checks the Service again, or creates it. */
+  async #prepare(copy: Copy, signal: AbortSignal): Promise<void> {
     const { config, http } = this.#remote;
-    const path = servicesPath(this.#remote);
-    const found = await http.json({ path: `${path}/${name}`, signal }, service).catch(unlessStatus(404));
-    if (found !== undefined) return whyOnlyRead(found.value);
+    const { service: name } = copy;
+    const path = await pathOf(this.#remote, 'services');
+    const found = await http.json({ path: `${path}/${name}`, signal }, kubernetesService).catch(unlessStatus(404));
+    const reason = found && this.#whyReadOnly(found.value);
+    if (reason !== undefined) throw new ReadOnlyService(reason);
+    if (found !== undefined) return;
     const metadata = { name, labels: { 'app.kubernetes.io/managed-by': manager, [syncKey]: config.name } };
-    const { ports } = JSON.parse(content) as Slice;
-    const body = { apiVersion: 'v1', kind: 'Service', metadata, spec: { ports } };
-    this.#services.set(name, (await http.json({ method: 'POST', path, body, signal }, service)).value);
-    return undefined;
+    const slice = sliceIn(copy);
+    const ports = slice.ports.map((each, i) => ({
+      ...each,
+      port: (i === 0 && this.#configuredPort(name)) || each.port,
+    }));
+    const body = { apiVersion: 'v1', kind: 'Service', metadata, spec: { ports, ipFamilies: [slice.addressType] } };
+    await http.json({ method: 'POST', path, body, signal }, kubernetesService);
   }
 
-  async #put({ content, id }: Copy, signal: AbortSignal): Promise<undefined> {
+  async #put(copy: Copy, signal: AbortSignal): Promise<void> {
     const { http } = this.#remote;
-    const path = slicesPath(this.#remote);
-    const slice = JSON.parse(content) as Slice;
-    const object = { apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', ...slice };
-    const resourceVersion = this.#versions.get(id);
-    const body = { ...object, metadata: { ...slice.metadata, resourceVersion } };
+    const path = await pathOf(this.#remote, 'endpointslices');
+    const object = { apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', ...sliceIn(copy) };
+    const resourceVersion = this.#slices.get(copy.id)?.metadata.resourceVersion;
+    const body = { ...object, metadata: { ...object.metadata, resourceVersion } };
     const changed =
       resourceVersion === undefined
         ? undefined
         : await http
-            .json({ method: 'PUT', path: `${path}/${id}`, body, signal }, endpointSlice)
+            .json({ method: 'PUT', path: `${path}/${copy.id}`, body, signal }, endpointSlice)
             .catch(unlessStatus(404));
     const { value } = changed ?? (await http.json({ method: 'POST', path, body: object, signal }, endpointSlice));
-    this.#versions.set(id, value.metadata.resourceVersion);
-    return undefined;
+    this.#slices.set(copy.id, value);
   }
 
-  async #delete(path: string, signal: AbortSignal): Promise<void> {
-    await this.#remote.http.json({ method: 'DELETE', path, signal }, anything).catch(unlessStatus(404));
+  async #delete(resource: Selection['resource'], name: string, signal: AbortSignal): Promise<void> {
+    const path = `${await pathOf(this.#remote, resource)}/${name}`;
+    await this.#remote.http.text({ method: 'DELETE', path, signal }).catch(unlessStatus(404));
   }
 }
 
 /** Other errors, such as a slice that has changed meanwhile, make the sync read everything again. */
-function refusal(change: Promise<string | undefined>): Promise<string | undefined> {
-  return change.catch((error: unknown) => {
-    if (error instanceof StatusError && error.status === 422) return `Kubernetes refuses it: ${error.detail}`;
-    throw error;
-  });
+function reasonOf(error: unknown): string | undefined {
+  if (error instanceof ReadOnlyService) return error.message;
+  if (!(error instanceof StatusError) || /cannot \w+ resource "endpointslices"/.test(error.detail)) return undefined;
+  // Quotas and policies reject with 403, a full address range and a broken webhook with 500.
+  const isOfObject = [400, 403, 413, 422].includes(error.status) || /failed to allocate|webhook/.test(error.detail);
+  return isOfObject ? `Kubernetes rejects it: ${error.detail}` : undefined;
 }
 
-function whyOnlyRead({ spec }: Service): string | undefined {
-  if (spec.type === 'ExternalName') return 'the Service is of the type ExternalName, which has no endpoints';
-  if (Object.keys(spec.selector).length === 0) return undefined;
-  return 'the Service has a selector, so it is only read; remove the selector, or `rename` the service';
+function hasSelector(service: Service | undefined): boolean {
+  return Object.keys(service?.spec.selector ?? {}).length > 0;
+}
+
+/** Kubernetes accepts such a slice, but sends it no calls. */
+function whyUncalled({ spec }: Service, slice: Pick<Slice, 'addressType' | 'ports'>): string | undefined {
+  if (spec.ipFamilies.length > 0 && !spec.ipFamilies.includes(slice.addressType))
+    return `the Service has no ${slice.addressType} address; set its \`ipFamilyPolicy\` to RequireDualStack`;
+  const names = spec.ports.map(({ name }) => name);
+  if (names.length === 0 || slice.ports.some(({ name }) => names.includes(name))) return undefined;
+  const ports = spec.ports.map(({ name, port, protocol }) => `${name || port} (${protocol || 'TCP'})`);
+  return `it serves no port of the Service; name its endpoints like the ports: ${ports.join(', ')}`;
+}
+
+function serviceOf({ metadata }: Slice): string {
+  return metadata.labels[serviceLabel] ?? '';
+}
+
+function sliceIn({ content }: Copy): Slice {
+  return JSON.parse(content) as Slice;
 }
 
 /** Normalises a slice, so that the written and the returned form compare as equal. */
@@ -197,10 +302,6 @@ function copyOf({ addressType, endpoints, metadata, ports }: Slice): Copy {
   });
   const isCallable = endpoints.some(({ conditions }) => conditions?.ready !== false);
   return { service, id: name, isCallable, content, ...(cluster && { cluster }) };
-}
-
-function portName(endpoint: string): string {
-  return endpoint.replaceAll('.', '-');
 }
 
 function hashOf(text: string): string {

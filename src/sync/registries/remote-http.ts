@@ -10,10 +10,9 @@ import type { RegistryConfig } from '../config.ts';
 import { SyncError } from '../connector.ts';
 import type { ServiceNames } from '../names.ts';
 import { configuredConnection, type Connection } from './connection.ts';
+import { KubernetesConnection } from './kubernetes-connection.ts';
 import { proxyFor } from './proxy.ts';
 import { Throttle } from './throttle.ts';
-
-export { secretIn } from './connection.ts';
 
 /** Another registry, for the modules that read and write it. */
 export interface Remote {
@@ -102,6 +101,7 @@ export class RemoteHttp {
   readonly #config: RegistryConfig;
   readonly #clock: Clock;
   readonly #throttle: Throttle;
+  readonly #kubernetes: KubernetesConnection | undefined;
   /** The index of the current server. */
   #at = 0;
   #url: string;
@@ -112,6 +112,7 @@ export class RemoteHttp {
     this.#config = config;
     this.#clock = clock;
     this.#throttle = new Throttle(clock);
+    this.#kubernetes = config.kind === 'kubernetes' ? new KubernetesConnection(config) : undefined;
     this.#url = config.url;
   }
 
@@ -120,14 +121,18 @@ export class RemoteHttp {
     return this.#url;
   }
 
+  get isRateLimited(): boolean {
+    return this.#throttle.isLimited;
+  }
+
   get warnings(): readonly string[] {
-    return this.#throttle.isLimited ? ['the registry reports a rate limit, so the sync has slowed its requests'] : [];
+    return this.isRateLimited ? ['the registry reports a rate limit, so the sync has slowed its requests'] : [];
   }
 
   connection(): Promise<Connection> {
     const nowMs = this.#clock.monotonicMs();
     if (this.#connection === undefined || nowMs >= this.#connection.untilMs) {
-      const value = configuredConnection(this.#config);
+      const value = this.#kubernetes?.load() ?? configuredConnection(this.#config);
       this.#connection = { value, untilMs: nowMs + remoteHttpLimits.credentialsMs };
       value.catch(() => (this.#connection = undefined));
     }
@@ -191,6 +196,10 @@ export class RemoteHttp {
       const isLimited = status === 429 || (status === 503 && retryAfter !== '');
       if (isLimited) this.#throttle.rejected(sentMs, retryAfter);
       if (status >= 500 || [401, 403, 429].includes(status)) moveOn();
+      if (status === 401 && this.#kubernetes !== undefined && attempt === 1) {
+        this.#kubernetes.logOut();
+        continue;
+      }
       // A Eureka server answers 403 while it starts.
       const attemptsMax = isLimited ? remoteHttpLimits.attemptsMax : status === 403 ? servers : 1;
       if (attempt >= attemptsMax) throw new StatusError(what, status, detailOf(text));

@@ -20,7 +20,8 @@ export interface Naming {
 
 export function copyInRollcall(original: Original, { from, name, service }: Naming): Copy | Unusable {
   const id = idOf(original.id, name);
-  const endpoints = endpointsOf(original.endpoints);
+  const consul = consulText(original, service);
+  const endpoints = endpointsOf(original.endpoints, consul === '' ? 1 : 0);
   if (endpoints.length === 0) return { id, reason: 'it has no port' };
   try {
     checkService('its service', service);
@@ -36,6 +37,7 @@ export function copyInRollcall(original: Original, { from, name, service }: Nami
     id,
     endpoints,
     status,
+    consul,
     version: fitting(original.version, apiLimits.versionBytesMax),
     weight: Math.max(0, Math.min(Math.round(weight), apiLimits.weightMax)),
     tags: [...new Set(tags.map((tag) => fitting(tag, apiLimits.tagBytesMax)))]
@@ -47,14 +49,14 @@ export function copyInRollcall(original: Original, { from, name, service }: Nami
   });
 }
 
-type Fields = Pick<Instance, Exclude<keyof InstanceInput, 'namespace' | 'check' | 'moreChecks' | 'consul'>>;
+type Fields = Pick<Instance, Exclude<keyof InstanceInput, 'namespace' | 'check' | 'moreChecks'>>;
 
 /** Normalises an instance, so that the written and the returned form compare as equal. */
 export function copyOfInstance(instance: Fields): Copy {
-  const { id, region, service, status, tags, version, weight, zone } = instance;
+  const { consul = '', id, region, service, status, tags, version, weight, zone } = instance;
   const endpoints = instance.endpoints.map(({ address, name, port, protocol }) => ({ name, protocol, address, port }));
   const metadata = Object.fromEntries(Object.entries(instance.metadata).sort(([a], [b]) => (a < b ? -1 : 1)));
-  const content = JSON.stringify({ endpoints, status, version, weight, tags, metadata, region, zone });
+  const content = JSON.stringify({ endpoints, status, version, weight, tags, metadata, region, zone, consul });
   return { service, id, isCallable: status === 'up', content };
 }
 
@@ -64,7 +66,15 @@ function idOf(id: string, name: string): string {
   return `${whole.slice(0, 128)}~${createHash('sha256').update(id).digest('hex').slice(0, 32)}@${name}`;
 }
 
-function endpointsOf(given: readonly Endpoint[]): readonly Endpoint[] {
+/** '' if there are no details, or too many. */
+function consulText({ consul }: Original, service: string): string {
+  if (consul === undefined) return '';
+  // Members ignore details that name another service.
+  const name = consul.name?.toLowerCase() === service ? consul.name : undefined;
+  return fitting(JSON.stringify({ ...consul, name }), apiLimits.consulBytesMax);
+}
+
+function endpointsOf(given: readonly Endpoint[], portMin: number): readonly Endpoint[] {
   const plain = (text: string, unitsMax: number): string =>
     text
       .toLowerCase()
@@ -72,7 +82,7 @@ function endpointsOf(given: readonly Endpoint[]): readonly Endpoint[] {
       .slice(0, unitsMax);
   const names = new Set<string>();
   return given
-    .filter(({ port }) => Number.isInteger(port) && port > 0 && port <= apiLimits.portMax)
+    .filter(({ port }) => Number.isInteger(port) && port >= portMin && port <= apiLimits.portMax)
     .slice(0, apiLimits.endpointsMax)
     .map(({ address, name, port, protocol }) => {
       const first = plain(name, apiLimits.endpointNameBytesMax - 8) || 'main';

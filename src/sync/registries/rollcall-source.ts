@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { nodeService } from '../../base/instances/placed-id.ts';
 import { callableSet, type FailOpen } from '../../base/instances/callable-set.ts';
+import { originOf } from '../../base/instances/copy-marks.ts';
 import { priorities, routingAnswer } from '../../base/instances/routing.ts';
 import { addressKeyOf } from '../../base/instances/shared-addresses.ts';
 import { ClientError } from '../../client/client-error.ts';
@@ -8,44 +9,63 @@ import { failOpenIn } from '../../client/traffic/fail-open.ts';
 import { choosableOf } from '../../client/resolve/choosable.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { Instance, TrafficPolicy, WatchBatch } from '../../client/types.ts';
-import { type SourceRecord, type SourceUpdate, type Source, SyncError } from '../connector.ts';
-import type { Remote } from './remote-http.ts';
+import { type Original, type SourceRecord, type SourceUpdate, type Source, SyncError } from '../connector.ts';
+import { ServiceNames } from '../names.ts';
+import { consulDetails } from './consul-details.ts';
+import { jsonIn, type Remote } from './remote-http.ts';
+import { MissingInstances } from './rollcall-missing.ts';
 
 /** Rollcall: the instances of one namespace. */
 export class RollcallSource implements Source {
+  /** A drain does not wait for a closed watch. */
+  readonly staysOpen = true;
   readonly #client: RollcallClient;
-  readonly #namespace: string;
-  readonly #cluster: string;
+  readonly #remote: Remote;
 
-  constructor(client: RollcallClient, { cluster, config }: Remote) {
+  constructor(client: RollcallClient, remote: Remote) {
     this.#client = client;
-    this.#namespace = config.namespace;
-    this.#cluster = cluster;
+    this.#remote = remote;
   }
 
   async *follow(signal: AbortSignal): AsyncGenerator<SourceUpdate> {
-    const options = { namespace: this.#namespace, progressIntervalMs: 5_000, firstBatchTimeoutMs: 60_000, signal };
+    const { clock, cluster, config } = this.#remote;
+    const names = new ServiceNames(config, 'export');
+    const missing = new MissingInstances(this.#client, clock, config.namespace);
+    const options = { namespace: config.namespace, progressIntervalMs: 5_000, firstBatchTimeoutMs: 60_000, signal };
     const watch = this.#client.watch(options);
     watch.ackLimit = 0;
     const services = new Map<string, Map<string, Instance>>();
     const changed = new Set<string>();
     let kind: SourceUpdate['kind'] = 'events';
-    let policies: readonly TrafficPolicy[] = [];
+    let former: readonly TrafficPolicy[] | undefined;
     for await (const batch of watch) {
-      if (batch.header.clusterId !== this.#cluster) throw new SyncError('another cluster answers at these addresses');
+      if (batch.header.clusterId !== cluster) throw new SyncError('another cluster answers at these addresses');
       if (batch.kind === 'snapshot' || batch.kind === 'reset') {
+        for (const name of [...services.keys(), ...missing.services]) changed.add(name);
         services.clear();
         kind = 'list';
       }
       apply(batch, services, changed);
       // Combine all queued batches into one update.
       if (watch.hasQueued) continue;
-      const former = policies;
       // Watches do not report policies, so a change of one arrives with the next progress batch.
-      policies = await this.#failOpenPolicies(former, signal);
-      if (!isDeepStrictEqual(former, policies)) for (const name of services.keys()) changed.add(name);
-      const records = (name: string): readonly SourceRecord[] =>
-        foundIn([...(services.get(name)?.values() ?? [])], failOpenIn(policies, name));
+      const policies = await this.#failOpenPolicies(former, signal);
+      if (!isDeepStrictEqual(former, policies)) {
+        const named = policies.flatMap(({ service }) => (service === '*' ? [] : service));
+        for (const name of [...services.keys(), ...named]) changed.add(name);
+      }
+      former = policies;
+      const full = [...changed].filter((name) => names.wants(name) && failOpenIn(policies, name).mode === 'full');
+      for (const name of await missing.refresh(full, batch.to, signal)) changed.add(name);
+      const records = (name: string): readonly SourceRecord[] => {
+        const instances = services.get(name) ?? new Map<string, Instance>();
+        const routed = missing.called(name);
+        const called = calledIds([...instances.values()], failOpenIn(policies, name), routed);
+        return [
+          ...Array.from(instances.values(), (each) => recordOf(each, called.has(each.id), config.kind === 'consul')),
+          ...routed.filter(({ id }) => !instances.has(id)),
+        ];
+      };
       yield {
         kind,
         acknowledge: () => void (watch.ackLimit = batch.to),
@@ -56,13 +76,17 @@ export class RollcallSource implements Source {
     }
   }
 
-  async #failOpenPolicies(former: readonly TrafficPolicy[], signal: AbortSignal): Promise<readonly TrafficPolicy[]> {
+  async #failOpenPolicies(
+    former: readonly TrafficPolicy[] | undefined,
+    signal: AbortSignal,
+  ): Promise<readonly TrafficPolicy[]> {
     try {
       const { policies } = await this.#client.listPolicies({ consistency: 'stale', signal });
-      return policies.filter(({ failOpen, namespace }) => failOpen && namespace === this.#namespace);
+      return policies.filter(({ failOpen, namespace }) => failOpen && namespace === this.#remote.config.namespace);
     } catch (error) {
       // Members before feature level 8 have no policies.
-      if (error instanceof ClientError && error.code === 'UNIMPLEMENTED') return former;
+      if (error instanceof ClientError && error.code === 'UNIMPLEMENTED') return [];
+      if (error instanceof ClientError && error.retryable && former !== undefined) return former;
       throw error;
     }
   }
@@ -82,8 +106,17 @@ function apply({ events }: WatchBatch, services: Map<string, Map<string, Instanc
   }
 }
 
-/** Marks as `up` the instances that Rollcall's own callers would use, including in degraded mode. */
-function foundIn(instances: readonly Instance[], failOpen: FailOpen): readonly SourceRecord[] {
+/**
+ * The registered instances that Rollcall's own callers would use, including in degraded mode.
+ *
+ * @param routed The members' answer while missing instances count. These take precedence over failing ones.
+ */
+function calledIds(
+  instances: readonly Instance[],
+  failOpen: FailOpen,
+  routed: readonly Original[],
+): ReadonlySet<string> {
+  if (routed.length > 0) return new Set(routed.map(({ id }) => id));
   const set = callableSet(
     instances.flatMap((each) => each.endpoints.slice(0, 1).map((main) => choosableOf(each, main))),
     failOpen,
@@ -91,21 +124,16 @@ function foundIn(instances: readonly Instance[], failOpen: FailOpen): readonly S
   const targets = routingAnswer(set).filter(({ priority }) => priority === priorities.called);
   // Registrations that share an address stay separate, since the other registry's callers filter by tag.
   const addresses = new Set(targets.map(({ instance }) => addressKeyOf(instance)));
-  const called = new Set(set.instances.filter((each) => addresses.has(addressKeyOf(each))).map(({ id }) => id));
-  return instances.map((instance): SourceRecord => {
-    const { endpoints, id, metadata, region, tags, version, weight, zone } = instance;
-    const reachable = endpoints.filter(({ port }) => port !== 0);
-    if (reachable.length === 0) return { id, reason: 'it has no port' };
-    return {
-      id,
-      endpoints: reachable,
-      metadata,
-      region,
-      tags,
-      version,
-      weight,
-      zone,
-      status: called.has(id) ? 'up' : 'down',
-    };
-  });
+  return new Set(set.instances.filter((each) => addresses.has(addressKeyOf(each))).map(({ id }) => id));
+}
+
+/** @param isForConsul Only Consul has services without a port. */
+function recordOf(instance: Instance, isCalled: boolean, isForConsul: boolean): SourceRecord {
+  const { id, metadata, region, tags, version, weight, zone } = instance;
+  const endpoints = instance.endpoints.filter(({ port }) => port !== 0 || isForConsul);
+  const isCopy = originOf(metadata) !== undefined;
+  if (endpoints.length === 0 && !isCopy) return { id, reason: 'it has no port' };
+  const consul =
+    isForConsul && !isCopy && instance.consul ? consulDetails.safeParse(jsonIn(instance.consul)).data : undefined;
+  return { id, endpoints, metadata, region, tags, version, weight, zone, consul, status: isCalled ? 'up' : 'down' };
 }

@@ -1,5 +1,7 @@
 // `sync`, `import` and `export` between two real members, one of which acts as Consul.
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parse } from 'yaml';
 import { RollcallClient } from '../../../src/client/client.ts';
@@ -9,6 +11,7 @@ import { deadAddress } from '../../kit/doubles/fake-member.ts';
 import { freePorts } from '../../kit/processes/free-ports.ts';
 import { readText } from '../../kit/project/project.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { consulOnlyFields } from '../../kit/support/sync/consul-fields.ts';
 import { registry } from '../../kit/support/sync/helpers.ts';
 import { devDocument, RollcallProcess, Scratch, startDev } from '../../kit/support/cli/rollcall-process.ts';
 import { cli } from '../../kit/support/cli/run-cli.ts';
@@ -29,8 +32,8 @@ async function startMember(): Promise<{ readonly address: string; readonly url: 
 
 const rollcall = (...args: readonly string[]) => cli('--server', server, ...args);
 
-async function consul(path: string, body: object): Promise<void> {
-  expect((await fetch(`${url}/v1/catalog/${path}`, { method: 'PUT', body: JSON.stringify(body) })).status).toBe(200);
+async function consul(path: string, body: object, at: string = url): Promise<void> {
+  expect((await fetch(`${at}/v1/catalog/${path}`, { method: 'PUT', body: JSON.stringify(body) })).status).toBe(200);
 }
 
 const addThere = (Service: string, ID: string, Port: number): Promise<void> =>
@@ -41,9 +44,12 @@ async function addHere(service: string, id: string, port: number, more = {}): Pr
   await client.register({ instance: { service, id, endpoints, ...more }, lifetime: { persistent: true } });
 }
 
+const entriesAt = async (at: string, query: string): Promise<unknown> =>
+  (await fetch(`${at}/v1/health/service/${query}`)).json();
+
 /** The instances that Consul clients would call. */
 async function calledThere(service: string): Promise<readonly string[]> {
-  const entries = (await (await fetch(`${url}/v1/health/service/${service}?passing`)).json()) as {
+  const entries = (await entriesAt(url, `${service}?passing`)) as {
     Service: { ID: string };
   }[];
   return entries.map(({ Service }) => Service.ID).sort();
@@ -90,16 +96,21 @@ describe('rollcall sync', () => {
     const [port] = await freePorts(1);
     await addThere('web', 'old', 1);
     await addThere('web', 'portless', 0);
+    await consul('register', {
+      Node: 'n1',
+      Address: '10.0.0.1',
+      Service: { Service: 'web', ID: 'mesh', Kind: 'mesh-gateway' },
+    });
     await addHere('web', 'new', 2);
     const first = await startSync(configFile('both', 'web', `metrics: 127.0.0.1:${port}`));
     await expect.poll(() => calledHere('web'), patiently).toEqual(['new', 'old@both']);
-    await expect.poll(() => calledThere('web'), patiently).toEqual(['old', 'portless', 'web:new@rollcall']);
+    await expect.poll(() => calledThere('web'), patiently).toEqual(['mesh', 'old', 'portless', 'web:new@rollcall']);
     const file = configFile('both', 'web');
     const second = await startSync(file, 'waiting for the sync lock');
     const status = async (): Promise<string> => (await rollcall('sync', 'status', 'both')).stdout;
     await expect
       .poll(status, patiently)
-      .toMatch(/1 more waits.*from both: 1 instance .*, current.*web\/portless: it has no port.*to both: 1 instance/s);
+      .toMatch(/1 more waits.*from both: 2 instances .*, current.*web\/mesh: it is a part.*to both: 1 instance/s);
     const { stdout } = await rollcall('sync', 'status', '--output', 'json');
     expect(jsonDocuments['rollcall.sync-status.v1'].parse(JSON.parse(stdout)).syncs).toMatchObject([{ standby: 1 }]);
     const metrics = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
@@ -129,7 +140,7 @@ describe('rollcall sync', () => {
       stdout: expect.stringContaining('not running'),
     });
     expect((await rollcall('sync', 'remove', 'both', '--config', file)).stdout).toContain('removed 2 copies to both');
-    expect(await calledThere('web')).toEqual(['old', 'portless']);
+    expect(await calledThere('web')).toEqual(['mesh', 'old', 'portless']);
     expect(await rollcall('sync', 'status')).toMatchObject({ exitCode: 0, stdout: '' });
   });
 
@@ -178,7 +189,44 @@ describe('rollcall sync', () => {
   });
 });
 
+it('exports the missing instances of `fail-open full`, until their port closes', async () => {
+  const listener = createServer((socket) => socket.destroy());
+  await once(listener.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void listener.close());
+  const endpoints = [{ address: '127.0.0.1', port: (listener.address() as AddressInfo).port }];
+  await client.setPolicy('silent', { failOpen: 'full' });
+  await startSync(configFile('missing', 'silent'));
+  await client.register({
+    instance: { service: 'silent', id: 'a', endpoints, tags: ['primary'] },
+    lifetime: { ttlMs: 1_000 },
+  });
+  await expect.poll(() => entriesAt(url, 'silent?passing'), patiently).toMatchObject([{ Service: { Tags: [] } }]);
+  listener.close();
+  await expect.poll(() => calledThere('silent'), patiently).toEqual([]);
+});
+
 describe('rollcall import and export', () => {
+  it.each(['import', 'export'])("%s keeps what Consul's clients read", async (direction) => {
+    const [from, to, option] = direction === 'import' ? [url, ownUrl, '--from'] : [ownUrl, url, '--to'];
+    const name = `Order-${direction}`;
+    const Service = { Service: name, ...consulOnlyFields };
+    const Check = { CheckID: name, Name: 'load', ServiceID: name, Status: 'warning' };
+    await consul('register', { Node: name, Address: '10.0.0.3', NodeMeta: { rack: 'a' }, Service, Check }, from);
+    const args = [direction, option, `consul=${url}`, '--name', 'details', '--service', name];
+    await rollcall(...args);
+    const query = direction === 'import' ? '?node-meta=rack:a' : '';
+    expect(await entriesAt(to, `${name}${query}`)).toMatchObject([{ Service, Checks: [{ Status: 'warning' }] }]);
+    expect(await entriesAt(to, `${name}?passing`)).toEqual([]);
+    // The copy does not belong to a local node of the same name.
+    await consul('deregister', { Node: name }, to);
+    expect((await rollcall(...args)).stdout).toContain('1 unchanged');
+  });
+
+  it('warn if they find nothing', async () => {
+    const { stderr } = await rollcall('import', '--from', `consul=${url}`, '--service', 'wbe');
+    expect(stderr).toContain('no instance of wbe was found');
+  });
+
   it('support a dry run, copy once, and remove only with --prune', async () => {
     await addThere('Cart_API', 'a', 1);
     await addThere('Cart_API', 'b', 2);
@@ -211,9 +259,7 @@ describe('rollcall import and export', () => {
     const errorOf = async (...args: readonly string[]): Promise<string> => (await rollcall(...args)).stderr;
     expect(await errorOf('import', '--from', `consul=${ownUrl}`)).toContain('is this cluster of Rollcall itself');
     expect(await errorOf('import')).toContain('--from is missing');
-    expect(await errorOf('export', '--to', `eureka=${url}`)).toMatch(
-      /--to .* Rollcall writes to consul and kubernetes/,
-    );
+    expect(await errorOf('export', '--to', `eureka=${url}`)).toMatch(/--to names eureka, which drops copies/);
     expect(await errorOf('export', '--to', `consul=${url}`, '--service', '*a')).toContain('--service is "*a"');
     expect(await errorOf('import', '--from', `consul=${url}`, '--name', 'A')).toContain(
       '--name is not a registry name',

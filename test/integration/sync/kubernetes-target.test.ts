@@ -5,7 +5,7 @@ import { remoteOf, serve } from '../../kit/support/sync/helpers.ts';
 
 interface Stored {
   readonly spec?: object;
-  readonly metadata: { readonly name: string; readonly resourceVersion?: string };
+  readonly metadata: { readonly name: string; readonly resourceVersion?: string; readonly labels?: object };
 }
 
 const { signal } = new AbortController();
@@ -15,7 +15,7 @@ function original(id: string, address = '10.0.0.1', status: Original['status'] =
 }
 
 /** A fake Kubernetes API server that stores objects by `KIND/NAME`. */
-async function cluster(services: Readonly<Record<string, object>> = {}) {
+async function cluster(services: Readonly<Record<string, object>> = {}, fields: object = {}) {
   const objects = new Map<string, Stored>();
   let version = 0;
   const put = (kind: string, object: Stored): Stored => {
@@ -24,21 +24,24 @@ async function cluster(services: Readonly<Record<string, object>> = {}) {
     return stored;
   };
   for (const [name, spec] of Object.entries(services)) put('services', { metadata: { name }, spec });
-  const url = await serve(({ body, method, url: { pathname } }, response) => {
+  const url = await serve(({ body, method, url: { pathname, searchParams } }, response) => {
     const [, kind = '', name] = /\/namespaces\/shop\/(\w+)(?:\/(.+))?$/.exec(pathname) ?? [];
     const refuse = (status: number, message = ''): undefined =>
       void response.writeHead(status).end(JSON.stringify({ message }));
     const known = objects.get(`${kind}/${name}`);
     if (name !== undefined && known === undefined) return refuse(404);
     if (method === 'DELETE') return objects.delete(`${kind}/${name}`);
-    const items = [...objects].flatMap(([key, each]) => (key.startsWith(kind) ? each : []));
+    const wantsOwn = searchParams.get('labelSelector')?.includes('managed-by=') === true;
+    const isListed = (key: string): boolean => key.startsWith(kind) && key.includes('-rollcall-') === wantsOwn;
+    const items = [...objects].flatMap(([key, each]) => (isListed(key) ? each : []));
     if (method === 'GET') return known ?? { metadata: { resourceVersion: String(version) }, items };
     if (body.includes('127.0.0.1')) return refuse(422, 'may not be in the loopback range');
+    if (body.includes('over-quota')) return refuse(403, 'exceeded quota');
     const object = JSON.parse(body) as Stored;
     const present = objects.get(`${kind}/${object.metadata.name}`);
     return present?.metadata.resourceVersion === object.metadata.resourceVersion ? put(kind, object) : refuse(409);
   });
-  const target = new KubernetesTarget(remoteOf({ kind: 'kubernetes', url, scope: 'shop' }));
+  const target = new KubernetesTarget(remoteOf({ kind: 'kubernetes', url, scope: 'shop', ...fields }));
   await target.read(signal);
   return { objects, put, target, copyOf: (service: string, of: Original) => target.copyOf(service, of) as Copy };
 }
@@ -87,4 +90,69 @@ it('skips instances that Kubernetes cannot represent, and writes the rest', asyn
     { copy: copies[0], reason: expect.stringContaining('loopback') },
   ]);
   expect(await target.read(signal)).toEqual([copies[1]]);
+});
+
+it('leaves out only the Service that exceeds a quota', async () => {
+  const { copyOf, target } = await cluster();
+  const copies = [copyOf('over-quota', original('1')), copyOf('web', original('1'))];
+  expect(await target.write(copies, signal)).toEqual([
+    { copy: copies[0], reason: 'Kubernetes rejects it: exceeded quota' },
+  ]);
+  expect(await target.read(signal)).toEqual([copies[1]]);
+});
+
+// A port is NAME>TARGET, and an endpoint NAME:PROTOCOL:PORT.
+it.each([
+  ['http>8080 metrics>9090', 'main:http:1', 'http=1'],
+  ['http-metrics>9090 http-api>8080', 'main:http:1', 'http-api=1'],
+  ['metrics>9090 redis>6379', 'main:tcp:1 metrics:http:2', 'metrics=2 redis=1'],
+  ['http>80 grpc>90', 'main:grpc:1 rest:http:2', 'grpc=1 http=2'],
+  ['client>2181 peer>2888', 'a:tcp:2888 b:tcp:2181', 'client=2181 peer=2888'],
+  ['a>web b>other', 'web:tcp:1 more:tcp:2', 'a=1 more=2'],
+  ['http>8080 legacy>8080', 'main:http:1', 'http=1 legacy=1'],
+  ['client>2181 peer>2888', 'main:tcp:1', 'it serves no port'],
+  ['dns>53', 'dns:udp:53', 'it serves no port'],
+])('the ports %s and the endpoints %s give: %s', async (wanted, given, expected) => {
+  const split = (text: string): string[][] => text.split(' ').map((each) => each.split(/[>:]/));
+  const ports = split(wanted).map(([name, to]) => ({ name, targetPort: Number(to) || to }));
+  const endpoints = split(given).map(([name = '', protocol = '', port]) => ({
+    name,
+    protocol,
+    address: '10.0.0.1',
+    port: Number(port),
+  }));
+  const copy = (await cluster({ web: { ports } })).target.copyOf('web', { ...original('1'), endpoints });
+  const portsOf = ({ content }: Copy): string[] =>
+    (JSON.parse(content) as { ports: { name: string; port: number }[] }).ports.map(
+      ({ name, port }) => `${name}=${port}`,
+    );
+  expect('reason' in copy ? copy.reason.split(' of ')[0] : portsOf(copy).sort().join(' ')).toBe(expected);
+});
+
+it('creates a Service with the configured port and the family of its instance', async () => {
+  const { copyOf, objects, target } = await cluster({}, { ports: { web: 80, '*': 81 } });
+  await target.write([copyOf('web', original('1', 'fd00::1')), copyOf('db', original('1'))], signal);
+  expect(objects.get('services/web')?.spec).toMatchObject({ ipFamilies: ['IPv6'], ports: [{ port: 80 }] });
+  expect(objects.get('services/db')?.spec).toMatchObject({ ipFamilies: ['IPv4'], ports: [{ port: 81 }] });
+  await target.read(signal);
+  expect(copyOf('web', original('2'))).toMatchObject({ reason: expect.stringContaining('no IPv4 address') });
+});
+
+it("adds nothing to the API server's Service", async () => {
+  const { copyOf, put, target } = await cluster();
+  put('services', { metadata: { name: 'kubernetes', labels: { component: 'apiserver' } }, spec: {} });
+  const rejected = await target.write([copyOf('kubernetes', original('1'))], signal);
+  expect(rejected).toMatchObject([{ reason: expect.stringContaining('its API server') }]);
+});
+
+it('keeps its copies after the selector has returned, until a pod is ready', async () => {
+  const { copyOf, put, target } = await cluster();
+  const copy = copyOf('web', original('1'));
+  await target.write([copy], signal);
+  put('services', { metadata: { name: 'web' }, spec: { selector: { app: 'web' } } });
+  await target.read(signal);
+  expect(copyOf('web', original('1'))).toEqual(copy);
+  put('endpointslices', { ...(JSON.parse(copy.content) as Stored), metadata: { name: 'web-pods' } });
+  await target.read(signal);
+  expect(copyOf('web', original('1'))).toMatchObject({ reason: expect.stringContaining('has a selector') });
 });

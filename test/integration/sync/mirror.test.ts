@@ -101,14 +101,17 @@ class World {
   listed: readonly string[] | undefined;
   #tell: ((news: SourceUpdate | Error) => void) | undefined;
 
-  constructor(present: readonly string[], { cluster = 'ours', drainDelayMs = 0, fields = {}, takesOver = false } = {}) {
+  constructor(
+    present: readonly string[],
+    { cluster = 'ours', drainDelayMs = 0, fields = {}, staysOpen = false, takesOver = false } = {},
+  ) {
     for (const [service, all] of newsOf('list', present).services) {
       for (const each of all)
         this.target.copies.set(`${service}/${each.id}`, this.target.copyOf(service, each as Original, '', cluster));
     }
     this.mirror = new Mirror({
       direction: 'import',
-      source: { follow: () => this.#follow() },
+      source: { staysOpen, follow: () => this.#follow() },
       target: this.target,
       names: new ServiceNames(registry(fields), 'import'),
       clock: this.clock,
@@ -210,6 +213,18 @@ describe('a mirror', () => {
     expect(world.target.names).toEqual(['web/1']);
   });
 
+  it('keeps the copies of a service while it cannot be read', async () => {
+    const world = await inStep(['web/1']);
+    await world.tell({
+      kind: 'list',
+      services: new Map([['web', [{ id: '*', reason: 'hidden', isUnreadable: true }]]]),
+    });
+    await world.pass(2 * waitMs);
+    expect(world.mirror.status).toMatchObject({ copies: 1, leftOutInstances: [{ reason: 'hidden' }] });
+    await world.list(['web/2']);
+    expect(world.target.names).toEqual(['web/2']);
+  });
+
   it('removes an omitted copy at once, and does not report it', async () => {
     const world = await inStep(['web/1']);
     (world.target as Target).copyOf = (_, { id }) => omitted(id);
@@ -270,7 +285,7 @@ describe('a mirror', () => {
 
 describe('the acknowledgement of a drain', () => {
   it('waits for a failing target, while the source stays open', async () => {
-    const world = await inStep(['web/1']);
+    const world = await new World([], { staysOpen: true }).start(['web/1']);
     world.target.isDown = true;
     await world.pass(relistSourceMs);
     await world.report('web/1!');

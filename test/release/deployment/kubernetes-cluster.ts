@@ -3,7 +3,7 @@ import { generateKeyPairSync, randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { bridgeAddress, quoted, type Sandbox } from './sandbox.ts';
-import { isInstalled } from '../../kit/support/docs/terminal.ts';
+import { isInstalled, type TerminalCommand } from '../../kit/support/docs/terminal.ts';
 
 const servers = ['etcd', 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'coredns'];
 const programs = [...servers, 'kubectl', 'kubelet', 'containerd', 'ctr'];
@@ -11,8 +11,19 @@ const plugins = '/usr/lib/cni';
 export const hasKubernetes = programs.every(isInstalled) && existsSync(join(plugins, 'bridge'));
 export const needsKubernetes = `needs ${programs.join(', ')}, and the plugins of CNI in ${plugins}`;
 
+const alone = '--kubeconfig .kube/config --leader-elect=false --secure-port 0';
+
 /** Afterwards, `kubectl` in the sandbox calls these servers. */
 export async function startKubernetes(sandbox: Sandbox): Promise<void> {
+  const controllers =
+    'statefulset,serviceaccount,root-ca-cert-publisher,persistentvolume-binder,endpointslice,nodelifecycle';
+  await startControlPlane(sandbox, controllers);
+  sandbox.start(`exec kube-scheduler ${alone}`);
+  sandbox.start('exec coredns');
+}
+
+/** Starts etcd, the API server and these controllers. Resolves with the API server. */
+export async function startControlPlane(sandbox: Sandbox, controllers: string): Promise<TerminalCommand> {
   const token = randomUUID();
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const authority = join(sandbox.directory, 'certificates/apiserver.crt');
@@ -31,18 +42,18 @@ export async function startKubernetes(sandbox: Sandbox): Promise<void> {
     echo ${token},operator,1,system:masters > tokens.csv
     printf '. {\\n kubernetes cluster.local {\\n kubeconfig .kube/config test\\n }\\n}\\n' > Corefile`);
   sandbox.start('exec etcd');
+  const server = await startApiServer(sandbox);
+  sandbox.start(`exec kube-controller-manager ${alone} --root-ca-file ${authority} --controllers ${controllers}`);
+  return server;
+}
+
+export async function startApiServer(sandbox: Sandbox): Promise<TerminalCommand> {
   const server = sandbox.start(`exec kube-apiserver --etcd-servers http://127.0.0.1:2379 --cert-dir certificates \\
     --advertise-address ${bridgeAddress} --service-cluster-ip-range 10.96.0.0/24 --token-auth-file tokens.csv \\
     --service-account-issuer test --service-account-key-file accounts.key \\
     --service-account-signing-key-file accounts.key --kubelet-preferred-address-types InternalIP`);
   await sandbox.untilSucceeds('kubectl get --raw /readyz && kubectl get namespace default', server);
-
-  const alone = '--kubeconfig .kube/config --leader-elect=false --secure-port 0';
-  const controllers =
-    'statefulset,serviceaccount,root-ca-cert-publisher,persistentvolume-binder,endpointslice,nodelifecycle';
-  sandbox.start(`exec kube-controller-manager ${alone} --root-ca-file ${authority} --controllers ${controllers}`);
-  sandbox.start(`exec kube-scheduler ${alone}`);
-  sandbox.start('exec coredns');
+  return server;
 }
 
 /**

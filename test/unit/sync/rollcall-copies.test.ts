@@ -8,7 +8,7 @@ import { fromView, toSpec } from '../../../src/client/convert.ts';
 import { choosableOf } from '../../../src/client/resolve/choosable.ts';
 import type { InstanceInput } from '../../../src/client/types.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { isUnusable } from '../../../src/sync/connector.ts';
+import { type Copy, isUnusable } from '../../../src/sync/connector.ts';
 import { copyInRollcall, copyOfInstance } from '../../../src/sync/registries/rollcall-copies.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
 
@@ -83,4 +83,14 @@ it('members and clients ignore a copy if an original has the same address', () =
   expect(calledOf(copy, viewOf('own', { metadata: { 'rollcall-synx': '' } }))).toEqual(['own', 'own']);
   expect(calledOf(copy, viewOf('own', { consul: '{}' }))).toEqual(['own', 'own']);
   expect(calledOf(copy, viewOf('own', { status: 'draining' }))).toEqual(['', '']);
+});
+
+it('a copy from Consul has its warning weight while a check warns', () => {
+  const weightOf = (status: string): number => {
+    const checks = [{ id: 'load', name: 'load', type: '', status }];
+    const consul = { id: '1', node: { name: 'n1', address: '10.0.0.1' }, checks, warningWeight: 0 };
+    const copy = copyInRollcall({ id: '1', status: 'up', endpoints: [endpoint], consul }, naming) as Copy;
+    return choosableOf(fromView({ spec: toSpec(JSON.parse(copy.content) as InstanceInput) }), endpoint).weight;
+  };
+  expect(['passing', 'warning'].map(weightOf)).toEqual([100, 0]);
 });

@@ -1,3 +1,4 @@
+import { isImported } from '../../../base/instances/copy-marks.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { ViewCache } from '../../../registry/api/views/view-cache.ts';
 import type { Access } from '../../../registry/auth/access.ts';
@@ -94,7 +95,9 @@ export class NamespaceLists {
     );
     const near = services.nearNode(request);
     const body = this.#share(request, [near, ...found], async (work) => {
-      const batches = this.#rows(request, view, (instance) => consulFieldsOf(instance) !== undefined);
+      const isOnNode = (instance: Instance): boolean =>
+        consulFieldsOf(instance) !== undefined && !isImported(instance.spec?.metadata);
+      const batches = this.#rows(request, view, isOnNode);
       await work.forEach(batches, (rows) => {
         for (const { json, node } of rows) if (!found.has(node)) found.set(node, json);
       });

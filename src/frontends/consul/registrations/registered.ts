@@ -1,4 +1,5 @@
 import { nodeService } from '../../../base/instances/placed-id.ts';
+import { isImported } from '../../../base/instances/copy-marks.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { untilCalled } from '../../../base/until-called.ts';
 import { rollcall } from '../../../gen/rollcall.js';
@@ -177,7 +178,8 @@ export class RegisteredInstances implements InstanceReader {
     const { condition = null, meta = null, spec = null } = rollcall.v1.InstanceView.decode(view);
     const written = consulFieldsOf({ spec });
     this.gone(name);
-    if (written === undefined) return;
+    // An agent would remove a copy on its node, and requests by id would change it.
+    if (written === undefined || isImported(spec?.metadata)) return;
     const key = keyOf(name.namespace, `${name.service}/${name.id}`);
     const registered = registeredOf(name, { spec: spec ?? {}, condition, meta, written });
     this.#all.set(key, registered);
