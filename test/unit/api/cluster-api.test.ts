@@ -42,6 +42,16 @@ describe('the status of a member', () => {
     });
   });
 
+  it('counts only those learners as read replicas that will not become voters', () => {
+    const { replica, api } = setUp();
+    const learner = (id: string, autoPromote = false) => recordedMember(id, { kind: 'learner', autoPromote });
+    const learners = [learner('b.4f09c2d1'), learner('d', true), learner('r'), learner('s.4f09c2d1')];
+    const members = [recordedMember('a'), recordedMember('b'), ...learners];
+    replica.admin.current = { ...replica.admin.current, members };
+    const replicas = api.status().members.filter(({ readReplica }) => readReplica);
+    expect(replicas.map(({ memberId }) => memberId)).toEqual(['r', 's.4f09c2d1']);
+  });
+
   it('uses configured addresses for members that have not connected yet', () => {
     const { replica, api } = setUp(new Map([['d', 'd:7400']]));
     replica.admin.current = { ...replica.admin.current, members: [recordedMember('a'), recordedMember('d')] };

@@ -1,0 +1,76 @@
+// A fleet with rolling deployments, health checks and consumers on every interface. See `--help`.
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { must } from '../../src/base/assert.ts';
+import { ProcessCluster } from '../../test/kit/processes/process-cluster.ts';
+import { exitWithError, integerOption, onInterruption, readOptions } from '../command-line.ts';
+import { configurationOf } from './cluster/settings.ts';
+import { Instances } from './fleet/instances.ts';
+import { lists, mix, planFleetMembers, replicas } from './fleet/parts.ts';
+
+const help = `Usage: npm run bench -- fleet [options]    (Linux; after npm run build)
+
+  --instances N,N   sizes of the fleet, from 1000 to 100000 (default 10000,100000)
+  --seconds N       duration of each phase (default 10)
+  --part NAME       mix: delays, processor time and memory of three members (default)
+                    lists: the cost of a change with watchers of the whole registry
+                    replicas: the leader's load with and without read replicas
+
+Exits with 1 if a request fails, or a change does not reach a consumer.
+`;
+const { values } = readOptions({
+  options: {
+    instances: { type: 'string', default: '10000,100000' },
+    seconds: { type: 'string', default: '10' },
+    part: { type: 'string', default: 'mix' },
+    help: { type: 'boolean', default: false },
+  },
+});
+if (values.help) {
+  process.stdout.write(help);
+  process.exit();
+}
+const sizes = values.instances.split(',').map((text) => integerOption('instances', text, 1_000));
+if (Math.max(...sizes) > 100_000) exitWithError('--instances is above 100000, the limit of /sd/prometheus');
+const seconds = integerOption('seconds', values.seconds, 1);
+const part =
+  new Map(Object.entries({ mix, lists, replicas })).get(values.part) ??
+  exitWithError(`--part is "${values.part}", expected mix, lists or replicas`);
+const directory = mkdtempSync(join(tmpdir(), 'rollcall-fleet-'));
+process.on('exit', () => rmSync(directory, { recursive: true, force: true }));
+onInterruption(() => process.exit(1));
+
+const extraConfiguration = configurationOf([
+  // One process plays all machines.
+  'listen.trustedProxies: [127.0.0.1]',
+  'limits.connectionsPerAddressMax: 5000',
+  'dns.queriesPerSecondMax: 1000000',
+  'dns.ttlSeconds: 0',
+  'checks.networks: [127.0.0.1/32]',
+]);
+
+async function measure(size: number): Promise<void> {
+  const members = await planFleetMembers(part === lists ? 1 : 3);
+  const cluster = new ProcessCluster({ directory: mkdtempSync(join(directory, 'run-')), members, extraConfiguration });
+  const findLeader = async (): Promise<(typeof members)[number]> => {
+    const { leaderId } = await cluster.whole(120_000);
+    return must(
+      members.find(({ id }) => id === leaderId),
+      'the leader',
+    );
+  };
+  const instances = new Instances(members, size, part !== mix);
+  try {
+    cluster.startAll();
+    await findLeader();
+    process.stdout.write(`\n${size} instances\n`);
+    await instances.register();
+    await part({ cluster, leader: await findLeader(), instances, seconds });
+  } finally {
+    await instances.close();
+    await cluster.stop();
+  }
+}
+
+for (const size of sizes) await measure(size);
