@@ -7,7 +7,8 @@ import { NamespaceView, type RowBatches } from './namespace-view.ts';
 import type { ViewDefinition } from './view-page.ts';
 
 export const viewCacheLimits = {
-  bytesMax: 64 * 1024 * 1024,
+  /** Holds all usual lists of 100,000 instances. */
+  bytesMax: 256 * 1024 * 1024,
   /** Each change of an instance visits all views. */
   viewsMax: 64,
   /** Above the longest wait of a blocking query. */
