@@ -28,8 +28,10 @@ programs:
 	$(MVN) -Pprograms -DskipTests package
 	mkdir -p build/bin
 	@$(call script,driver,$(JAVA) $(call classpath,programs) io.rollcall.programs.Driver)
+	@$(call script,driver-spring,$(JAVA) $(call classpath,spring-driver) io.rollcall.programs.spring.SpringDriver)
 	@$(call script,bench,java $(call classpath,programs) io.rollcall.programs.Bench)
 	@$(call script,example,$(JAVA) -jar '$(abspath ../../examples/java)/target/example.jar')
+	@$(call script,example-spring,$(JAVA) -jar '$(abspath ../../examples/spring)/target/example.jar')
 
 # An archive in the layout of a Maven repository.
 package:

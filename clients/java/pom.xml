@@ -14,6 +14,7 @@
   <modules>
     <module>api</module>
     <module>client</module>
+    <module>spring-boot-starter</module>
   </modules>
 
   <properties>
@@ -149,7 +150,9 @@
       <id>programs</id>
       <modules>
         <module>programs</module>
+        <module>spring-driver</module>
         <module>../../examples/java</module>
+        <module>../../examples/spring</module>
       </modules>
     </profile>
   </profiles>

@@ -16,7 +16,12 @@ public final class Registration implements AutoCloseable {
     return session.id();
   }
 
-  /** Returns the revision of the latest registration, or 0 before the first one. */
+  /** Returns the address. A default address is empty until the instance is registered. */
+public String address() {
+return session.address();
+}
+
+/** Returns the revision of the latest registration, or 0 before the first one. */
   public long incarnation() {
     return session.incarnation();
   }

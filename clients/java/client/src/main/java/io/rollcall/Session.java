@@ -62,7 +62,11 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
     return spec.getId();
   }
 
-  long incarnation() {
+  String address() {
+return spec.getEndpoints(0).getAddress();
+}
+
+long incarnation() {
     return incarnation;
   }
 
@@ -272,6 +276,7 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
   }
 
   private void reject(RollcallException error) {
+Loop.LOG.log(Level.ERROR, spec.getService() + " is not registered: " + error.getMessage());
     registered.completeExceptionally(error);
     end();
   }

@@ -48,7 +48,7 @@ public class Driver {
 
   /** The arguments of all operations. Absent ones are null. */
   public record Args(String service, String id, String address, Integer port, String version, Long ttlMs, String protocol, String tag, String method, Map<String, String> headers, Long timeoutMs, boolean failed, String prefix, String name, Long waitMs) {
-    Query query() {
+    public Query query() {
       return tag == null ? Query.of(service) : Query.of(service).tags(tag);
     }
 

@@ -1,0 +1,37 @@
+package io.rollcall.spring;
+
+import io.rollcall.Destination;
+import io.rollcall.Outcome;
+import io.rollcall.Pick;
+import java.util.HashMap;
+import java.util.Map;
+import org.springframework.cloud.client.DefaultServiceInstance;
+
+/** An instance to call. Only those from a load balancer have a pick. */
+final class RollcallInstance extends DefaultServiceInstance {
+  private final Pick pick;
+
+  RollcallInstance(String service, Destination destination, Pick pick) {
+    super(destination.id(), service, hostOf(destination), destination.port(), "https".equals(destination.protocol()), metadataOf(destination));
+    this.pick = pick;
+  }
+
+  void done(Outcome outcome) {
+    if (pick != null) {
+      pick.done(outcome);
+    }
+  }
+
+  /** Spring puts the host into URIs unchanged, so an IPv6 address needs its brackets. */
+  private static String hostOf(Destination destination) {
+    String authority = destination.authority();
+    return authority.substring(0, authority.lastIndexOf(':'));
+  }
+
+  private static Map<String, String> metadataOf(Destination destination) {
+    var metadata = new HashMap<>(Map.of("version", destination.version(), "zone", destination.zone()));
+    metadata.values().removeIf(String::isEmpty);
+    metadata.putAll(destination.metadata());
+    return metadata;
+  }
+}

@@ -1,0 +1,123 @@
+package io.rollcall.spring;
+
+import io.rollcall.Instance;
+import io.rollcall.Registration;
+import io.rollcall.RollcallClient;
+import java.net.URI;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.IntSupplier;
+import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
+import org.springframework.boot.context.properties.bind.Binder;
+import org.springframework.cloud.client.ServiceInstance;
+import org.springframework.core.env.Environment;
+
+/** An instance for {@link RollcallServiceRegistry}. The starter provides that of the application. */
+public final class RollcallRegistration implements org.springframework.cloud.client.serviceregistry.Registration {
+  private static final Set<String> WILDCARDS = Set.of("0.0.0.0", "::", "[::]");
+
+  private final String service;
+  private final String address;
+  /** The web server's port is known only after it has started. */
+  private final IntSupplier port;
+  private final boolean secure;
+  private final UnaryOperator<Instance> options;
+  private final Map<String, String> metadata = new ConcurrentHashMap<>();
+  private volatile Registration active;
+  private volatile boolean up = true;
+
+  /** Describes an HTTP instance. An empty address stands for the one that the member sees. */
+  public RollcallRegistration(String service, String address, int port, UnaryOperator<Instance> options) {
+    this(service, address, () -> port, false, options);
+  }
+
+  private RollcallRegistration(String service, String address, IntSupplier port, boolean secure, UnaryOperator<Instance> options) {
+    this.service = service;
+    this.address = address;
+    this.port = port;
+    this.secure = secure;
+    this.options = options;
+  }
+
+  static RollcallRegistration ofApplication(RollcallProperties properties, Environment environment) {
+    var own = properties.instance();
+    String bound = environment.getProperty("server.address", "");
+    boolean tls = environment.getProperty("server.ssl.enabled", Boolean.class, Stream.of("bundle", "key-store", "certificate").anyMatch(name -> environment.containsProperty("server.ssl." + name)));
+    String protocol = Objects.toString(own.protocol(), tls ? "https" : "http");
+    var registration = new RollcallRegistration(properties.serviceName(Binder.get(environment)), Objects.toString(own.address(), WILDCARDS.contains(bound) ? "" : bound),
+        () -> own.port() != null ? own.port() : Math.max(0, environment.getProperty("local.server.port", Integer.class, 0)), "https".equals(protocol),
+        instance -> (own.healthPath() == null ? instance : instance.healthPath(own.healthPath())).protocol(protocol).version(own.version()).weight(own.weight()).tags(own.tags().toArray(String[]::new)).ttl(own.ttl()));
+    registration.metadata.putAll(own.metadata());
+    return registration;
+  }
+
+  /** Returns the client's registration, between {@code register} and {@code deregister}. */
+  public Optional<Registration> active() {
+    return Optional.ofNullable(active);
+  }
+
+  @Override
+  public String getInstanceId() {
+    return active().map(Registration::id).orElse(null);
+  }
+
+  @Override
+  public String getServiceId() {
+    return service;
+  }
+
+  /** Without a configured address, it is empty until the instance is registered. */
+  @Override
+  public String getHost() {
+    return active().map(Registration::address).orElse(address);
+  }
+
+  @Override
+  public int getPort() {
+    return port.getAsInt();
+  }
+
+  @Override
+  public boolean isSecure() {
+    return secure;
+  }
+
+  @Override
+  public URI getUri() {
+    return ServiceInstance.createUri(this);
+  }
+
+  @Override
+  public Map<String, String> getMetadata() {
+    return metadata;
+  }
+
+  synchronized Registration open(RollcallClient client) {
+    if (service.isEmpty()) {
+      throw new IllegalStateException("The service has no name; set spring.application.name, or rollcall.register=false");
+    }
+    if (active == null || active.lost().isDone()) {
+      active = client.registerInBackground(options.apply(Instance.of(service, getPort()).address(address).metadata(metadata)));
+      active.setUp(up);
+    }
+    return active;
+  }
+
+  synchronized void retire() {
+    active().ifPresent(Registration::close);
+    active = null;
+  }
+
+  synchronized void setUp(boolean value) {
+    up = value;
+    active().ifPresent(registration -> registration.setUp(value));
+  }
+
+  boolean isUp() {
+    return up;
+  }
+}
