@@ -56,6 +56,15 @@ groups:
         expr: rollcall_writes_limited == 1
         labels: { severity: critical }
         annotations: { summary: Too few members have free space on their disks. Nothing new can be registered. }
+      - alert: RollcallMemoryNearlyFull
+        expr: rollcall_memory_used_bytes / (rollcall_memory_budget_bytes > 0) >= 0.85
+        for: 1m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory budget." }
+      - alert: RollcallMemoryLimited
+        expr: rollcall_memory_limited == 1
+        labels: { severity: critical }
+        annotations: { summary: Members have used up their memory budgets. Nothing new can be registered. }
       - alert: RollcallBackupOverdue
         expr: time() - rollcall_backup_timestamp_seconds > 2 * (rollcall_backup_interval_seconds > 0)
         for: 10m

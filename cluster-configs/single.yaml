@@ -165,6 +165,9 @@ raft:
 
 # What clients may make this member hold. Beyond, they are refused with RESOURCE_EXHAUSTED, or not accepted.
 limits:
+  # The memory budget. It sizes caches and heaps; near it, new data is rejected. Bytes, at least 256 MiB; auto for the
+  # limit of the container, if there is one; or off. See docs/operating/capacity.md. Default: auto
+  memoryBytes: auto
   # Calls in progress. Writes may exceed it by 10 %, renewals by 25 %. 1 to 1000000. Default: 2048
   callsInFlightMax: 2048
   # Those of one identity, such as cert:web. 1 to 1000000. Default: 1024

@@ -18,7 +18,8 @@ const help = `Usage: npm run bench -- [cluster] [options]    (after npm run buil
 
   --peer etcd     measures three members of etcd too, in alternating rounds
   --quick         2 rounds of 0.7 s; one round for rows that need a filled cluster
-  --rows A,B      only these: ${groups.join(', ')}
+  --rows A,B      only these: ${groups.join(', ')};
+                  memory includes the idle processor time and the time to load the instances
   --million       also memory and a restart after SIGTERM with a million instances, in one round
   --rounds N      rounds of each store (default 5)
   --seconds N     duration of each throughput test, and of its warm-up (default 3);
@@ -31,7 +32,8 @@ const help = `Usage: npm run bench -- [cluster] [options]    (after npm run buil
 const legend = `
 Medians of the rounds. 10x100: 10 connections with 100 calls or streams each.
 A ratio above 1 means that Rollcall is better; the range of the rounds is in brackets.
-cpu: processor time for one operation, of all members; for a restart, of that member.
+cpu: processor time for one operation, of all members; for a restart, of that member's start.
+A restart is timed from the signal.
 `;
 
 const { values } = readOptions({
@@ -129,7 +131,10 @@ const rates = rateRows.filter(({ group }) => chosen.has(group));
 if (rates.length > 0 || chosen.has('start') || chosen.has('memory')) {
   await alternate(rounds, async (round) => {
     await round.start(chosen.has('start'));
-    if (chosen.has('memory')) await round.memory();
+    if (chosen.has('memory')) {
+      await round.memory();
+      await round.idle();
+    }
     for (const row of rates) await round.rate(row);
   });
 }

@@ -70,6 +70,8 @@ export const featureLevels = {
   'atomic-consul-writes': 9,
   /** A member without a leader may query its peers for whether they have one. */
   'freshness-query': 9,
+  /** A member that has used up its memory budget notifies the leader. */
+  'memory-report': 9,
   /** Members exchange the callers that have read a service without a watch. */
   'recent-callers': 9,
   /** Members exchange the figures of the map for each version. */

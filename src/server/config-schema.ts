@@ -23,6 +23,7 @@ import {
   memberId,
   nameServer,
   network,
+  optionalByteCount,
   optionalDirectory,
   optionalListenAddress,
   reachableAddress,
@@ -159,6 +160,7 @@ export const configSchema = z.strictObject({
     .prefault({}),
   limits: z
     .strictObject({
+      memoryBytes: optionalByteCount(256 * mib).default('auto'),
       callsInFlightMax: wholeNumber(1, 1_000_000, 'calls').default(apiLimits.callsInFlightMax),
       callsPerIdentityMax: wholeNumber(1, 1_000_000, 'calls').default(apiLimits.callsPerIdentityMax),
       connectionsMax: wholeNumber(1, 1_000_000, 'connections').default(grpcLimits.connectionsMax),

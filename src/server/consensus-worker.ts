@@ -11,6 +11,7 @@ import { NodeDisk } from '../core/storage/disk/node-disk.ts';
 import { measuredDisk } from './telemetry/measured-disk.ts';
 import { GrpcTransport } from '../core/transport/grpc-transport.ts';
 import { consensusStorage } from './member-storage.ts';
+import { HeapLimiter } from './memory/heap-limiter.ts';
 import { TlsFiles, type TlsPaths } from './tls-files.ts';
 import { raiseThreadPriority } from './thread-priority.ts';
 import { portEndpoint } from './thread-port.ts';
@@ -21,6 +22,9 @@ export interface ConsensusThreadData {
   readonly memberId: string;
   readonly dataDirectory: string;
   readonly segmentBytes: number;
+  /** See MemoryShares. */
+  readonly logCacheBytes: number;
+  readonly garbageBytesMax: number;
   /** Where it listens for peers. */
   readonly host: string;
   readonly port: number;
@@ -55,8 +59,11 @@ async function serve({ data, port }: ConsensusThreadStart): Promise<void> {
   // The main thread reports problems with renewed files.
   const silent = { onRenewed: () => undefined, onRefused: () => undefined };
   const source = tls && (await TlsFiles.open({ paths: tls.paths, memberId, clock, ...silent }));
+  const heap = rest.garbageBytesMax < Infinity ? new HeapLimiter(clock, rest.garbageBytesMax) : undefined;
   const disk = measuredDisk(await NodeDisk.open(dataDirectory), clock, (path, bytes, ms) => {
     consensusHost.tellDiskWrite(path, bytes, ms);
+    // The garbage of this thread is mostly entries, so check when some were written.
+    heap?.check();
   });
   const consensusHost = new ConsensusHost({
     endpoint: portEndpoint(port, () => port.close()),
@@ -72,6 +79,7 @@ async function serve({ data, port }: ConsensusThreadStart): Promise<void> {
       }),
       storage: consensusStorage({ clock, disk, segmentBytes: rest.segmentBytes }),
       times,
+      logCacheBytes: rest.logCacheBytes,
       levels: rest.levels,
     }),
     servingSilenceTicksMax: servingSilenceTimeoutsMax * electionTicksMax,

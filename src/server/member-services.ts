@@ -27,6 +27,7 @@ import type { MemberReplica } from '../core/replica/member-replica.ts';
 import { unknownAgeMs } from '../core/replica/serving/freshness.ts';
 import { policyTableName } from '../core/state-machine/tables/policy-table.ts';
 import { WatchHub } from '../core/watch/watch-hub.ts';
+import type { WatchHubLimits } from '../core/watch/watch-limits.ts';
 import { consulRestorePlan } from '../frontends/consul/registrations/restore-plan.ts';
 import { Activity } from '../registry/api/cluster/activity.ts';
 import { Restorer } from '../registry/api/restore/restorer.ts';
@@ -51,6 +52,8 @@ export interface MemberServicesOptions {
     readonly watchesPerConnectionMax: number;
     readonly watchBacklogBytesMax: number;
   };
+  /** The limits that follow from the memory budget. */
+  readonly watchLimits?: Partial<WatchHubLimits>;
   /** How this member checks instances, and where it listens itself. Default: it checks none. */
   readonly health?: { readonly probe: Probe | undefined; readonly listeners: () => readonly Listener[] };
   /** Default: the member has no certificate. */
@@ -186,7 +189,7 @@ function isRemoved({ admin }: MemberReplica, certifiedId: string): boolean {
   }
 }
 
-function watchHubOf({ clock, limits, onError, replica }: MemberServicesOptions): WatchHub {
+function watchHubOf({ clock, limits, onError, replica, watchLimits }: MemberServicesOptions): WatchHub {
   const hub = new WatchHub({
     state: () => replica.state,
     clock,
@@ -199,6 +202,7 @@ function watchHubOf({ clock, limits, onError, replica }: MemberServicesOptions):
     hasFallbacks: () => replica.state.table(policyTableName).count('fallback') > 0,
     onError,
     bounds: {
+      ...watchLimits,
       watchesPerStreamMax: limits.watchesPerConnectionMax,
       // For open watches, and as many rejected ones: see HubWatchSession.
       endingsPerStreamMax: 2 * limits.watchesPerConnectionMax,

@@ -61,7 +61,7 @@ export function consensusStorage(options: Omit<MemberStorageOptions, 'engine'>):
     openHardState: () => openHardState(disk, { isNewDirectory: false }),
     readAhead: async () => {
       // If this fails, `openLog` reads again, and repairs or reports.
-      ahead = await readLog(disk).catch(() => undefined);
+      ahead = await readLog(disk, 'evict').catch(() => undefined);
     },
     openLog: (opening) => {
       const read = ahead;

@@ -51,6 +51,7 @@ import { type HostNames, hostNames, type HostNameSettings } from './host-names.t
 import { ownListeners } from './own-listeners.ts';
 import { composeServices } from './member-services.ts';
 import { consensusStorage, openServingStorage } from './member-storage.ts';
+import { type MemoryShares, memoryShares } from './memory/shares.ts';
 import type { TlsPaths } from './tls-files.ts';
 import { threadReader } from './reader-thread.ts';
 import { hasThreads } from './worker-start.ts';
@@ -151,6 +152,7 @@ export class Member {
   readonly keys: KeysApi;
   readonly writes: RetriedWrites;
   readonly quotas: Quotas;
+  readonly shares: MemoryShares;
   readonly countRequest: CountRequest;
   /** Reports an internal error in one request. */
   readonly onError: (error: unknown) => void;
@@ -173,6 +175,7 @@ export class Member {
     this.#options = options;
     this.#lock = lock;
     this.replica = replica;
+    this.shares = memoryShares(options.memory?.budgetBytes);
     const { clock } = options;
     const advertised = [options.clientAddress, options.peerAddress];
     const onFatal = (error: unknown): void => options.replicaObserver.fatal(error);
@@ -189,6 +192,7 @@ export class Member {
       ...options,
       omittedInstances: (isVisible) => this.omitted.recent(isVisible),
       remotes: this.#remotes,
+      watchLimits: this.shares.watches,
       replica,
       health: { probe: this.#probe(), listeners: () => ownListeners(this.#listening(), advertised) },
       onFatal,
@@ -341,6 +345,7 @@ export class Member {
       tls: options.tls,
       wire: options.wire,
       spans: options.spans,
+      unreadBytesMax: this.shares.unreadResponses,
       countRequest: this.countRequest,
       limits: {
         ...grpcLimits,
@@ -395,6 +400,7 @@ function consensusOf(options: MemberOptions, times: ReplicaTimes, disk: Disk): C
   const { clock, dataDirectory, levels, listenPeer, memberId, onDiskWrite, onPriority, random, segmentBytes } = options;
   const { host, port } = listenPeer;
   const { tls } = options;
+  const { garbage: garbageBytesMax, logCache: logCacheBytes } = memoryShares(options.memory?.budgetBytes);
   if (options.consensusThread && hasThreads()) {
     const { tickMs, heartbeatTicks, electionTicksMin, electionTicksMax } = options;
     const ticks = { tickMs, heartbeatTicks, electionTicksMin, electionTicksMax };
@@ -402,6 +408,8 @@ function consensusOf(options: MemberOptions, times: ReplicaTimes, disk: Disk): C
       memberId,
       dataDirectory,
       segmentBytes,
+      logCacheBytes,
+      garbageBytesMax,
       host,
       port,
       levels,
@@ -418,6 +426,7 @@ function consensusOf(options: MemberOptions, times: ReplicaTimes, disk: Disk): C
     random,
     transport: new GrpcTransport({ clock, random, host, port, tls }),
     storage: consensusStorage({ clock, disk, segmentBytes }),
+    logCacheBytes,
     times,
     levels,
   });

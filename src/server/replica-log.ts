@@ -54,6 +54,15 @@ const toldOf: {
     { full: members.join(', ') },
   ],
   'writes-unlimited': ['info', 'accepting all writes again'],
+  'memory-nearly-full': ['warn', 'the memory budget is nearly used up: remove data, or raise the budget'],
+  'memory-recovered': ['info', 'there is enough free memory again'],
+  'memory-limited': ({ members }) => [
+    'error',
+    'rejecting writes that add data: the memory budget is used up',
+    { full: members.join(', ') },
+  ],
+  'memory-unlimited': ['info', 'no longer rejecting writes for lack of memory'],
+  'log-unreadable': ['error', 'cannot read old log entries, so the peer gets a snapshot: check the disk'],
   'forward-failed': ['error', 'a message for a peer could not be encoded, and was dropped'],
   'malformed-forward': ['warn', 'a peer forwarded a malformed message'],
 

@@ -35,6 +35,7 @@ import { type MemberDns, memberDns } from './dns-listener.ts';
 import { openJwtVerifier } from './jwt-keys.ts';
 import { openCertificates } from './certificates.ts';
 import { Member, type MemberTls } from './member.ts';
+import { openMemory } from './memory/process-memory.ts';
 import { OutageLog } from './outage-log.ts';
 import { ownNames } from './own-names.ts';
 import { type LogLine, logLineOf } from './replica-log.ts';
@@ -276,6 +277,7 @@ class MemberRun {
       backupError: () => this.#backups?.error ?? '',
       furtherListeners: () => this.#httpListeners,
       limits: config.limits,
+      memory: openMemory(config.limits.memoryBytes, this.#clock, (line) => this.#tell(line)),
       tls: this.#tls,
       administrators: config.administrators,
       jwt: this.#jwt,

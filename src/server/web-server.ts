@@ -1,7 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import type { ClientTlsOptions } from '../daemon/net/tls.ts';
 import { encodeConfigBatch } from '../registry/api/methods/config.ts';
-import { responseLimits } from '../registry/api/response-limits.ts';
 import { ServiceCounts } from '../registry/api/registry/service-counts.ts';
 import { ViewCache } from '../registry/api/views/view-cache.ts';
 import { ClientIdentities } from '../registry/auth/connections.ts';
@@ -40,6 +39,7 @@ export interface WebServerOptions extends Required<Pick<ConsulOptions, 'resolveD
     | 'quotas'
     | 'registry'
     | 'replica'
+    | 'shares'
     | 'traffic'
     | 'view'
     | 'writes'
@@ -68,7 +68,7 @@ export function webServer(options: WebServerOptions): HttpServer {
   const connections = tls && new ClientIdentities(tls, clock);
   const credentials = new Credentials({ access, connections, jwt });
   const counts = new ServiceCounts({ replica, access, clock });
-  const views = new ViewCache({ replica, access, clock });
+  const views = new ViewCache({ replica, access, clock, bytesMax: member.shares.views });
   const countedCaller = callerCounter(options, credentials);
   const calls = localCalls(options, credentials);
   const streams = {
@@ -98,6 +98,7 @@ export function webServer(options: WebServerOptions): HttpServer {
         clusters,
         counts,
         datacenter: clusterName,
+        retainedBytesMax: member.shares.consulResponses,
         keys,
         quotas,
         replica,
@@ -139,7 +140,7 @@ function callerCounter(
 function localCalls(options: WebServerOptions, credentials: Credentials): Omit<JsonApiOptions, 'files'> {
   const { clock, member } = options;
   const countedCaller = callerCounter(options, credentials);
-  const unread = member.quotas.create('http_response_bytes', responseLimits.unreadBytesMax);
+  const unread = member.quotas.create('http_response_bytes', member.shares.unreadResponses);
   return {
     slices: new TimeSlices(clock),
     hold: async (request, bytes) =>

@@ -4,6 +4,9 @@ import { readPackageFile } from '../base/system-files.ts';
 
 const compiled = !import.meta.url.endsWith('.ts');
 
+/** V8's default of 48 MiB stays resident after a burst, and these threads hold few objects. */
+const resourceLimits = { maxYoungGenerationSizeMb: 12 };
+
 /** A thread that loads its modules in parallel to this one, and is not in use yet. */
 let early: Worker | undefined;
 
@@ -51,5 +54,5 @@ function startProgram(name: 'consensus' | 'reader', workerData?: string): Worker
   const source = readPackageFile(join(import.meta.dirname, '../base/system-program.cjs')).toString('latin1');
   const loader = `((module, __filename) => {${source}\nreturn module.exports;})({}, ${program})`;
   // The options of this process are only for the main program.
-  return new Worker(`${loader}.runProgram(${program})`, { name, workerData, eval: true, execArgv: [] });
+  return new Worker(`${loader}.runProgram(${program})`, { name, workerData, eval: true, execArgv: [], resourceLimits });
 }

@@ -19,6 +19,11 @@ export function usageOf(pid: number): Usage {
   return { cpuMs, rssMib: (Number(rss) * 1024) / mib };
 }
 
+/** The peak resident memory of a process (VmHWM), or its current memory without mapped files (RssAnon). */
+export function memoryMibOf(pid: number, field: 'VmHWM' | 'RssAnon'): number {
+  return Number(new RegExp(`${field}:\\s+(\\d+) kB`).exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024;
+}
+
 export function quantile(values: readonly number[], share: number): number {
   const sorted = values.toSorted((a, b) => a - b);
   return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))] ?? Number.NaN;

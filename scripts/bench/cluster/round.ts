@@ -84,7 +84,10 @@ export class BenchRound {
 
   async fill(instances: number): Promise<void> {
     const target = this.#target((await this.#leaderFirst()).slice(0, 1));
-    await runJob(this.#options.program, { ...target, kind: 'fill', connections: 1, lanes: 8, instances }, () => 0);
+    const job = { ...target, kind: 'fill', connections: 1, lanes: 8, instances } as const;
+    const { seconds, serversCpuMs } = await runJob(this.#options.program, job, () => this.#total(this.#ids, 'cpuMs'));
+    const figures = { unit: 'ms', value: seconds * 1_000, serversUs: serversCpuMs * 1_000 } as const;
+    this.#report(`load of ${figure(instances)} instances in batches`, figures);
     this.#instances = instances;
     await this.#cluster.settled(catchUpMs);
   }
@@ -95,11 +98,25 @@ export class BenchRound {
     this.#report(`memory of a member, ${figure(this.#instances)} instances`, { unit: 'MiB', value });
   }
 
-  /** Restarts a follower, so that the measured time includes no election. */
+  /** Call it after `memory`, whose rest lets the members finish their start. */
+  async idle(): Promise<void> {
+    const [startMs, cpuMs] = [performance.now(), this.#total(this.#ids, 'cpuMs')];
+    await sleep(this.#options.restMs);
+    const share = (this.#total(this.#ids, 'cpuMs') - cpuMs) / (performance.now() - startMs) / this.#ids.length;
+    this.#report('processor time of an idle member', { unit: '% of a core', value: 100 * share });
+  }
+
+  /** Restarts a follower, so that the measured time includes no election. The time includes the stop. */
   async restart(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     const follower = must((await this.#leaderFirst())[1], 'a follower');
+    const signalMs = performance.now();
     await this.#cluster.kill(follower, signal);
-    this.#report(`restart after ${signal}, ${figure(this.#instances)} instances`, await this.#timeStart([follower]));
+    const stopMs = performance.now() - signalMs;
+    const start = await this.#timeStart([follower]);
+    this.#report(`restart after ${signal}, ${figure(this.#instances)} instances`, {
+      ...start,
+      value: stopMs + start.value,
+    });
   }
 
   async #timeStart(ids: readonly string[]): Promise<Omit<Sample, 'row' | 'store'>> {

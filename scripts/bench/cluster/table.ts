@@ -3,7 +3,7 @@ export interface Sample {
   readonly row: string;
   readonly store: string;
   /** More is better for a rate, less for the others. */
-  readonly unit: '/s' | 'ms' | 'MiB';
+  readonly unit: '/s' | 'ms' | 'MiB' | '% of a core';
   readonly value: number;
   /** Processor time for one operation. */
   readonly serversUs?: number;

@@ -1,3 +1,4 @@
+import { memoryThresholds } from '../../base/limits/memory-limits.ts';
 import { expiryWarning } from '../../base/security/certificate-age.ts';
 import type { MemberReport } from '../../client/types.ts';
 import type { SurveyedMember, ClusterView, FoundCluster } from './cluster-status.ts';
@@ -194,6 +195,12 @@ function problemsOf(asked: SurveyedMember, nowMs: number): Problem[] {
     const next = 'free space on the disk of its data directory, or enlarge it';
     add('disk-nearly-full', `has ${formatBytes(report.diskFreeBytes)} of free disk left`, next);
   }
+  const { memoryBudgetBytes: budget, memoryUsedBytes: used } = report;
+  const freeMemory = 'remove instances or keys, or raise limits.memoryBytes or the limit of the container';
+  if (budget > 0 && used >= memoryThresholds(budget).warnBytes) {
+    add('memory-nearly-full', `uses ${formatBytes(used)} of its memory budget of ${formatBytes(budget)}`, freeMemory);
+  }
+  if (report.memoryLimited) add('memory-limited', 'leads, and rejects new data for lack of memory', freeMemory);
   if (report.writesLimited) {
     const next = 'free space on the disks of the members, or enlarge them; then it accepts all writes again';
     add('writes-limited', 'leads, and refuses writes that need room: too few members have it on their disks', next);

@@ -18,6 +18,8 @@ const problem = part('problem', {
       'behind',
       'disk-nearly-full',
       'writes-limited',
+      'memory-nearly-full',
+      'memory-limited',
       'certificate-expires',
       'not-joined',
       'backup-failed',

@@ -46,6 +46,12 @@ export interface MemberReport {
   readonly diskFreeBytes: number;
   /** This leader rejects writes that need disk space, because too few members have enough. */
   readonly writesLimited: boolean;
+  /** The memory that counts against the budget. */
+  readonly memoryUsedBytes: number;
+  /** 0: the member has no budget. */
+  readonly memoryBudgetBytes: number;
+  /** This leader rejects writes that add data, because members have used up their memory budgets. */
+  readonly memoryLimited: boolean;
   /** Voters that have not joined since the cluster was restored or recovered on this member. */
   readonly awaitedMembers: readonly string[];
   /** Members that run a second cluster after a restore or recovery. */

@@ -42,7 +42,7 @@ export interface RaftInitial {
   readonly base: LogBase;
   /** The membership at the log base. It has no voters on a joining member that has not heard from its cluster yet. */
   readonly membership: Membership;
-  /** Contiguous from base.index + 1, already durable. */
+  /** Contiguous from base.index + 1, already durable. Those up to `applied` may be evicted. */
   readonly entries: readonly Entry[];
   /** Greatest commit index known to be on disk, base.index <= commit <= last index. */
   readonly commit: number;

@@ -3,6 +3,7 @@ import type { RaftConfig, RaftInitial } from './config.ts';
 import { DropCounter } from './drops.ts';
 import type { DropReason } from './drops.ts';
 import { Durability } from './durability.ts';
+import { hasData } from './evicted-entry.ts';
 import { Outbox } from './outbox.ts';
 import { PeerBoots } from './peer-boots.ts';
 import { CatchUp } from './catch-up.ts';
@@ -17,6 +18,7 @@ import { ReadRounds } from './read-rounds.ts';
 import type {
   ConfirmedRead,
   Entry,
+  EntryRequest,
   LogBase,
   MemberId,
   Message,
@@ -121,11 +123,13 @@ export class CoreState {
   confirmedReads: ConfirmedRead[] = [];
   voidedReads: ReadContext[] = [];
   snapshotsWanted: MemberId[] = [];
+  entriesWanted: EntryRequest[] = [];
 
   constructor(config: RaftConfig, initial: RaftInitial) {
     this.config = config;
     this.log = new RaftLog(initial.base, initial.entries, initial.commit, initial.applied);
-    this.memberships = new MembershipLog(initial.base.index, initial.membership, initial.entries, config.levels.max);
+    const cached = initial.entries.filter(hasData);
+    this.memberships = new MembershipLog(initial.base.index, initial.membership, cached, config.levels.max);
     this.quorum = quorumOf(this.memberships.inForce);
     this.peers = othersOf(this.memberships.inForce, config.id);
     this.durability = new Durability(this.log.lastIndex);

@@ -39,6 +39,8 @@ export class Progress {
   #roundAcked = 0;
   /** This follower helped confirm a read round, and no heartbeat was broadcast since. */
   hasConfirmed = false;
+  /** The host is reading evicted entries for this follower. */
+  isLoading = false;
 
   constructor(limits: ProgressLimits, next: number, tick: number) {
     assert(next >= 1, () => `next index is ${next}`);
@@ -76,7 +78,7 @@ export class Progress {
 
   /** Nothing but heartbeats may be sent now. */
   get paused(): boolean {
-    return this.#state === 'snapshot' || (this.#state === 'probe' && this.#probeSent);
+    return this.isLoading || this.#state === 'snapshot' || (this.#state === 'probe' && this.#probeSent);
   }
 
   /** Entries may go out now: not paused and the window has room. */

@@ -19,7 +19,7 @@ import {
   successorOf,
 } from './reconfigure.ts';
 import type { ChangeOptions, MembershipChangeResult } from './reconfigure.ts';
-import { advanceCommit } from './replication.ts';
+import { advanceCommit, sendLoaded } from './replication.ts';
 import { becomeFollower, loseLeader } from './roles.ts';
 import { statusOf } from './status.ts';
 import type { RaftStatus } from './status.ts';
@@ -28,7 +28,17 @@ import { recordPeerBoot, stepMessage } from './step.ts';
 import { isFeatureLevelData, isSystemData } from './system-entries.ts';
 import { expireTransfer, startTransfer } from './transfer.ts';
 import type { TransferResult } from './transfer.ts';
-import type { Entry, MemberId, Message, ProposeResult, ReadContext, Ready, Role, SoftState } from './types.ts';
+import type {
+  Entry,
+  EntryRequest,
+  MemberId,
+  Message,
+  ProposeResult,
+  ReadContext,
+  Ready,
+  Role,
+  SoftState,
+} from './types.ts';
 
 /** The outcome of sending a snapshot to a peer. `index` is the snapshot's last index. */
 export type SnapshotReport = { readonly ok: true; readonly index: number } | { readonly ok: false };
@@ -323,6 +333,20 @@ export class RaftCore {
     this.#core.memberships.compactTo(index);
   }
 
+  /**
+   * Shrinks the log in memory to `bytesMax`, as far as its entries are durable and handed out to be applied. If a peer
+   * needs evicted entries, they appear in `Ready.entriesWanted`.
+   */
+  evict(bytesMax: number): void {
+    const { durability, log } = this.#core;
+    log.evict(Math.min(durability.durableIndex, log.handedOut), bytesMax);
+  }
+
+  /** Sends a prefix of the requested entries. Pass none if they are unreadable: the peer then gets a snapshot. */
+  reportEntries(request: EntryRequest, entries: readonly Entry[]): void {
+    sendLoaded(this.#core, request, entries);
+  }
+
   /** The peer's match index in the current term; 0 if this member is not the leader. */
   acknowledgedBy(peer: MemberId): number {
     return this.#core.role === 'leader' ? (this.#core.progress.get(peer)?.match ?? 0) : 0;
@@ -333,7 +357,7 @@ export class RaftCore {
     return this.#core.log.prefixAt(index);
   }
 
-  /** The retained entries in [from, to). They are shared; do not modify them. */
+  /** The retained entries in [from, to), including evicted ones. They are shared; do not modify them. */
   entriesBetween(from: number, to: number): Entry[] {
     return this.#core.log.between(from, to);
   }

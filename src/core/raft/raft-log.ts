@@ -1,6 +1,10 @@
-import { assert } from '../../base/assert.ts';
+import { assert, must } from '../../base/assert.ts';
 import { extendPrefixHash } from '../../base/encoding/hash.ts';
+import { dataBytesOf, evicted, hasData } from './evicted-entry.ts';
 import type { Entry, LogBase, PrefixHash } from './types.ts';
+
+/** What a cached entry costs beside its data: a view, and a share of the buffer in which it arrived. */
+const entryOverheadBytes = 512;
 
 /** Term and prefix hash at one index: equal in two logs only if they are equal up to there. */
 export interface Prefix {
@@ -10,9 +14,10 @@ export interface Prefix {
 
 /**
  * The retained log in memory, from `base.index + 1` on, with its commit and applied indexes. Durability is tracked in
- * durability.ts.
+ * durability.ts. Old entries are evicted: only their term, hash and size stay in memory.
  *
  * Invariant: base.index <= applied <= handedOut <= commit <= lastIndex; indexes are contiguous; terms never decrease.
+ * base.index <= evictedIndex <= handedOut.
  */
 export class RaftLog {
   #base: LogBase;
@@ -23,8 +28,11 @@ export class RaftLog {
   #applied: number;
   #bytes = 0;
   #uncommittedBytes = 0;
+  #evictedIndex: number;
+  /** Data bytes of the retained entries up to #evictedIndex. */
+  #evictedBytes = 0;
 
-  /** `entries` come from disk, and are contiguous from `base.index + 1`. */
+  /** `entries` come from disk, and are contiguous from `base.index + 1`. Applied ones may be evicted. */
   constructor(base: LogBase, entries: readonly Entry[], commit: number, applied: number) {
     this.#base = base;
     this.#entries = [];
@@ -32,6 +40,8 @@ export class RaftLog {
     this.#handedOut = applied;
     this.#applied = applied;
     for (const entry of entries) this.#push(entry);
+    this.#evictedIndex = base.index;
+    this.evict(entries.findLast((entry) => !hasData(entry))?.index ?? base.index, 0);
     this.check();
   }
 
@@ -74,6 +84,15 @@ export class RaftLog {
     return this.#uncommittedBytes;
   }
 
+  /** Entries up to here must be read from disk. */
+  get evictedIndex(): number {
+    return this.#evictedIndex;
+  }
+
+  get handedOut(): number {
+    return this.#handedOut;
+  }
+
   /** Undefined below the base and above the last index. */
   prefixAt(index: number): Prefix | undefined {
     return index === this.#base.index ? this.#base : this.#entries[index - this.#base.index - 1];
@@ -94,7 +113,7 @@ export class RaftLog {
     let bytes = 0;
     let end = from;
     while (end <= last) {
-      bytes += this.#entries[end - this.#base.index - 1]?.data.length ?? 0;
+      bytes += dataBytesOf(must(this.#entries[end - this.#base.index - 1], 'retained entry'));
       if (bytes > bytesMax && end > from) break;
       end += 1;
     }
@@ -176,6 +195,19 @@ export class RaftLog {
     if (index > this.#applied) this.#applied = index;
   }
 
+  /** Evicts the oldest entries, at most up to `index`, until the others take at most `bytesMax` of memory. */
+  evict(index: number, bytesMax: number): void {
+    while (this.#evictedIndex < index) {
+      const overhead = (this.lastIndex - this.#evictedIndex) * entryOverheadBytes;
+      if (this.#bytes - this.#evictedBytes + overhead <= bytesMax) return;
+      const position = this.#evictedIndex - this.#base.index;
+      const entry = must(this.#entries[position], 'entry to evict');
+      this.#entries[position] = evicted(entry);
+      this.#evictedBytes += dataBytesOf(entry);
+      this.#evictedIndex += 1;
+    }
+  }
+
   /** Drops the entries up to `index`, which becomes the base. */
   compact(index: number): void {
     assert(
@@ -185,7 +217,11 @@ export class RaftLog {
     const prefix = this.prefixAt(index);
     assert(prefix !== undefined, () => `no entry at ${index}`);
     const dropped = this.#entries.slice(0, index - this.#base.index);
-    for (const entry of dropped) this.#bytes -= entry.data.length;
+    for (const entry of dropped) {
+      this.#bytes -= dataBytesOf(entry);
+      if (entry.index <= this.#evictedIndex) this.#evictedBytes -= dataBytesOf(entry);
+    }
+    this.#evictedIndex = Math.max(this.#evictedIndex, index);
     this.#entries = this.#entries.slice(dropped.length);
     this.#base = { index, term: prefix.term, hash: prefix.hash };
   }
@@ -197,6 +233,8 @@ export class RaftLog {
     this.#entries = [];
     this.#bytes = 0;
     this.#uncommittedBytes = 0;
+    this.#evictedIndex = base.index;
+    this.#evictedBytes = 0;
     this.#commit = base.index;
     this.#handedOut = base.index;
     this.#applied = base.index;
@@ -213,6 +251,7 @@ export class RaftLog {
         `base ${this.#base.index}, applied ${this.#applied}, handed out ${this.#handedOut}, commit ${this.#commit}, ` +
         `last index ${this.lastIndex}`,
     );
+    assert(this.#evictedIndex <= this.#handedOut, () => `entry ${this.#evictedIndex} was evicted before its use`);
     assert(this.#uncommittedBytes >= 0 && this.#uncommittedBytes <= this.#bytes, () => `${this.#bytes} bytes are kept`);
   }
 
@@ -220,7 +259,7 @@ export class RaftLog {
     assert(entry.index === this.lastIndex + 1, () => `entry ${entry.index} follows ${this.lastIndex}`);
     assert(entry.term >= this.lastTerm, () => `entry ${entry.index} of term ${entry.term} follows ${this.lastTerm}`);
     this.#entries.push(entry);
-    this.#bytes += entry.data.length;
+    this.#bytes += dataBytesOf(entry);
     if (entry.index > this.#commit) this.#uncommittedBytes += entry.data.length;
   }
 }

@@ -43,6 +43,7 @@ export function takeReady(core: CoreState, handedSoftState: SoftState | undefine
     confirmedReads: core.confirmedReads,
     voidedReads: core.voidedReads,
     snapshotsWanted: core.snapshotsWanted,
+    entriesWanted: core.entriesWanted,
     transfersEnded: core.transfersEnded,
   };
   core.handedMembership = membership;
@@ -50,6 +51,7 @@ export function takeReady(core: CoreState, handedSoftState: SoftState | undefine
   core.confirmedReads = [];
   core.voidedReads = [];
   core.snapshotsWanted = [];
+  core.entriesWanted = [];
   core.transfersEnded = [];
   return ready;
 }

@@ -1,7 +1,7 @@
 import { assert, must } from '../../base/assert.ts';
 import type { CoreState } from './core-state.ts';
 import type { Progress } from './progress.ts';
-import type { Entry, MemberId } from './types.ts';
+import type { Entry, EntryRequest, MemberId } from './types.ts';
 
 /** Leader: sends a heartbeat with the commit index and the latest read round. */
 export function sendHeartbeat(core: CoreState, peer: MemberId): void {
@@ -45,7 +45,7 @@ export function advanceCommit(core: CoreState): void {
 
 /**
  * Sends one append and returns true. Requests a snapshot instead if the needed entries are compacted, or are too many
- * for an empty follower.
+ * for an empty follower. Requests the entries from the host if they are evicted.
  */
 function sendAppend(core: CoreState, peer: MemberId, progress: Progress): boolean {
   const prevIndex = progress.next - 1;
@@ -61,8 +61,40 @@ function sendAppend(core: CoreState, peer: MemberId, progress: Progress): boolea
     core.snapshotsWanted.push(peer);
     return false;
   }
+  if (progress.open && progress.next <= core.log.evictedIndex) {
+    const count = core.log.bounded(progress.next, core.log.evictedIndex, core.config.appendBytesMax).length;
+    progress.isLoading = true;
+    core.entriesWanted.push({ peer, first: progress.next, last: prevIndex + count });
+    return false;
+  }
   // With a full window only an empty append is sent; it is rejected if messages were lost.
   const entries = progress.open ? core.log.bounded(progress.next, core.log.lastIndex, core.config.appendBytesMax) : [];
+  sendEntries(core, peer, progress, entries);
+  return true;
+}
+
+/** See RaftCore.reportEntries. Evicted entries are committed, so those requested in an earlier term are still valid. */
+export function sendLoaded(core: CoreState, { peer, first }: EntryRequest, entries: readonly Entry[]): void {
+  const progress = core.progress.get(peer);
+  if (progress === undefined) return;
+  progress.isLoading = false;
+  // The follower or the log has moved meanwhile. The next ready() decides again.
+  if (!progress.open || progress.next !== first || first <= core.log.base.index) return;
+  if (entries.length === 0) {
+    progress.becomeSnapshot();
+    core.snapshotsWanted.push(peer);
+    return;
+  }
+  for (const [position, { index, hash }] of entries.entries()) {
+    const isSame = index === first + position && hash === core.log.prefixAt(index)?.hash;
+    assert(isSame, () => `entry ${first + position} on disk differs from the log in memory`);
+  }
+  sendEntries(core, peer, progress, entries);
+}
+
+function sendEntries(core: CoreState, peer: MemberId, progress: Progress, entries: readonly Entry[]): void {
+  const prevIndex = progress.next - 1;
+  const prev = must(core.log.prefixAt(prevIndex), 'entry before an append');
   const commit = core.log.commit;
   core.send({
     kind: 'append',
@@ -75,7 +107,6 @@ function sendAppend(core: CoreState, peer: MemberId, progress: Progress): boolea
     commit,
   });
   progress.sent(entries.length, dataBytes(entries), commit);
-  return true;
 }
 
 function dataBytes(entries: readonly Entry[]): number {

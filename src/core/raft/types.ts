@@ -29,6 +29,13 @@ export interface Entry {
   readonly data: Uint8Array;
 }
 
+/** Evicted entries that a peer needs, from `first` to `last` inclusive. */
+export interface EntryRequest {
+  readonly peer: MemberId;
+  readonly first: number;
+  readonly last: number;
+}
+
 /** State that must be durable before any message that depends on it is sent. `vote` is '' if none was cast. */
 export interface HardState {
   readonly term: number;
@@ -203,6 +210,8 @@ export interface Ready {
   readonly voidedReads: readonly ReadContext[];
   /** Peers that need a snapshot; the host streams one and answers with `reportSnapshot`. */
   readonly snapshotsWanted: readonly MemberId[];
+  /** The host reads each range from disk, and responds with `reportEntries`. */
+  readonly entriesWanted: readonly EntryRequest[];
   /** The outcomes of `transferLeadership`, in order. */
   readonly transfersEnded: readonly TransferEnd[];
 }

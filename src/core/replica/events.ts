@@ -53,6 +53,15 @@ export type ReplicaEvent =
   | { readonly kind: 'unreachable'; readonly peer: MemberId; readonly reason: string }
   | { readonly kind: 'expired'; readonly leases: number }
   | { readonly kind: 'disk-nearly-full' | 'disk-has-room'; readonly freeBytes: number }
+  | {
+      readonly kind: 'memory-nearly-full' | 'memory-recovered';
+      readonly usedBytes: number;
+      readonly budgetBytes: number;
+    }
+  /** This leader rejects growth, because these members have used up their memory budgets. */
+  | { readonly kind: 'memory-limited'; readonly members: readonly MemberId[] }
+  | { readonly kind: 'memory-unlimited' }
+  | { readonly kind: 'log-unreadable'; readonly peer: MemberId; readonly problem: string }
   /** Too few members have free disk space, so this leader accepts only writes that need none. */
   | { readonly kind: 'writes-limited'; readonly members: readonly MemberId[] }
   | { readonly kind: 'writes-unlimited' }

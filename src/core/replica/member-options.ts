@@ -8,6 +8,7 @@ import type { ConsensusPort } from './consensus/consensus-port.ts';
 import type { LeaderTask, LeaderTaskContext } from './leader-task.ts';
 import type { ReplicaObserver } from './events.ts';
 import type { JoinOptions } from './membership/joining.ts';
+import type { MemoryGauge } from './serving/memory-guard.ts';
 import type { EntryName } from './serving/skipped-entries.ts';
 import type { ServingStorage } from './storage.ts';
 import type { ReplicaTimes } from './times.ts';
@@ -48,6 +49,8 @@ export interface MemberReplicaOptions {
   readonly unflushedBytesMax: number;
   /** Default 2 GiB: above this, a leader rejects writes that grow the state. */
   readonly stateBytesMax: number;
+  /** Default: no budget. */
+  readonly memory?: MemoryGauge | undefined;
   /** Entries that no member can apply. All members treat them as empty. Default: none. */
   readonly skipEntries?: readonly EntryName[];
 }

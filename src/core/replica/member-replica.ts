@@ -212,6 +212,7 @@ export class MemberReplica implements Replica {
       recovered,
       consensus: this.#options.consensus.status(),
       diskFreeBytes: this.#freeBytes,
+      memory: this.#options.memory,
       awaitedMembers: this.#bootstrap.awaitedMembers,
       splitMembers: this.#splitMembers,
       backupError: this.#options.backupError?.() ?? '',
@@ -332,6 +333,7 @@ export class MemberReplica implements Replica {
         observer.event({ kind: 'unreachable', peer, reason });
         this.#serving?.forwarder.unreachable(peer);
       },
+      onLogUnreadable: (peer, problem) => observer.event({ kind: 'log-unreadable', peer, problem }),
       onSuspected: (leader, term) => observer.event({ kind: 'suspected', leader, term }),
       onRemoved: (by) => this.#wasRemoved(by),
       onUnsent: (peer) => this.#serving?.forwarder.unreachable(peer),

@@ -18,6 +18,7 @@ export const peerQueryTopics = [
   'missing',
   'call-history',
   'explain-status',
+  'memory',
 ] as const;
 
 export type PeerQueryTopic = (typeof peerQueryTopics)[number];

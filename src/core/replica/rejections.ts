@@ -82,13 +82,26 @@ export function checkGrowthLimits(command: Command, state: Registry, bytesMax: n
   );
 }
 
-/** Throws if the command needs space on disks that are nearly full. */
-export function rejectOnFullDisk(command: Command, state: Registry, members: readonly FullMember[]): void {
+function needsSpace(command: Command, state: Registry): boolean {
   const { body } = command;
-  if (!mayGrow(command)) return;
+  if (!mayGrow(command)) return false;
   // Drains and routes are allowed: they are few, and steer traffic away from failures.
   const isOfTraffic = body.kind === 'change-table' && [drainTableName, policyTableName].includes(body.table);
-  if (isOfTraffic || (body.kind === 'change-table' && onlyRemoves(body, state))) return;
+  return !isOfTraffic && !(body.kind === 'change-table' && onlyRemoves(body, state));
+}
+
+/** Throws if the command needs memory on members that have used up their budgets. */
+export function rejectOnFullMemory(command: Command, state: Registry, members: readonly string[]): void {
+  if (!needsSpace(command, state)) return;
+  throw full(
+    `the memory budget is used up on member ${members.join(', ')}; deregister instances or delete keys, or raise ` +
+      'limits.memoryBytes or the limit of the container. Reads, renewals and removals still work',
+  );
+}
+
+/** Throws if the command needs space on disks that are nearly full. */
+export function rejectOnFullDisk(command: Command, state: Registry, members: readonly FullMember[]): void {
+  if (!needsSpace(command, state)) return;
   const each = members.map(({ memberId, freeBytes }) => `${memberId} has ${Math.floor(freeBytes / 1024 / 1024)} MiB`);
   throw full(
     `too few members have free space on their disks: ${each.join(', ')}; free space there, or enlarge the disks. ` +

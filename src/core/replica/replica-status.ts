@@ -4,6 +4,7 @@ import type { MembershipRecord } from '../storage/log/entry-log.ts';
 import type { Identity } from '../storage/directory/directory-identity.ts';
 import type { ConsensusStatus } from './consensus/consensus-port.ts';
 import type { Recovered } from './recovery.ts';
+import type { MemoryGauge } from './serving/memory-guard.ts';
 import type { Serving } from './serving/serving.ts';
 import type { ReplicaStatus } from './types.ts';
 
@@ -20,6 +21,7 @@ export interface StatusSources extends Pick<ReplicaStatus, 'awaitedMembers' | 'b
   readonly consensus: ConsensusStatus;
   /** The free disk space measured at startup. */
   readonly diskFreeBytes: number;
+  readonly memory: MemoryGauge | undefined;
   readonly uptimeMs: number;
 }
 
@@ -33,7 +35,7 @@ function phaseOf({ phase, identity, recovered }: StatusSources): ReplicaStatus['
 
 /** Combines the status of the parts that have started. */
 export function statusOf(sources: StatusSources): ReplicaStatus {
-  const { serving, recovered, identity } = sources;
+  const { serving, recovered, identity, memory } = sources;
   const { core, logBytes, peers } = sources.consensus;
   const state = serving?.state;
   const registry = state?.registry;
@@ -62,6 +64,9 @@ export function statusOf(sources: StatusSources): ReplicaStatus {
     fenced: serving?.fenced ?? false,
     diskFreeBytes: serving?.fullDisk.freeBytes ?? sources.diskFreeBytes,
     writesLimited: serving?.fullDisk.refusal !== undefined,
+    memoryUsedBytes: memory?.usedBytes ?? 0,
+    memoryBudgetBytes: memory === undefined || memory.budgetBytes === Infinity ? 0 : memory.budgetBytes,
+    memoryLimited: serving?.memory.limitedBy !== undefined,
     awaitedMembers: sources.awaitedMembers,
     splitMembers: sources.splitMembers,
     backupError: sources.backupError,

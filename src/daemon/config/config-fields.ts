@@ -55,6 +55,16 @@ export function byteCount(min: number, max: number, step = 1) {
   });
 }
 
+/** A number of bytes, `auto` or `off`. */
+export function optionalByteCount(min: number) {
+  return leaf((value): number | 'auto' | 'off' | WrongValue => {
+    if (value === 'auto' || value === 'off') return value;
+    const bytes = typeof value === 'string' ? parseBytes(value) : value;
+    const fits = typeof bytes === 'number' && Number.isSafeInteger(bytes) && bytes >= min;
+    return fits ? bytes : refused(value, `write auto, off, or at least ${shownBytes(min)}, such as "1 GiB"`);
+  });
+}
+
 function parseBytes(text: string): number | undefined {
   const match = /^(\d{1,15})\s?(B|KiB|MiB|GiB)$/.exec(text);
   return match === null ? undefined : Number(match[1]) * (byteUnits[match[2] ?? ''] ?? Number.NaN);

@@ -48,6 +48,8 @@ export interface GrpcServerOptions {
   readonly spans?: SpanSource | undefined;
   /** By default, the quotas do not appear in metrics. */
   readonly quotas?: Quotas | undefined;
+  /** Default: as in `responseLimits`. */
+  readonly unreadBytesMax?: number;
   /** Called when a call fails with an internal error. */
   readonly onError: (error: unknown) => void;
 }
@@ -88,7 +90,10 @@ export class GrpcServer {
       limits,
       observer: options.observer,
       onError: options.onError,
-      responseBytes: (options.quotas ?? new Quotas()).create('grpc_response_bytes', responseLimits.unreadBytesMax),
+      responseBytes: (options.quotas ?? new Quotas()).create(
+        'grpc_response_bytes',
+        options.unreadBytesMax ?? responseLimits.unreadBytesMax,
+      ),
       isLoopbackOnly: () => this.#isLoopbackOnly,
       callers,
       spans: options.spans,

@@ -176,6 +176,12 @@ export class MemberMetrics {
     'rollcall_backup_interval_seconds',
     'Configured backup interval; 0 if backups are disabled.',
   );
+  readonly memoryUsed = this.#gauge('rollcall_memory_used_bytes', 'Memory that counts against the budget.');
+  readonly memoryBudget = this.#gauge('rollcall_memory_budget_bytes', 'The memory budget; 0 if there is none.');
+  readonly memoryLimited = this.#gauge(
+    'rollcall_memory_limited',
+    '1 while this member leads and rejects writes for lack of memory.',
+  );
   readonly writesLimited = this.#gauge(
     'rollcall_writes_limited',
     '1 while this member leads and rejects writes that need disk space.',
@@ -317,6 +323,9 @@ export class MemberMetrics {
     this.fenced.set(status.fenced ? 1 : 0);
     this.logBytes.set(status.logBytes);
     this.diskFreeBytes.set(status.diskFreeBytes);
+    this.memoryUsed.set(status.memoryUsedBytes);
+    this.memoryBudget.set(status.memoryBudgetBytes);
+    this.memoryLimited.set(status.memoryLimited ? 1 : 0);
     this.writesLimited.set(status.writesLimited ? 1 : 0);
     // Drop the series of removed members.
     for (const gauge of [this.peerConnected, this.peerMatchIndex, this.peerQueuedBytes]) gauge.reset();

@@ -34,6 +34,7 @@ export function countReplicaEvent(metrics: MemberMetrics, event: ReplicaEvent): 
     case 'record-mended':
       return metrics.damages.inc({ part: 'mark' });
     case 'log-damaged':
+    case 'log-unreadable':
       return metrics.damages.inc({ part: 'log' });
     case 'state-lost':
       return metrics.damages.inc({ part: 'state' });
@@ -60,6 +61,10 @@ export function countReplicaEvent(metrics: MemberMetrics, event: ReplicaEvent): 
     case 'disk-has-room':
     case 'writes-limited':
     case 'writes-unlimited':
+    case 'memory-nearly-full':
+    case 'memory-recovered':
+    case 'memory-limited':
+    case 'memory-unlimited':
     case 'skip-asked':
     case 'skip-refused':
     case 'skip-void':

@@ -82,6 +82,8 @@ describe('the health of a cluster', () => {
     ['has a good certificate', { certificateExpiresMs: 31 * 86_400_000 }, []],
     ['has hardly any disk left', { diskFreeBytes: 2 ** 28 }, ['disk-nearly-full b']],
     ['refuses writes that need room', { writesLimited: true }, ['writes-limited b']],
+    ['is near its memory budget', { memoryUsedBytes: 900, memoryBudgetBytes: 1_000 }, ['memory-nearly-full b']],
+    ['rejects writes for lack of memory', { memoryLimited: true }, ['memory-limited b']],
     ['cannot write its scheduled backup', { backupError: 'ENOSPC' }, ['backup-failed b']],
     ['awaits others after a restore', { awaitedMembers: ['d', 'e'] }, ['not-joined d', 'not-joined e']],
     ['finds a second cluster', { awaitedMembers: ['d'], splitMembers: ['d'] }, ['several-clusters b']],

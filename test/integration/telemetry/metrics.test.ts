@@ -99,6 +99,9 @@ describe('MemberMetrics', () => {
       ['rollcall_quota_limit{quota="queries"}', 14],
       ['rollcall_disk_free_bytes', 2 ** 40],
       ['rollcall_writes_limited', 0],
+      ['rollcall_memory_used_bytes', 2 ** 27],
+      ['rollcall_memory_budget_bytes', 2 ** 29],
+      ['rollcall_memory_limited', 0],
     ];
     for (const [series, value] of expected) expect([series, await valueOf(series)]).toEqual([series, value]);
     peers = [];

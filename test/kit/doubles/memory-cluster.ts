@@ -9,6 +9,7 @@ import type { ReplicaEvent } from '../../../src/core/replica/events.ts';
 import type { JoinOptions } from '../../../src/core/replica/membership/joining.ts';
 import { LocalConsensus } from '../../../src/core/replica/consensus/local-consensus.ts';
 import { MemberReplica } from '../../../src/core/replica/member-replica.ts';
+import type { MemoryGauge } from '../../../src/core/replica/serving/memory-guard.ts';
 import type { EntryName } from '../../../src/core/replica/serving/skipped-entries.ts';
 import { replicaTimes } from '../../../src/core/replica/times.ts';
 import { openMemberStorage } from '../../../src/server/member-storage.ts';
@@ -47,6 +48,7 @@ export interface MemoryClusterOptions {
   readonly ids?: readonly string[];
   readonly logKeepBytes?: number;
   readonly stateBytesMax?: number;
+  readonly memory?: (id: string) => MemoryGauge;
   readonly segmentBytes?: number;
   /** Returns a member's current disk capacity. Default: unlimited. */
   readonly diskBytes?: (id: string) => number;
@@ -157,6 +159,8 @@ export class MemoryCluster {
       transport,
       storage,
       times,
+      // Small, so that members that fall behind get their entries from disk.
+      logCacheBytes: 4 * 1024,
       levels,
     });
     const replica = new MemberReplica({
@@ -185,6 +189,7 @@ export class MemoryCluster {
       logKeepBytes: this.#options.logKeepBytes ?? 64 * 1024 * 1024,
       unflushedBytesMax: 256 * 1024 * 1024,
       stateBytesMax: this.#options.stateBytesMax ?? Number.POSITIVE_INFINITY,
+      memory: this.#options.memory?.(id),
       skipEntries: this.#options.skipEntries?.(id) ?? [],
     });
     member.replica = replica;

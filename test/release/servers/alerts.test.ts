@@ -117,6 +117,17 @@ const cases: readonly (readonly [string, Series, readonly string[]])[] = [
   ],
   ['another cluster is unreachable', { [`rollcall_remotes_troubled{${a}}`]: '1x60' }, ['RollcallRemoteFails']],
   ['too few disks have room', { [`rollcall_writes_limited{${a}}`]: '1x60' }, ['RollcallWritesLimited']],
+  [
+    'memory is nearly full',
+    { [`rollcall_memory_used_bytes{${a}}`]: '9x60', [`rollcall_memory_budget_bytes{${a}}`]: '10x60' },
+    ['RollcallMemoryNearlyFull'],
+  ],
+  [
+    'there is no memory budget',
+    { [`rollcall_memory_used_bytes{${a}}`]: '9x60', [`rollcall_memory_budget_bytes{${a}}`]: '0x60' },
+    [],
+  ],
+  ['memory is full', { [`rollcall_memory_limited{${a}}`]: '1x60' }, ['RollcallMemoryLimited']],
   ['backups fail', { [`rollcall_backup_timestamp_seconds{${a}}`]: '0x60' }, ['RollcallBackupOverdue']],
   [
     'a disk is slow',

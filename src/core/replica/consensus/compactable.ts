@@ -1,3 +1,4 @@
+import { dataBytesOf } from '../../raft/evicted-entry.ts';
 import type { RaftCore } from '../../raft/raft-core.ts';
 
 const pieceEntries = 4_096;
@@ -15,7 +16,7 @@ export function compactableIndex(core: RaftCore, share: number, upto: number): n
   // In steps, so that a large log is not copied as a whole when the search ends early.
   for (let from = base.index + 1; from < end; from += pieceEntries) {
     for (const entry of core.entriesBetween(from, Math.min(from + pieceEntries, end))) {
-      left -= entry.data.length;
+      left -= dataBytesOf(entry);
       if (left < leave) return result;
       result = entry.index;
     }

@@ -93,6 +93,7 @@ export class ConsensusHost {
       },
       onConnected: telling('onConnected'),
       onUnreachable: telling('onUnreachable'),
+      onLogUnreadable: telling('onLogUnreadable'),
       onSuspected: telling('onSuspected'),
       onRemoved: telling('onRemoved'),
       // On this thread, `forward` returns false instead.

@@ -82,7 +82,13 @@ export type ServingRequest =
   | { readonly kind: 'snapshot'; readonly incoming: Omit<IncomingSnapshot, 'body'>; readonly source: number };
 
 /** Events that are passed to the serving side unchanged. */
-export type RelayedEvent = 'onStateReplaced' | 'onConnected' | 'onUnreachable' | 'onSuspected' | 'onRemoved';
+export type RelayedEvent =
+  | 'onStateReplaced'
+  | 'onConnected'
+  | 'onUnreachable'
+  | 'onSuspected'
+  | 'onLogUnreadable'
+  | 'onRemoved';
 
 /** A one-way notification to the serving side. */
 export type ServingNotification =

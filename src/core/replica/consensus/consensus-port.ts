@@ -75,6 +75,8 @@ export interface ConsensusEvents {
   onForwarded(from: MemberId, boot: number, forwarded: readonly Forwarded[]): void;
   onConnected(peer: MemberId): void;
   onUnreachable(peer: MemberId, reason: string): void;
+  /** Entries that this peer needs cannot be read from disk, so it gets a snapshot. */
+  onLogUnreadable(peer: MemberId, problem: string): void;
   /** The leader of this term seems to be gone. */
   onSuspected(leader: MemberId, term: number): void;
   /** A peer reports that the cluster has removed this member permanently. */

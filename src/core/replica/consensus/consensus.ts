@@ -5,7 +5,16 @@ import type { RaftCore } from '../../raft/raft-core.ts';
 import type { ChangeOptions, MembershipChangeResult } from '../../raft/reconfigure.ts';
 import { encodeFeatureLevel } from '../../raft/system-entries.ts';
 import type { TransferResult } from '../../raft/transfer.ts';
-import type { LogBase, MemberId, Message, ReadContext, Ready, SnapshotMessage } from '../../raft/types.ts';
+import type {
+  Entry,
+  EntryRequest,
+  LogBase,
+  MemberId,
+  Message,
+  ReadContext,
+  Ready,
+  SnapshotMessage,
+} from '../../raft/types.ts';
 import type { Transport } from '../../transport/types.ts';
 import { CollectedTurn, type ConsensusTurn, type MembershipUpdate, type ProposalOutcome } from './consensus-turn.ts';
 import { type LateKind, SilenceWatch } from './lateness.ts';
@@ -44,6 +53,9 @@ export interface ConsensusOptions {
   /** Half an election timeout, ms. A longer pause of the event loop is a stall. */
   readonly stallMs: number;
   readonly listener: ConsensusListener;
+  readonly logCacheBytes: number;
+  /** Resolves with no entries if they are unreadable. */
+  readonly readEntries: (request: EntryRequest) => Promise<readonly Entry[]>;
 }
 
 interface OfferedSnapshot {
@@ -293,6 +305,7 @@ export class Consensus {
       // After the loop: the core would otherwise send again at once, and the loop would never end.
       for (const peer of this.#unsent) this.#core.reportUnreachable(peer);
       this.#unsent.clear();
+      this.#core.evict(this.#options.logCacheBytes);
       this.#deliver(collected, this.#core.commit);
     });
     this.#inTurn = false;
@@ -323,7 +336,15 @@ export class Consensus {
     }
     this.#send(ready.messages);
     if (ready.persist !== undefined) this.#persister?.persist(ready.persist);
+    for (const request of ready.entriesWanted) this.#load(request).catch((error: unknown) => this.#fail(error));
     collected.add(ready);
+  }
+
+  async #load(request: EntryRequest): Promise<void> {
+    const entries = await this.#options.readEntries(request);
+    if (this.#stopped) return;
+    this.#guard(() => this.#core.reportEntries(request, entries));
+    this.#schedule();
   }
 
   #membershipNews(): MembershipUpdate {
@@ -365,8 +386,12 @@ export class Consensus {
     try {
       work();
     } catch (error) {
-      this.stop();
-      this.#options.listener.onFatal(error);
+      this.#fail(error);
     }
+  }
+
+  #fail(error: unknown): void {
+    this.stop();
+    this.#options.listener.onFatal(error);
   }
 }

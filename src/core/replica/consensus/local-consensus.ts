@@ -4,13 +4,14 @@ import { StorageError } from '../../../base/errors.ts';
 import { commonLevel, type LevelRange } from '../../../base/feature-levels.ts';
 import type { Random } from '../../../base/random.ts';
 import { raftDefaults, type RaftInitial } from '../../raft/config.ts';
+import { hasData } from '../../raft/evicted-entry.ts';
 import { type Membership, membersOf } from '../../raft/membership.ts';
 import type { MembershipChange } from '../../raft/membership-plan.ts';
 import { RaftCore } from '../../raft/raft-core.ts';
 import type { ChangeOptions, MembershipChangeResult } from '../../raft/reconfigure.ts';
 import { checkFeatureLevel, isFeatureLevelData } from '../../raft/system-entries.ts';
 import type { TransferResult } from '../../raft/transfer.ts';
-import type { LogBase, MemberId, ReadContext, SnapshotMessage } from '../../raft/types.ts';
+import type { Entry, EntryRequest, LogBase, MemberId, ReadContext, SnapshotMessage } from '../../raft/types.ts';
 import type { EntryLog, MembershipRecord, RecoveredLog } from '../../storage/log/entry-log.ts';
 import type { HardStateFile } from '../../storage/log/hard-state.ts';
 import { membershipAfter } from '../../storage/log/log-repair.ts';
@@ -39,6 +40,8 @@ export interface LocalConsensusOptions {
   readonly transport: Transport;
   readonly storage: ConsensusStorage;
   readonly times: ReplicaTimes;
+  /** Memory for recent entries. Older ones are read from disk. */
+  readonly logCacheBytes: number;
   /** See RaftConfig, also for the default. */
   readonly newFollowerEntriesMax?: number;
   /** Feature levels that this build supports. */
@@ -135,13 +138,14 @@ export class LocalConsensus implements ConsensusPort {
       onFailure: (error) => this.#fatal(error),
     });
     // Checked before anything else is read.
-    for (const { data } of recovered.entries) {
+    for (const { data } of recovered.entries.filter(hasData)) {
       if (isFeatureLevelData(data)) checkFeatureLevel(data, this.#options.levels.max);
     }
-    const { torn, repaired, entries, base } = recovered;
-    const lastIndex = base.index + entries.length;
+    const { torn, repaired, base } = recovered;
+    const lastIndex = base.index + recovered.entries.length;
     const isLost = state.isLost || state.index < base.index || (damage !== undefined && state.index > lastIndex);
     if (!isLost) checkTogether(state, recovered);
+    const entries = await loadUnapplied(log, recovered, isLost ? base.index : state.index);
     const hardState = await storage.openHardState();
     const lastTerm = recovered.entries.at(-1)?.term ?? recovered.base.term;
     const { term, vote, boot } = hardState.current;
@@ -198,6 +202,8 @@ export class LocalConsensus implements ConsensusPort {
       heartbeatTicks: times.heartbeatTicks,
       electionTicksMax: times.electionTicksMax,
       stallMs: times.stallMs,
+      logCacheBytes: this.#options.logCacheBytes,
+      readEntries: (request) => this.#readEntries(opened.log, request),
       listener: {
         onTurn: (turn) => events.onTurn(turn),
         onTick: (stalled) => events.onTick(stalled),
@@ -363,6 +369,17 @@ export class LocalConsensus implements ConsensusPort {
     return must(this.#events, 'serving side of a consensus side');
   }
 
+  /** The state covers these entries, so a corrupt frame need not stop the leader. */
+  async #readEntries(log: EntryLog, { peer, first, last }: EntryRequest): Promise<readonly Entry[]> {
+    try {
+      return await log.read(first, last);
+    } catch (error) {
+      if (!(error instanceof StorageError)) throw error;
+      this.#attached.onLogUnreadable(peer, error.message);
+      return [];
+    }
+  }
+
   #makeFailover(core: RaftCore, consensus: Consensus): Failover {
     const { clock, random, transport } = this.#options;
     return new Failover({
@@ -403,6 +420,17 @@ export class LocalConsensus implements ConsensusPort {
     this.halt();
     this.#attached.onFatal(error);
   }
+}
+
+/** Returns the recovered entries, with the data of those after `applied`. */
+async function loadUnapplied(log: EntryLog, { base, entries }: RecoveredLog, applied: number): Promise<Entry[]> {
+  const loaded = entries.slice(0, applied - base.index);
+  while (loaded.length < entries.length) {
+    const read = await log.read(base.index + loaded.length + 1, base.index + entries.length);
+    assert(read.length > 0, 'the log was compacted during recovery');
+    for (const entry of read) loaded.push(entry);
+  }
+  return loaded;
 }
 
 function checkTogether(state: FlushedState, recovered: RecoveredLog): void {

@@ -13,6 +13,7 @@ import type { Recovered } from '../recovery.ts';
 import type { ServingStorage } from '../storage.ts';
 import type { ReplicaTimes } from '../times.ts';
 import type { AppliedTurn } from '../types.ts';
+import type { MemoryGauge } from './memory-guard.ts';
 import type { EntryName } from './skipped-entries.ts';
 
 export interface ServingOptions {
@@ -38,6 +39,7 @@ export interface ServingOptions {
   readonly logKeepBytes: number;
   readonly unflushedBytesMax: number;
   readonly stateBytesMax: number;
+  readonly memory?: MemoryGauge | undefined;
   /** See MemberReplicaOptions. */
   readonly skipEntries?: readonly EntryName[];
   /** Additional leader tasks. Default: none. */

@@ -15,11 +15,21 @@ import { LeaseService, renewAt, unavailable } from '../leases/lease-service.ts';
 import { heldKeys, heldLocks, LockReleases } from '../leases/lock-releases.ts';
 import { AdminOperations } from '../membership/admin-operations.ts';
 import { closeRecovered } from '../recovery.ts';
-import { admit, fenced, rejectOnFullDisk, removed, restoring, split, stopping } from '../rejections.ts';
+import {
+  admit,
+  fenced,
+  rejectOnFullDisk,
+  rejectOnFullMemory,
+  removed,
+  restoring,
+  split,
+  stopping,
+} from '../rejections.ts';
 import type { RenewResult } from '../types.ts';
 import { Freshness } from './freshness.ts';
 import { FullDisk } from './full-disk.ts';
 import { HashCheck } from './hash-check.ts';
+import { MemoryGuard } from './memory-guard.ts';
 import { PeerRequests } from './peer-requests.ts';
 import { ReadBarriers } from './read-barriers.ts';
 import { ReplicatedState } from './replicated-state.ts';
@@ -38,6 +48,7 @@ export class Serving {
   readonly orders: AdminOperations;
   readonly freshness: Freshness;
   readonly fullDisk: FullDisk;
+  readonly memory: MemoryGuard;
   readonly backups: StateBackups;
   readonly #options: ServingOptions;
   readonly #consensus: ConsensusPort;
@@ -81,6 +92,7 @@ export class Serving {
       readIndex: (context) => this.#consensus.readIndex(context),
     });
     this.fullDisk = this.#makeFullDisk();
+    this.memory = this.#makeMemoryGuard();
     this.state = this.#makeState();
     this.backups = new StateBackups({
       ...options,
@@ -106,6 +118,7 @@ export class Serving {
       new LockReleases(duty, heldKeys),
       this.#hashes,
       this.fullDisk,
+      this.memory,
       ...(options.duties?.(duty) ?? []),
     ]);
     this.#requests = this.#makeRequests();
@@ -311,6 +324,8 @@ export class Serving {
   #admit(command: Command): number {
     const { refusal } = this.fullDisk;
     if (refusal !== undefined) rejectOnFullDisk(command, this.state.registry, refusal);
+    const { limitedBy } = this.memory;
+    if (limitedBy !== undefined) rejectOnFullMemory(command, this.state.registry, limitedBy);
     return admit(command, this.state.registry, this.#options.stateBytesMax);
   }
 
@@ -380,6 +395,20 @@ export class Serving {
       cutLog: () => this.state.flusher.changed(),
       transferLeadership: (to) => this.orders.transferLeadership(to),
       onFatal: (error) => this.onFatal(error),
+    });
+  }
+
+  #makeMemoryGuard(): MemoryGuard {
+    const { memberId, questions, times } = this.#options;
+    questions.set('memory', async (from) => {
+      this.memory.reported(from);
+      return new Uint8Array();
+    });
+    return new MemoryGuard({
+      ...this.#options,
+      ...times,
+      voters: () => this.orders.voters,
+      report: (leader) => void questions.ask(memberId, this.forwarder, leader, 'memory', new Uint8Array()),
     });
   }
 

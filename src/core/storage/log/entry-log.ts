@@ -9,7 +9,7 @@ export type MembershipRecord = Membership;
 export interface RecoveredLog {
   readonly base: LogBase;
   readonly membership: MembershipRecord;
-  /** Contiguous from base.index + 1; each hash verified against its predecessor. */
+  /** Contiguous from base.index + 1; each hash verified against its predecessor. They may be evicted. */
   readonly entries: readonly Entry[];
   /** Greatest commit index that any intact frame carries, base.index <= commit <= last index. */
   readonly commit: number;
@@ -34,6 +34,11 @@ export interface EntryLog {
    * log. Entries up to it may no longer be superseded.
    */
   noteCommit(commit: number): void;
+  /**
+   * Reads a prefix of the durable entries `first` to `last`, which must not be superseded meanwhile. It is empty only
+   * if `first` has been compacted. Rejects with StorageError; the log stays usable.
+   */
+  read(first: number, last: number): Promise<readonly Entry[]>;
   /** Last index that is durable. */
   readonly durableIndex: number;
   /** Bytes of kept entries (what compaction would free at most). */

@@ -200,8 +200,17 @@ export type FrameReading =
   /** `head` where the first page could still be read. */
   | { readonly kind: 'bad'; readonly at: number; readonly problem: string; readonly head: Frame | undefined };
 
-/** Reads the frame that begins at `at` and checks each of its pages; of the payload it checks nothing else. */
-export function readFrame(bytes: Buffer, at: number, segment: number): FrameReading {
+/**
+ * Reads the frame that begins at `at` and checks each of its pages; of the payload it checks nothing else.
+ *
+ * @param fileBytes The size of the segment, if `bytes` are only a part of it.
+ */
+export function readFrame(
+  bytes: Buffer,
+  at: number,
+  segment: number,
+  fileBytes: number = bytes.byteLength,
+): FrameReading {
   const first = readPage(bytes, at, segment);
   if (first.kind === 'zero') return first;
   const bad = (where: number, problem: string, head?: Frame): FrameReading => ({
@@ -216,11 +225,8 @@ export function readFrame(bytes: Buffer, at: number, segment: number): FrameRead
   if (head.sequence !== first.sequence || head.pages !== first.pages || first.page !== 0) {
     return bad(at, 'the frame header and page header contradict each other');
   }
-  if (head.segmentPages * pageBytes !== bytes.byteLength) {
-    return bad(
-      at,
-      `the file has ${bytes.byteLength} bytes, the frame was written to one of ${head.segmentPages} pages`,
-    );
+  if (head.segmentPages * pageBytes !== fileBytes) {
+    return bad(at, `the file has ${fileBytes} bytes, the frame was written to one of ${head.segmentPages} pages`);
   }
   if (at + head.pages * pageBytes > bytes.byteLength) return bad(at, 'the frame reaches beyond the file', head);
   for (let page = 1; page < head.pages; page++) {
@@ -261,9 +267,11 @@ function readHead(bytes: Buffer, pageAt: number, segment: number): Frame | undef
 /**
  * Decodes an intact frame's entries and verifies their hash chain. Their data shares one new buffer. Returns an error
  * message if they are invalid.
+ *
+ * @param scratch A buffer of `frameBytesMax` to use instead.
  */
-export function readEntries(bytes: Buffer, at: number, frame: Frame): readonly Entry[] | string {
-  const payload = gather(bytes, at, frame);
+export function readEntries(bytes: Buffer, at: number, frame: Frame, scratch?: Buffer): readonly Entry[] | string {
+  const payload = gather(bytes, at, frame, scratch);
   const entries: Entry[] = [];
   let previous = frame.previousHash;
   let from = 0;
@@ -286,9 +294,9 @@ export function readEntries(bytes: Buffer, at: number, frame: Frame): readonly E
   return entries;
 }
 
-function gather(bytes: Buffer, at: number, frame: Frame): Buffer {
+function gather(bytes: Buffer, at: number, frame: Frame, scratch: Buffer | undefined): Buffer {
   // A valid header limits this to the maximum frame size.
-  const payload = Buffer.allocUnsafeSlow(frame.payloadBytes);
+  const payload = scratch?.subarray(0, frame.payloadBytes) ?? Buffer.allocUnsafeSlow(frame.payloadBytes);
   let done = 0;
   let from = at + pageHeadBytes + frameHeadBytes;
   while (done < payload.byteLength) {

@@ -1,3 +1,4 @@
+import { MessageChannel } from 'node:worker_threads';
 import { assert, must } from '../../../base/assert.ts';
 import { StorageError } from '../../../base/errors.ts';
 import type { LogCheckpoint, FoundCheckpoint } from './log-checkpoint.ts';
@@ -11,7 +12,7 @@ import {
 } from './log-checkpoint.ts';
 import type { Disk, DiskFile } from '../disk/disk.ts';
 import type { MembershipRecord } from './entry-log.ts';
-import type { KnownProgress, LastFrame, ScannedLog, TornFrame } from './log-scan.ts';
+import type { EntryData, KnownProgress, LastFrame, ScannedLog, TornFrame } from './log-scan.ts';
 import { LogScan } from './log-scan.ts';
 import { pageBytes } from './frame.ts';
 import type { LogBase } from './log-types.ts';
@@ -133,7 +134,7 @@ export async function requireLogCheckpoint(disk: Disk): Promise<FoundCheckpoint>
  *
  * @throws StorageError 'damaged' with file and offset.
  */
-export async function readLog(disk: Disk): Promise<ReadLog> {
+export async function readLog(disk: Disk, data?: EntryData): Promise<ReadLog> {
   const found = await requireLogCheckpoint(disk);
   const { mark } = found;
   const numbers = await segmentNumbers(disk);
@@ -147,7 +148,7 @@ export async function readLog(disk: Disk): Promise<ReadLog> {
       'the segment is missing; the checkpoint or a later segment needs it',
     );
   }
-  const scan = new LogScan(mark);
+  const scan = new LogScan(mark, data);
   for (const number of kept) {
     const bytes = await readSegment(disk, number);
     scan.add(number, bytes);
@@ -157,14 +158,18 @@ export async function readLog(disk: Disk): Promise<ReadLog> {
 }
 
 /**
- * Frees the buffer immediately, if this Node version can. Otherwise it stays until a full garbage collection, which an
- * idle member may not run for hours.
+ * Frees the buffer immediately. Otherwise it stays until a full garbage collection, which an idle member may not run
+ * for hours.
  */
 export function release({ buffer, byteLength }: Buffer): void {
   // A small buffer can share its memory with others.
   if (buffer.byteLength !== byteLength) return;
   const { transfer } = buffer as { transfer?: (bytes: number) => unknown };
-  transfer?.call(buffer, 0);
+  if (transfer !== undefined) return void transfer.call(buffer, 0);
+  // Node.js 20 has no `transfer`, but frees what is sent to a closed port.
+  const { port1: port } = new MessageChannel();
+  port.close();
+  port.postMessage(undefined, [buffer as ArrayBuffer]);
 }
 
 /** Returns the segment numbers in order. Ignores other files. */

@@ -1,4 +1,5 @@
 import { StorageError } from '../../../base/errors.ts';
+import { hasData } from '../../raft/evicted-entry.ts';
 import { decodeMembership, isMembershipData } from '../../raft/system-entries.ts';
 import { type LogCheckpoint, writeLogCheckpoint } from './log-checkpoint.ts';
 import type { Disk } from '../disk/disk.ts';
@@ -35,7 +36,7 @@ export async function findLogRestartPoint(disk: Disk, applied: AppliedPrefix): P
 
 /** The membership of the newest entry that has one, committed or not. */
 export function membershipAfter(before: MembershipRecord, entries: readonly Entry[]): MembershipRecord {
-  const newest = entries.findLast(({ data }) => isMembershipData(data));
+  const newest = entries.findLast((entry) => hasData(entry) && isMembershipData(entry.data));
   return newest === undefined ? before : decodeMembership(newest.data);
 }
 
@@ -53,7 +54,7 @@ export async function removeSegmentsBefore(disk: Disk, first: number): Promise<v
 
 /** The entries between the checkpoint and the first corruption. */
 async function intactEntries(disk: Disk, mark: LogCheckpoint, numbers: readonly number[]): Promise<readonly Entry[]> {
-  const scan = new LogScan(mark);
+  const scan = new LogScan(mark, 'evict');
   try {
     for (let number = mark.firstSegment; numbers.includes(number); number++) {
       const bytes = await readSegment(disk, number);

@@ -1,9 +1,11 @@
 import { assert, must } from '../../../base/assert.ts';
 import { StorageError } from '../../../base/errors.ts';
+import { evicted } from '../../raft/evicted-entry.ts';
 import type { LogCheckpoint } from './log-checkpoint.ts';
 import { logCheckpointPath } from './log-checkpoint.ts';
 import type { Frame, FrameReading } from './frame.ts';
-import { isZeroPage, pageBytes, readEntries, readFrame, readPage } from './frame.ts';
+import { frameBytesMax, isZeroPage, pageBytes, readEntries, readFrame, readPage } from './frame.ts';
+import { FrameIndex } from './frame-index.ts';
 import type { Entry } from './log-types.ts';
 import type { Segment } from './segment.ts';
 import { segmentPath } from './segment.ts';
@@ -33,6 +35,7 @@ export interface ScannedLog {
   /** From base.index + 1 on. */
   readonly entries: readonly Entry[];
   readonly commit: number;
+  readonly frames: FrameIndex;
   /** From the checkpoint's first segment to the active one, which is the last with a frame. */
   readonly segments: readonly Segment[];
   readonly nextSequence: number;
@@ -48,6 +51,9 @@ export interface LastFrame {
   readonly entryCount: number;
 }
 
+/** What a scan does with the data of each verified entry. */
+export type EntryData = 'keep' | 'evict';
+
 interface Place {
   readonly path: string;
   readonly at: number;
@@ -62,6 +68,9 @@ interface Place {
 export class LogScan {
   readonly #mark: LogCheckpoint;
   readonly #segments: Segment[] = [];
+  readonly #frames = new FrameIndex();
+  /** Set if entries are evicted: all frames are then decoded in this buffer. */
+  readonly #scratch: Buffer | undefined;
   #nextSequence: number;
   /** The highest commit index in any frame. */
   #commit = 0;
@@ -71,7 +80,8 @@ export class LogScan {
   /** Contiguous; the first may lie before the checkpoint's base. Undefined until the first frame. */
   #list: { start: number; hashBefore: string; entries: Entry[] } | undefined;
 
-  constructor(mark: LogCheckpoint) {
+  constructor(mark: LogCheckpoint, data: EntryData = 'keep') {
+    this.#scratch = data === 'evict' ? Buffer.allocUnsafeSlow(frameBytesMax) : undefined;
     this.#mark = mark;
     this.#nextSequence = mark.firstSequence;
   }
@@ -135,6 +145,7 @@ export class LogScan {
     return {
       entries,
       commit,
+      frames: this.#frames,
       segments: this.#segments.slice(0, active + 1),
       nextSequence: this.#nextSequence,
       lastFrame: this.#lastFrame,
@@ -154,9 +165,11 @@ export class LogScan {
 
   #accept(path: string, at: number, bytes: Buffer, frame: Frame): void {
     const place = { path, at };
-    const entries = readEntries(bytes, at, frame);
+    const entries = readEntries(bytes, at, frame, this.#scratch);
     if (typeof entries === 'string') throw damaged(place, entries);
-    this.#join(place, frame, entries);
+    this.#join(place, frame, this.#scratch === undefined ? entries : entries.map(evicted));
+    const { firstIndex, segment, pages } = frame;
+    if (entries.length > 0) this.#frames.push({ firstIndex, segment, at, pages });
     if (frame.entryCount > 0 && frame.firstIndex <= this.#commit) {
       throw damaged(place, `entry ${frame.firstIndex} is superseded, but commit was ${this.#commit} before`);
     }

@@ -16,6 +16,7 @@ import {
   pagesFor,
   payloadCapacity,
 } from './frame.ts';
+import type { FrameIndex } from './frame-index.ts';
 import type { RecoveredSegments } from './log-recovery.ts';
 import { initialiseLog, isLogInitialised, type ReadLog, readLog, recoverLog } from './log-recovery.ts';
 import type { Entry, LogBase } from './log-types.ts';
@@ -70,6 +71,7 @@ export class SegmentedLog implements EntryLog {
   readonly #queue = new AppendQueue();
   /** Describes the log including pending appends. */
   readonly #index: PrefixIndex;
+  readonly #frames: FrameIndex;
   #mark: LogCheckpoint;
   /** Highest reported commit index. Invariant: no entry at or below it is superseded any more. */
   #commit: number;
@@ -103,6 +105,7 @@ export class SegmentedLog implements EntryLog {
     for (const entry of scanned.entries) this.#index.push(entry);
     this.#mark = mark;
     this.#commit = scanned.commit;
+    this.#frames = scanned.frames;
     this.#writtenIndex = this.#index.lastIndex;
     this.#nextSequence = scanned.nextSequence;
     this.#sealed = scanned.lastFrame === undefined || scanned.lastFrame.entryCount === 0;
@@ -174,6 +177,21 @@ export class SegmentedLog implements EntryLog {
     this.#commit = Math.max(this.#commit, commit);
   }
 
+  async read(first: number, last: number): Promise<readonly Entry[]> {
+    this.#check();
+    const isCompacted = (): boolean => first <= this.#index.base.index;
+    if (isCompacted()) return [];
+    assert(first <= last && last <= this.#writtenIndex, () => `entries ${first} to ${last} are not written`);
+    const entries = await this.#frames.read(this.#disk, first, last).catch((error: unknown) => {
+      // A compaction may have removed the segment meanwhile.
+      if (isCompacted()) return [];
+      throw error;
+    });
+    if (isCompacted()) return [];
+    if (entries.length > 0 && entries.every(({ hash }, at) => hash === this.#index.at(first + at).hash)) return entries;
+    throw new StorageError('damaged', logDirectory, `the entries from ${first} on differ from those that were written`);
+  }
+
   async compact(base: LogBase, membership: MembershipRecord): Promise<void> {
     this.#check();
     const generation = this.#generation;
@@ -190,6 +208,7 @@ export class SegmentedLog implements EntryLog {
       const mark = { base, membership, firstSegment: needed.number, firstSequence, durableSequence };
       await writeLogCheckpoint(this.#disk, mark);
       this.#mark = mark;
+      this.#frames.dropBefore(needed.number);
       await this.#chain.removeBefore(needed.number);
     });
   }
@@ -296,13 +315,14 @@ export class SegmentedLog implements EntryLog {
     let payloadBytes = 0;
     for (const entry of entries) payloadBytes += entryBytes(entry);
     await this.#chain.makeRoom(pagesFor(payloadBytes));
-    const { number: segment, pages: segmentPages } = this.#chain.active;
+    const { number: segment, pages: segmentPages, usedBytes: at } = this.#chain.active;
     const commit = Math.min(batch.commit, lastIndex);
     const sequence = this.#nextSequence;
     const head = { sequence, segment, segmentPages, firstIndex, commit, previousHash };
     await this.#chain.write(this.#encoder.encode(head, entries), { sequence, index: firstIndex });
     // A background failure has already rejected the waiters. Acknowledge nothing after it.
     if (this.#failure !== undefined) return;
+    if (entries.length > 0) this.#frames.push({ firstIndex, segment, at, pages: pagesFor(payloadBytes) });
     this.#nextSequence += 1;
     this.#writtenIndex = lastIndex;
     this.#sealed = entries.length === 0;
@@ -332,6 +352,7 @@ export class SegmentedLog implements EntryLog {
       };
       await writeLogCheckpoint(this.#disk, mark);
       this.#mark = mark;
+      this.#frames.dropBefore(next.number);
       await this.#chain.restart(next);
     });
     if (this.#failure !== undefined) return;

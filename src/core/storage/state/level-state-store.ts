@@ -6,6 +6,7 @@ import type { HeldRange } from '../../state-machine/interfaces.ts';
 import { FailStop } from '../disk/fail-stop.ts';
 import { BlockPacker } from './cache-blocks.ts';
 import { findStartupCache, type StartupCacheSource, removeStartupCache, writeStartupCache } from './startup-cache.ts';
+import { LevelBatch } from './level-batch.ts';
 import type { LevelDatabase } from './level-files.ts';
 import { bytesOfFiles, closeLevel, levelError, openLevel, readBatchBytes } from './level-files.ts';
 import { syncFilesAndDirectory, syncPath } from './level-files.ts';
@@ -28,7 +29,6 @@ import type {
 } from './state-store.ts';
 
 type LevelSnapshot = ReturnType<LevelDatabase['snapshot']>;
-type LevelBatch = ReturnType<LevelDatabase['batch']>;
 type KeyRange = { readonly gte: string; readonly lt?: string };
 
 const allKeys: KeyRange = { gte: firstStateKey.toString() };
@@ -272,7 +272,7 @@ async function writeBatch(
   changes: Iterable<StateChange>,
   mark: StateCheckpoint | undefined,
 ): Promise<void> {
-  const batch = database.batch();
+  const batch = new LevelBatch(database);
   try {
     await takeInSlices(changes, clock, (key, sealed) => {
       if (sealed === undefined) batch.del(key);

@@ -1,3 +1,4 @@
+import { hasData } from '../../../../src/core/raft/evicted-entry.ts';
 import type { Entry } from '../../../../src/core/raft/types.ts';
 import type { SimEvent } from '../types.ts';
 import {
@@ -32,7 +33,7 @@ export class KnownMemberships {
 
   see(event: SimEvent): void {
     if (event.kind === 'committed') this.#commit(event.entry);
-    else if (event.kind === 'recovered') for (const entry of event.entries) this.note(entry);
+    else if (event.kind === 'recovered') for (const entry of event.entries.filter(hasData)) this.note(entry);
     else if (event.kind === 'sent' && event.message.kind === 'append') {
       for (const entry of event.message.entries) {
         const known = this.note(entry);

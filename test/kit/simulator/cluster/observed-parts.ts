@@ -175,6 +175,13 @@ export function observeStorage(storage: ReplicaStorage, tap: ProcessTap): Replic
     openHardState: async () => {
       const file = await storage.openHardState();
       tell(file.current);
+      // Recovery has finished its own reads, so later ones are for peers.
+      const { log } = must(found, 'the log');
+      const read = log.read.bind(log);
+      log.read = (first, last) => {
+        tap.tell({ kind: 'note', text: 'entries are read from disk' });
+        return read(first, last);
+      };
       return file;
     },
   };

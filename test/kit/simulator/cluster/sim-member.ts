@@ -32,6 +32,7 @@ export interface MemberSetup {
   readonly times: ReplicaTimes;
   readonly segmentBytes: number;
   readonly logKeepBytes: number;
+  readonly logCacheBytes: number;
   readonly newFollowerEntriesMax: number;
   readonly flushIntervalMs: number;
   readonly watchBacklogBytesMax: number;
@@ -213,6 +214,7 @@ export class SimProcess implements ProcessTap {
       storage,
       times,
       newFollowerEntriesMax,
+      logCacheBytes: setup.logCacheBytes,
       levels,
     });
     observeConsensus(local, this);

@@ -121,6 +121,7 @@ export class LockRun {
         times: replicaTimes(50, 2, 10, 20),
         segmentBytes: 64 * 1024,
         logKeepBytes: 64 * 1024,
+        logCacheBytes: 4 * 1024,
         newFollowerEntriesMax: 5_000,
         flushIntervalMs: 200,
         watchBacklogBytesMax: 64 * 1024,

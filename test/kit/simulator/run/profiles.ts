@@ -203,6 +203,7 @@ function planGeneral(seed: number, profile: GeneralName, random: Random): RunPla
       // Small, but larger than any simulated entry. A real member requires at least 4 MiB.
       segmentBytes: 256 * 1024,
       logKeepBytes: small ? pick([8, 16, 32]) * 1024 : 1024 * 1024,
+      logCacheBytes: [0, 8 * 1024, 1024 * 1024][random.below('log-cache', 3)] ?? 0,
       newFollowerEntriesMax: [1, 20, 5_000][random.below('new-follower-entries', 3)] ?? 1,
       flushIntervalMs: pick([50, 100, 200, 1_000]),
       watchBacklogBytesMax: pick([2, 8, 64]) * 1024,

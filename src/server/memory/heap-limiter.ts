@@ -1,0 +1,74 @@
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import type { Clock } from '../../base/clock.ts';
+
+/** The heap of one thread. */
+export interface Heap {
+  /** Objects and buffers, including garbage. */
+  bytes(): number;
+  collect(generation: 'young' | 'all'): void;
+}
+
+let collectGarbage: ((isMinor?: true) => void) | undefined;
+
+export const threadHeap: Heap = {
+  bytes: () => {
+    const { used_heap_size: objects, external_memory: buffers } = getHeapStatistics();
+    return objects + buffers;
+  },
+  collect: (generation) => {
+    if (collectGarbage === undefined) {
+      // Not at startup: V8 rejects the code caches once a flag has changed.
+      setFlagsFromString('--expose-gc');
+      collectGarbage = runInNewContext('gc') as () => void;
+    }
+    if (generation === 'young') collectGarbage(true);
+    else collectGarbage();
+  },
+};
+
+/** After a collection, the thread runs this many times as long without one. */
+const restFactor = 4;
+
+/**
+ * Collects garbage earlier than V8, which lets a heap grow to four times its content, and buffers by 64 MiB. V8's own
+ * heap limit is no alternative: reaching it ends the process.
+ */
+export class HeapLimiter {
+  readonly #clock: Clock;
+  readonly #garbageBytesMax: number;
+  readonly #heap: Heap;
+  #liveBytes: number;
+  #collectedMs = -Infinity;
+  #pauseMs = 0;
+  #hasTriedYoung = false;
+
+  constructor(clock: Clock, garbageBytesMax: number, heap: Heap = threadHeap) {
+    this.#clock = clock;
+    this.#garbageBytesMax = garbageBytesMax;
+    this.#heap = heap;
+    this.#liveBytes = heap.bytes();
+  }
+
+  /** The smallest size since the last collection. V8 frees buffers in the background, a little later. */
+  get liveBytes(): number {
+    return this.#liveBytes;
+  }
+
+  /** @param isShort Memory is short: also collect now and then without growth, to find what removals have freed. */
+  check(isShort: boolean = false): void {
+    const bytes = this.#heap.bytes();
+    this.#liveBytes = Math.min(this.#liveBytes, bytes);
+    const startMs = this.#clock.monotonicMs();
+    const restedMs = startMs - this.#collectedMs;
+    const hasGrown = bytes - this.#liveBytes > this.#garbageBytesMax && restedMs >= restFactor * this.#pauseMs;
+    // Most garbage is young, and far cheaper to collect. The next check shows whether that was enough.
+    this.#hasTriedYoung = hasGrown && !this.#hasTriedYoung;
+    if (this.#hasTriedYoung) return this.#heap.collect('young');
+    if (!hasGrown && !(isShort && restedMs >= Math.max(2_000, 50 * this.#pauseMs))) return;
+    this.#heap.collect('all');
+    this.#collectedMs = this.#clock.monotonicMs();
+    this.#pauseMs = this.#collectedMs - startMs;
+    this.#liveBytes = this.#heap.bytes();
+  }
+}
