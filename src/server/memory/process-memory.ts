@@ -22,12 +22,13 @@ export class ProcessMemory implements MemoryGauge {
   readonly budgetBytes: number;
   readonly #limiter: HeapLimiter;
   readonly #resident: () => number;
-  #usedBytes = 0;
+  #usedBytes: number;
 
   constructor(budgetBytes: number, clock: Clock, heap: Heap = threadHeap, resident: () => number = residentBytes) {
     this.budgetBytes = budgetBytes;
     this.#limiter = new HeapLimiter(clock, memoryShares(budgetBytes).garbage, heap);
     this.#resident = resident;
+    this.#usedBytes = resident();
   }
 
   /**

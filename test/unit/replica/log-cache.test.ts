@@ -43,3 +43,24 @@ describe.each([false, true])('a follower behind the log cache (two threads: %s)'
     expect(await catchUp()).toEqual(expect.arrayContaining(['log-unreadable', 'snapshot-installed']));
   });
 });
+
+it('a follower receives committed entries only as fast as it applies them, unless applying has stalled', async () => {
+  const cluster = new MemoryCluster({ segmentBytes: 128 * 1024, twoThreads: true });
+  const leader = await started(cluster);
+  const [follower = ''] = othersOf(cluster, leader);
+  await cluster.run(2_000);
+  cluster.freeze(follower, 'serving');
+  cluster.network.cut(leader, follower);
+  for (let n = 0; n < 120; n++) await cluster.outcome(cluster.register(leader, `i${n}`, 100_000));
+  cluster.network.heal(leader, follower);
+  const lag = (): number => {
+    const { lastIndex, peers } = cluster.replica(leader).status();
+    return lastIndex - (peers.find(({ memberId }) => memberId === follower)?.matchIndex ?? 0);
+  };
+  await cluster.until('the first entries', () => lag() < 115 || undefined);
+  await cluster.run(1_500);
+  expect(lag()).toBeGreaterThan(0);
+  await cluster.until('the whole log', () => lag() === 0 || undefined);
+  cluster.thaw(follower);
+  expect(new Set(await cluster.hashes()).size).toBe(1);
+});

@@ -74,6 +74,7 @@ export class ConsensusHost {
       onTurn: (turn) => {
         this.#tellFacts();
         if (turn.softState !== undefined) this.#tellStatus();
+        if (turn.commit !== this.#toldCommit) this.#ticksToStatus = 0;
         link[onlyAccepts(turn) ? 'tellLater' : 'tell']((bytes) => ({ kind: 'turn', turn: packTurn(turn, bytes) }));
       },
       onTick: (stalled) => this.#ticked(stalled),
@@ -117,8 +118,7 @@ export class ConsensusHost {
     if (this.#servingSilent && !wasSilent) this.#consensus.setEligible(false);
     this.#tellFacts();
     this.#ticksToStatus--;
-    const status = this.#consensus.status();
-    if (this.#ticksToStatus <= 0 || status.core?.commit !== this.#toldCommit) this.#tellStatus(status);
+    if (this.#ticksToStatus <= 0) this.#tellStatus();
     this.#link.tell(() => ({ kind: 'tick', stalled }));
   }
 
@@ -131,7 +131,8 @@ export class ConsensusHost {
     this.#link.tellLater(() => ({ kind: 'facts', durableIndex, keptBytes }));
   }
 
-  #tellStatus({ core, logBytes, peers } = this.#consensus.status()): void {
+  #tellStatus(): void {
+    const { core, logBytes, peers } = this.#consensus.status();
     this.#toldCommit = core?.commit;
     this.#ticksToStatus = statusTicks;
     const json = JSON.stringify({ core, logBytes, peers } satisfies ConsensusStatus);

@@ -16,6 +16,7 @@ import type {
   SnapshotMessage,
 } from '../../raft/types.ts';
 import type { Transport } from '../../transport/types.ts';
+import { ApplyBacklog } from './apply-backlog.ts';
 import { CollectedTurn, type ConsensusTurn, type MembershipUpdate, type ProposalOutcome } from './consensus-turn.ts';
 import { type LateKind, SilenceWatch } from './lateness.ts';
 import type { Persister } from './persister.ts';
@@ -24,6 +25,8 @@ import { Ticker } from './ticker.ts';
 
 /** Election timeouts between two leadership transfers caused by a slow disk. */
 const slowDiskRests = 10;
+/** Entries that wait to be applied may take twice the log cache, and at least this much. */
+const backlogBytesMin = 256 * 1024;
 
 export interface ConsensusListener {
   onTurn(turn: ConsensusTurn): void;
@@ -86,6 +89,7 @@ export class Consensus {
   readonly #sentHeartbeats: SilenceWatch;
   readonly #heardHeartbeats: SilenceWatch;
   readonly #slowDisk: SlowDisk;
+  readonly #backlog: ApplyBacklog;
 
   constructor(options: ConsensusOptions) {
     this.#options = options;
@@ -99,6 +103,8 @@ export class Consensus {
       onStall: () => this.#core.restartRounds(),
       onTick: (stalled) => this.#tick(stalled),
     });
+    const backlogBytesMax = Math.max(2 * options.logCacheBytes, backlogBytesMin);
+    this.#backlog = new ApplyBacklog(backlogBytesMax, 3 * options.electionTicksMax);
     this.#slowDisk = new SlowDisk(options.electionTicksMax, slowDiskRests * options.electionTicksMax);
   }
 
@@ -129,7 +135,7 @@ export class Consensus {
     if (this.#stopped) return;
     this.#guard(() => {
       this.#ticker.noticeStall();
-      for (const message of messages) this.#core.step(message);
+      for (const message of messages) if (!this.#backlog.shouldDrop(message)) this.#core.step(message);
     });
     if (messages.some(({ kind }) => kind === 'heartbeat')) this.#late('heartbeat-heard', this.#heardHeartbeats);
     this.#schedule();
@@ -156,6 +162,7 @@ export class Consensus {
 
   reportApplied(index: number): void {
     if (this.#stopped) return;
+    this.#backlog.applied(index);
     this.#guard(() => this.#core.reportApplied(index));
     this.#schedule();
   }
@@ -258,6 +265,7 @@ export class Consensus {
     this.#guard(() => {
       this.#ticker.noticeStall();
       this.#core.tick();
+      this.#backlog.tick();
       this.#leaveSlowDisk();
     });
     if (this.#stopped) return;
@@ -319,6 +327,7 @@ export class Consensus {
     if (ready.persist?.snapshot !== undefined) {
       assert(this.#offered !== undefined, 'the core took a snapshot that was not offered');
       this.#offered.taken = true;
+      this.#backlog.applied(ready.persist.snapshot.index);
       // Entries that were committed before the snapshot go first, since the serving side applies in the order of the
       // reports.
       this.#deliver(collected, this.#commitTold);
@@ -337,6 +346,7 @@ export class Consensus {
     this.#send(ready.messages);
     if (ready.persist !== undefined) this.#persister?.persist(ready.persist);
     for (const request of ready.entriesWanted) this.#load(request).catch((error: unknown) => this.#fail(error));
+    this.#backlog.add(ready.committed);
     collected.add(ready);
   }
 
