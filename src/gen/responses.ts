@@ -558,6 +558,9 @@ export interface StatusResponse {
   readonly checkLimitations: readonly string[];
   readonly serviceOutages: readonly ServiceOutage[];
   readonly activity: MemberActivity | undefined;
+  readonly memoryUsedBytes: Uint64;
+  readonly memoryBudgetBytes: Uint64;
+  readonly memoryLimited: boolean;
 }
 
 export function writeStatusResponse(writer: WireWriter, message: StatusResponse): void {
@@ -603,6 +606,9 @@ export function writeStatusResponse(writer: WireWriter, message: StatusResponse)
   for (const item of message.checkLimitations) writer.stringPresent(46, item);
   for (const item of message.serviceOutages) { writeServiceOutage(writer.beginMessage(47), item); writer.endMessage(); }
   if (message.activity !== undefined) { writeMemberActivity(writer.beginMessage(50), message.activity); writer.endMessage(); }
+  writer.uint64(60, message.memoryUsedBytes);
+  writer.uint64(61, message.memoryBudgetBytes);
+  writer.bool(62, message.memoryLimited);
 }
 
 export interface ListMembersResponse {

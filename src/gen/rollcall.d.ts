@@ -5059,6 +5059,15 @@ export namespace rollcall {
             /** StatusResponse writesLimited. */
             writesLimited: boolean;
 
+            /** StatusResponse memoryUsedBytes. */
+            memoryUsedBytes: number;
+
+            /** StatusResponse memoryBudgetBytes. */
+            memoryBudgetBytes: number;
+
+            /** StatusResponse memoryLimited. */
+            memoryLimited: boolean;
+
             /** StatusResponse awaitedMembers. */
             awaitedMembers: string[];
 
@@ -5216,6 +5225,15 @@ export namespace rollcall {
 
                 /** StatusResponse writesLimited */
                 writesLimited?: (boolean|null);
+
+                /** StatusResponse memoryUsedBytes */
+                memoryUsedBytes?: (number|null);
+
+                /** StatusResponse memoryBudgetBytes */
+                memoryBudgetBytes?: (number|null);
+
+                /** StatusResponse memoryLimited */
+                memoryLimited?: (boolean|null);
 
                 /** StatusResponse awaitedMembers */
                 awaitedMembers?: (string[]|null);

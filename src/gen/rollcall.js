@@ -6923,6 +6923,9 @@ export const rollcall = $root.rollcall = (() => {
             StatusResponse.prototype.configBytes = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             StatusResponse.prototype.lastTerm = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             StatusResponse.prototype.writesLimited = false;
+            StatusResponse.prototype.memoryUsedBytes = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            StatusResponse.prototype.memoryBudgetBytes = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            StatusResponse.prototype.memoryLimited = false;
             StatusResponse.prototype.awaitedMembers = $util.emptyArray;
             StatusResponse.prototype.splitMembers = $util.emptyArray;
             StatusResponse.prototype.backupError = "";
@@ -7032,6 +7035,12 @@ export const rollcall = $root.rollcall = (() => {
                         $root.rollcall.v1.ServiceOutage.encode(message.serviceOutages[i], writer.uint32(378).fork(), _depth + 1).ldelim();
                 if (message.activity != null && $Object.hasOwnProperty.call(message, "activity"))
                     $root.rollcall.v1.MemberActivity.encode(message.activity, writer.uint32(402).fork(), _depth + 1).ldelim();
+                if (message.memoryUsedBytes != null && $Object.hasOwnProperty.call(message, "memoryUsedBytes") && (typeof message.memoryUsedBytes === "object" ? message.memoryUsedBytes.low || message.memoryUsedBytes.high : message.memoryUsedBytes !== 0))
+                    writer.uint32(480).uint64(message.memoryUsedBytes);
+                if (message.memoryBudgetBytes != null && $Object.hasOwnProperty.call(message, "memoryBudgetBytes") && (typeof message.memoryBudgetBytes === "object" ? message.memoryBudgetBytes.low || message.memoryBudgetBytes.high : message.memoryBudgetBytes !== 0))
+                    writer.uint32(488).uint64(message.memoryBudgetBytes);
+                if (message.memoryLimited != null && $Object.hasOwnProperty.call(message, "memoryLimited") && message.memoryLimited !== false)
+                    writer.uint32(496).bool(message.memoryLimited);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -7377,6 +7386,33 @@ export const rollcall = $root.rollcall = (() => {
                                 message.writesLimited = value;
                             else
                                 delete message.writesLimited;
+                            continue;
+                        }
+                    case 60: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.memoryUsedBytes = value;
+                            else
+                                delete message.memoryUsedBytes;
+                            continue;
+                        }
+                    case 61: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.memoryBudgetBytes = value;
+                            else
+                                delete message.memoryBudgetBytes;
+                            continue;
+                        }
+                    case 62: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.memoryLimited = value;
+                            else
+                                delete message.memoryLimited;
                             continue;
                         }
                     case 36: {

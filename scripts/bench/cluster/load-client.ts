@@ -34,13 +34,13 @@ export interface JobResult {
 /** Leaves time to write a million instances on a slow machine. */
 const spareMs = 600_000;
 
-/** Builds the program, and returns its path. It borrows the pinned modules of the Go example. */
+/** Builds the program, and returns its path. It borrows the pinned modules of the Go library. */
 export function buildClient(directory: string): string {
   const program = join(directory, 'load');
   const folder = join(import.meta.dirname, 'load');
   const sources = readdirSync(folder).filter((name) => name.endsWith('.go'));
   const args = ['build', '-o', program, ...sources.map((name) => join(folder, name))];
-  const built = spawnSync('go', args, { cwd: join(import.meta.dirname, '../../../examples/go'), stdio: 'inherit' });
+  const built = spawnSync('go', args, { cwd: join(import.meta.dirname, '../../../clients/go'), stdio: 'inherit' });
   if (built.status !== 0) throw new Error('Go did not build the client', { cause: built.error });
   return program;
 }

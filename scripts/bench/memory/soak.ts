@@ -29,7 +29,7 @@ export async function soak(member: MeasuredMember, durationMs: number, cpuShare:
   }
   user.close();
   const sixths = Array.from({ length: 6 }, (_, n) => heaps.slice((n * heaps.length) / 6, ((n + 1) * heaps.length) / 6));
-  const medians = sixths.map((part) => quantile(part, 0.5).toFixed(1));
+  const medians = sixths.filter((part) => part.length > 0).map((part) => quantile(part, 0.5).toFixed(1));
   process.stdout.write(`median heap of each sixth of the soak: ${medians.join(', ')} MiB\n`);
   if (failures > 0) process.exitCode = 1;
 }

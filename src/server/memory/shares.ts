@@ -1,5 +1,6 @@
 import { type WatchHubLimits, watchHubLimits } from '../../core/watch/watch-limits.ts';
 import { responseLimits } from '../../registry/api/response-limits.ts';
+import { viewCacheLimits } from '../../registry/api/views/view-cache.ts';
 
 const mib = 1024 * 1024;
 
@@ -18,14 +19,14 @@ export interface MemoryShares {
   readonly garbage: number;
 }
 
-/** Limits have their full size from this budget on, and shrink in proportion below it. */
+/** Most limits have their full size from this budget on, and shrink in proportion below it. */
 const ampleBytes = 1024 * mib;
 
 export function memoryShares(budgetBytes: number = Infinity): MemoryShares {
   const scaled = (bytes: number): number => Math.floor(bytes * Math.min(1, budgetBytes / ampleBytes));
   return {
     logCache: scaled(8 * mib),
-    views: scaled(64 * mib),
+    views: Math.min(Math.floor(budgetBytes / 16), viewCacheLimits.bytesMax),
     unreadResponses: scaled(responseLimits.unreadBytesMax),
     consulResponses: scaled(512 * mib),
     watches: {

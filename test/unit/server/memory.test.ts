@@ -29,9 +29,9 @@ describe('the memory budget', () => {
     expect(() => configSchema.shape.limits.parse({ memoryBytes })).toThrow('write auto, off, or at least 256 MiB');
   });
 
-  it('shrinks limits only below 1 GiB', () => {
+  it('shrinks limits only for small budgets', () => {
     expect(memoryShares().consulResponses).toBe(consulResponseLimits.retainedBytesMax);
-    expect({ ...memoryShares(1024 * mib), garbage: Infinity }).toEqual(memoryShares());
+    expect({ ...memoryShares(4096 * mib), garbage: Infinity }).toEqual(memoryShares());
     expect(memoryShares(512 * mib)).toMatchObject({ logCache: 4 * mib, views: 32 * mib, unreadResponses: 128 * mib });
   });
 });
