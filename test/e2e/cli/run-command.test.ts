@@ -99,7 +99,12 @@ describe('rollcall run', () => {
     ]);
     expect(await each.exitCode).toBe(7);
     expect(each.stderr).toContain(`rollcall: deregistered ${service}/${id}\n`);
-    const environment = { ROLLCALL_RUN: '1', ROLLCALL_SERVICE: service, ROLLCALL_ID: id, ROLLCALL_NAMESPACE: 'default' };
+    const environment = {
+      ROLLCALL_RUN: '1',
+      ROLLCALL_SERVICE: service,
+      ROLLCALL_ID: id,
+      ROLLCALL_NAMESPACE: 'default',
+    };
     expect(scratch.read(service)).toBe(`${JSON.stringify({ ...environment, ROLLCALL_SERVER: address })} 0 `);
   });
 
