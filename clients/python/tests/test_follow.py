@@ -100,8 +100,14 @@ def test_calls_are_reported_by_version(cluster: Cluster, pool: Executor) -> None
         pending.result().done(failed=True)
         with pytest.raises(ConnectionError), client.pick("web"):
             raise ConnectionError
+        # A move of another stream does not separate the reports from the follows.
+        pool.submit(lambda: client.settings("shop/"))
+        cluster.take("Watch").fail()
+        cluster.take("Watch")
         earlier.respond()
-        report = cluster.take("ReportCalls").take()
+        later = cluster.take("ReportCalls")
+        assert later.peer == earlier.peer
+        report = later.take()
     assert report.service == "shop"
     assert [(each.service, each.version, each.calls, each.errors) for each in report.digests] == [("web", "v0", 2, 1)]
 

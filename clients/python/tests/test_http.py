@@ -20,21 +20,19 @@ from rollcall_client import _wire as wire
 
 Send = Callable[..., Any]
 FAILURES = (httpx.TransportError, requests.ConnectionError)
-CONTEXT = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # Loading the default authorities is slow.
+CONTEXT = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 
 
 @pytest.fixture(params=["httpx", "async", "requests"])
 def send(request: pytest.FixtureRequest, client: Client) -> Iterator[Send]:
-    """Takes the arguments of `httpx.request`."""
+    """Takes the arguments of `httpx.request`. One transport has the default base, and one has its own."""
     options: dict[str, Any] = {"follow_redirects": True, "timeout": PATIENCE}
     if request.param == "requests":
         with requests.Session() as session:
             session.mount("http://", client.adapter(services=["web.v2"]))
             yield lambda *args, content=None, **more: session.request(*args, **{"data": content, **more})
     elif request.param == "httpx":
-        with httpx.Client(
-            transport=client.transport(httpx.HTTPTransport(CONTEXT), services=["web.v2"]), **options
-        ) as http:
+        with httpx.Client(transport=client.transport(services=["web.v2"]), **options) as http:
             yield http.request
     else:
         ahttp = httpx.AsyncClient(

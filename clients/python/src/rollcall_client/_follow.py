@@ -123,13 +123,15 @@ class Follower:
         while True:
             stream = self._stream = self._members.open(_FOLLOW)
             self._open, self._leaving = {}, None
+            self.reporter.connection = stream.connection
+            self.reporter.hurry()
             for follow in self.feeds.values():
                 self._reopen(follow)
             try:
                 with stream:
                     await self._read(stream)
             except RollcallError as error:
-                self._stream = None
+                self._stream = self.reporter.connection = None
                 pause = self._retries.failed(stream.connection, error)
                 cause = self._retries.cause or error
                 # During an upgrade, another member may have the method.

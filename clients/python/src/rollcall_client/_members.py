@@ -35,7 +35,7 @@ class Members:
         if self._connection is None or self._connection.users > limits.STREAMS_PER_CONNECTION:
             self.disconnect()
             self._connection = self._connect(self._index)
-        return self._start(self._connection, method, only)
+        return self.open_at(self._connection, method, only)
 
     def leave(self, connection: Connection) -> None:
         """Later calls use the next member. Other streams stay until they fail themselves."""
@@ -80,7 +80,7 @@ class Members:
         tls = self._config.tls
         return Connection(self.addresses[index], tls.context() if tls else None, self.turn)
 
-    def _start(
+    def open_at(
         self, connection: Connection, method: Method[Request, Response], only: Request | None
     ) -> Stream[Request, Response]:
         stream = Stream(self._runtime, connection, method, self._config.token.get())
@@ -101,7 +101,7 @@ class Members:
             if self._index < count:
                 continue
             connection = self._connect(index)
-            with suppress(RollcallError), self._start(connection, _HEALTH, wire.HealthCheckRequest()) as stream:
+            with suppress(RollcallError), self.open_at(connection, _HEALTH, wire.HealthCheckRequest()) as stream:
                 connection.release()
                 if (await stream.receive(limits.RESPONSE_TIMEOUT)).status == wire.HealthCheckResponse.SERVING:
                     self._move(index)

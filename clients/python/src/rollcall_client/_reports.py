@@ -11,7 +11,7 @@ from ._errors import RollcallError
 from ._feed import Feed
 from ._members import Members
 from ._runtime import log, wait
-from ._stream import Method
+from ._stream import Connection, Method
 
 _REPORT = Method("/rollcall.v1.Traffic/ReportCalls", wire.ReportCallsRequest, wire.ReportCallsResponse)
 
@@ -19,6 +19,8 @@ _REPORT = Method("/rollcall.v1.Traffic/ReportCalls", wire.ReportCallsRequest, wi
 class Reporter:
     def __init__(self, members: Members, config: Config) -> None:
         self.service = config.service
+        # That of the follows. On another connection, the map would count this program twice.
+        self.connection: Connection | None = None
         self._members = members
         self._namespace = config.namespace
         self._due = asyncio.Event()
@@ -37,6 +39,8 @@ class Reporter:
         since = monotonic()
         while True:
             await asyncio.sleep(limits.FIRST_REPORT)
+            if self.connection is None:
+                continue
             self._due.clear()
             report = wire.ReportCallsRequest(
                 namespace=self._namespace,
@@ -47,12 +51,10 @@ class Reporter:
             since = monotonic()
             interval = limits.REPORT_INTERVAL_MIN
             try:
-                with self._members.open(_REPORT, report) as stream:
+                with self._members.open_at(self.connection, _REPORT, report) as stream:
                     interval = max(interval, (await stream.receive(limits.RESPONSE_TIMEOUT)).next_ms / 1000)
             except RollcallError as error:
                 log.debug("a call report was lost: %s", error)
-                if error.reason in ("UNREACHABLE", "TIMEOUT"):
-                    self._members.leave(stream.connection)
             await wait(self._due, min(interval, limits.REPORT_INTERVAL_MAX) - limits.FIRST_REPORT)
 
 

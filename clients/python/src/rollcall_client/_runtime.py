@@ -107,7 +107,7 @@ class Runtime:
             try:
                 return await work
             except asyncio.CancelledError:
-                if self.stopped:
+                if self._stop.is_set():
                     raise ClosedError from None
                 raise
 

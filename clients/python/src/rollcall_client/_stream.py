@@ -124,7 +124,9 @@ class Stream(Generic[Request, Response]):
             self.failure = from_status(error.details or b"", error.status.value, message)
         except Exception as error:  # Sockets, TLS, HTTP/2 and protobuf have no common base class.
             if not self.connected:
-                self.failure = self.error(f"is unreachable: {str(error) or type(error).__name__}", "UNREACHABLE")
+                self.failure = self.error(
+                    f"is unreachable: {str(error) or 'the TLS handshake was cut off'}", "UNREACHABLE"
+                )
             else:
                 self.completed = isinstance(error, _EndedError)
                 hint = "" if self.heard else "; check the port and the TLS options"

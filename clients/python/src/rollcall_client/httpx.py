@@ -1,6 +1,7 @@
 """Transports for httpx. Create them with `Client.transport` and `Client.async_transport`."""
 
 import asyncio
+from functools import lru_cache
 
 import httpx
 
@@ -14,6 +15,7 @@ _UNSENT = (httpx.ConnectError, httpx.ConnectTimeout)
 _TIMEOUTS = (httpx.ReadTimeout, httpx.WriteTimeout)
 # Other errors, such as a full pool or an invalid header, are not the instance's fault.
 _FAILURES = (*_UNSENT, *_TIMEOUTS, httpx.NetworkError, httpx.RemoteProtocolError)
+_parsed_origin = lru_cache(maxsize=1024)(httpx.URL)
 
 
 class DiscoveryError(httpx.ConnectError, RollcallError):
@@ -26,6 +28,7 @@ class Transport(httpx.BaseTransport):
     def __init__(self, services: Services, base: httpx.BaseTransport | None) -> None:
         self._services = services
         self._base = base or httpx.HTTPTransport()
+        self._is_default_base = base is None
 
     def handle_request(self, request: httpx.Request) -> httpx.Response:
         self._services.drop_inherited(self._base.close)
@@ -38,7 +41,7 @@ class Transport(httpx.BaseTransport):
             raise _discovery_error(error, request) from error
         while True:
             try:
-                response = self._base.handle_request(_addressed(call, request))
+                response = self._base.handle_request(_addressed(call, request, self._is_default_base))
             except _FAILURES as error:
                 if not _failed(call, error):
                     raise
@@ -57,6 +60,7 @@ class AsyncTransport(httpx.AsyncBaseTransport):
     def __init__(self, services: Services, base: httpx.AsyncBaseTransport | None) -> None:
         self._services = services
         self._base = base or httpx.AsyncHTTPTransport()
+        self._is_default_base = base is None
 
     async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
         service = request.url.host
@@ -69,7 +73,7 @@ class AsyncTransport(httpx.AsyncBaseTransport):
             raise _discovery_error(error, request) from error
         while True:
             try:
-                response = await self._base.handle_async_request(_addressed(call, request))
+                response = await self._base.handle_async_request(_addressed(call, request, self._is_default_base))
             except _FAILURES as error:
                 if not _failed(call, error):
                     raise
@@ -98,19 +102,21 @@ def _timeouts(request: httpx.Request) -> tuple[float | None, float | None]:
     return timeouts.get("connect"), timeouts.get("read")
 
 
-def _addressed(call: Call, request: httpx.Request) -> httpx.Request:
+def _addressed(call: Call, request: httpx.Request, is_default_base: bool) -> httpx.Request:
     """Returns a copy, so that cookies and redirects still see the name of the service."""
     timeouts = request.extensions.get("timeout", {})
-    copy = httpx.Request(
-        request.method,
-        call.origin(request.url.scheme) + request.url.raw_path.decode("ascii"),
-        headers=request.headers,
-        stream=request.stream,
-        extensions={
-            **request.extensions,
-            "timeout": {**timeouts, "connect": call.connect_timeout(timeouts.get("connect"))},
-        },
-    )
+    extensions = {
+        **request.extensions,
+        "timeout": {**timeouts, "connect": call.connect_timeout(timeouts.get("connect"))},
+    }
+    origin = call.origin(request.url.scheme)
+    if is_default_base:
+        # Parsing a URL costs more than the rest of this library. Other transports may not know this extension.
+        url = _parsed_origin(origin)
+        extensions.setdefault("target", request.url.raw_path)
+    else:
+        url = httpx.URL(origin + request.url.raw_path.decode("ascii"))
+    copy = httpx.Request(request.method, url, headers=request.headers, stream=request.stream, extensions=extensions)
     if call.has_host_name and copy.headers.get("host") == request.url.host:
         copy.headers["Host"] = copy.url.netloc.decode("ascii")
     return copy
