@@ -44,7 +44,9 @@ it('the Go guide shows the example', () => {
 });
 
 it('the Go module works when installed from its package', { timeout }, async () => {
-  await checkInstallation(testDirectory(), [guideBlock('=../rollcall-go')]);
+  const directory = testDirectory();
+  await checkInstallation(directory, [guideBlock('=../rollcall-go')]);
+  expect(readFileSync(join(directory, 'shop/go.mod'), 'utf8')).toContain('=> ../rollcall-go');
 });
 
 it('the Go module works when installed from a git URL', { timeout }, async () => {

@@ -1049,6 +1049,7 @@ type DrainSelector struct {
 	Version       string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
 	Zone          string                 `protobuf:"bytes,3,opt,name=zone,proto3" json:"zone,omitempty"`
 	All           bool                   `protobuf:"varint,4,opt,name=all,proto3" json:"all,omitempty"`
+	Host          string                 `protobuf:"bytes,5,opt,name=host,proto3" json:"host,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1109,6 +1110,13 @@ func (x *DrainSelector) GetAll() bool {
 		return x.All
 	}
 	return false
+}
+
+func (x *DrainSelector) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
 }
 
 type Drain struct {
@@ -1331,12 +1339,13 @@ const file_rollcall_goclient_instance_proto_rawDesc = "" +
 	"\x11InstanceCondition\x129\n" +
 	"\afailure\x18\x01 \x01(\x0e2\x1f.rollcall.goclient.CheckFailureR\afailure\x12(\n" +
 	"\x10failing_since_ms\x18\x02 \x01(\x04R\x0efailingSinceMs\x12.\n" +
-	"\x05drain\x18\x03 \x01(\v2\x18.rollcall.goclient.DrainR\x05drain\"_\n" +
+	"\x05drain\x18\x03 \x01(\v2\x18.rollcall.goclient.DrainR\x05drain\"s\n" +
 	"\rDrainSelector\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x12\n" +
 	"\x04zone\x18\x03 \x01(\tR\x04zone\x12\x10\n" +
-	"\x03all\x18\x04 \x01(\bR\x03all\"\xb1\x01\n" +
+	"\x03all\x18\x04 \x01(\bR\x03all\x12\x12\n" +
+	"\x04host\x18\x05 \x01(\tR\x04host\"\xb1\x01\n" +
 	"\x05Drain\x12<\n" +
 	"\bselector\x18\x01 \x01(\v2 .rollcall.goclient.DrainSelectorR\bselector\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1a\n" +

@@ -4862,6 +4862,7 @@ type WatchCreate struct {
 	ObeysRoutes        bool                   `protobuf:"varint,11,opt,name=obeys_routes,json=obeysRoutes,proto3" json:"obeys_routes,omitempty"`
 	Cluster            string                 `protobuf:"bytes,12,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	Fallback           bool                   `protobuf:"varint,13,opt,name=fallback,proto3" json:"fallback,omitempty"`
+	Observer           bool                   `protobuf:"varint,14,opt,name=observer,proto3" json:"observer,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -4983,6 +4984,13 @@ func (x *WatchCreate) GetCluster() string {
 func (x *WatchCreate) GetFallback() bool {
 	if x != nil {
 		return x.Fallback
+	}
+	return false
+}
+
+func (x *WatchCreate) GetObserver() bool {
+	if x != nil {
+		return x.Observer
 	}
 	return false
 }
@@ -5633,7 +5641,7 @@ const file_rollcall_goclient_registry_proto_rawDesc = "" +
 	"\x06create\x18\x01 \x01(\v2\x1e.rollcall.goclient.WatchCreateH\x00R\x06create\x128\n" +
 	"\x06cancel\x18\x02 \x01(\v2\x1e.rollcall.goclient.WatchCancelH\x00R\x06cancel\x12/\n" +
 	"\x03ack\x18\x03 \x01(\v2\x1b.rollcall.goclient.WatchAckH\x00R\x03ackB\t\n" +
-	"\arequest\"\xeb\x03\n" +
+	"\arequest\"\x87\x04\n" +
 	"\vWatchCreate\x12\x19\n" +
 	"\bwatch_id\x18\x01 \x01(\x04R\awatchId\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x18\n" +
@@ -5649,7 +5657,8 @@ const file_rollcall_goclient_registry_proto_rawDesc = "" +
 	" \x01(\tR\tclusterId\x12!\n" +
 	"\fobeys_routes\x18\v \x01(\bR\vobeysRoutes\x12\x18\n" +
 	"\acluster\x18\f \x01(\tR\acluster\x12\x1a\n" +
-	"\bfallback\x18\r \x01(\bR\bfallback\"(\n" +
+	"\bfallback\x18\r \x01(\bR\bfallback\x12\x1a\n" +
+	"\bobserver\x18\x0e \x01(\bR\bobserver\"(\n" +
 	"\vWatchCancel\x12\x19\n" +
 	"\bwatch_id\x18\x01 \x01(\x04R\awatchId\"A\n" +
 	"\bWatchAck\x12\x19\n" +

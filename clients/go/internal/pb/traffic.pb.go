@@ -1020,6 +1020,7 @@ type CheckReport struct {
 	AgeMs         uint64                 `protobuf:"varint,2,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
 	Failure       CheckFailure           `protobuf:"varint,3,opt,name=failure,proto3,enum=rollcall.goclient.CheckFailure" json:"failure,omitempty"`
 	Refused       string                 `protobuf:"bytes,4,opt,name=refused,proto3" json:"refused,omitempty"`
+	HttpStatus    uint32                 `protobuf:"varint,5,opt,name=http_status,json=httpStatus,proto3" json:"http_status,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1080,6 +1081,13 @@ func (x *CheckReport) GetRefused() string {
 		return x.Refused
 	}
 	return ""
+}
+
+func (x *CheckReport) GetHttpStatus() uint32 {
+	if x != nil {
+		return x.HttpStatus
+	}
+	return 0
 }
 
 type InstanceReport struct {
@@ -3420,6 +3428,7 @@ type GetMapRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Service       string                 `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
+	WindowMs      uint64                 `protobuf:"varint,3,opt,name=window_ms,json=windowMs,proto3" json:"window_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3466,6 +3475,13 @@ func (x *GetMapRequest) GetService() string {
 		return x.Service
 	}
 	return ""
+}
+
+func (x *GetMapRequest) GetWindowMs() uint64 {
+	if x != nil {
+		return x.WindowMs
+	}
+	return 0
 }
 
 type MapArrow struct {
@@ -3728,6 +3744,950 @@ func (x *GetMapResponse) GetSilentMembers() []string {
 	return nil
 }
 
+type GetCallStatsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Service       string                 `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
+	WindowMs      uint64                 `protobuf:"varint,3,opt,name=window_ms,json=windowMs,proto3" json:"window_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetCallStatsRequest) Reset() {
+	*x = GetCallStatsRequest{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetCallStatsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetCallStatsRequest) ProtoMessage() {}
+
+func (x *GetCallStatsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetCallStatsRequest.ProtoReflect.Descriptor instead.
+func (*GetCallStatsRequest) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *GetCallStatsRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *GetCallStatsRequest) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *GetCallStatsRequest) GetWindowMs() uint64 {
+	if x != nil {
+		return x.WindowMs
+	}
+	return 0
+}
+
+type CallCounts struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Calls         uint64                 `protobuf:"varint,1,opt,name=calls,proto3" json:"calls,omitempty"`
+	Errors        uint64                 `protobuf:"varint,2,opt,name=errors,proto3" json:"errors,omitempty"`
+	TotalUs       uint64                 `protobuf:"varint,3,opt,name=total_us,json=totalUs,proto3" json:"total_us,omitempty"`
+	SlowestUs     uint64                 `protobuf:"varint,4,opt,name=slowest_us,json=slowestUs,proto3" json:"slowest_us,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CallCounts) Reset() {
+	*x = CallCounts{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CallCounts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CallCounts) ProtoMessage() {}
+
+func (x *CallCounts) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CallCounts.ProtoReflect.Descriptor instead.
+func (*CallCounts) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *CallCounts) GetCalls() uint64 {
+	if x != nil {
+		return x.Calls
+	}
+	return 0
+}
+
+func (x *CallCounts) GetErrors() uint64 {
+	if x != nil {
+		return x.Errors
+	}
+	return 0
+}
+
+func (x *CallCounts) GetTotalUs() uint64 {
+	if x != nil {
+		return x.TotalUs
+	}
+	return 0
+}
+
+func (x *CallCounts) GetSlowestUs() uint64 {
+	if x != nil {
+		return x.SlowestUs
+	}
+	return 0
+}
+
+type VersionStats struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Service       string                 `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
+	Version       string                 `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	Total         *CallCounts            `protobuf:"bytes,4,opt,name=total,proto3" json:"total,omitempty"`
+	SpanMs        uint64                 `protobuf:"varint,5,opt,name=span_ms,json=spanMs,proto3" json:"span_ms,omitempty"`
+	Steps         []*CallCounts          `protobuf:"bytes,6,rep,name=steps,proto3" json:"steps,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VersionStats) Reset() {
+	*x = VersionStats{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VersionStats) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VersionStats) ProtoMessage() {}
+
+func (x *VersionStats) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VersionStats.ProtoReflect.Descriptor instead.
+func (*VersionStats) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *VersionStats) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *VersionStats) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *VersionStats) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *VersionStats) GetTotal() *CallCounts {
+	if x != nil {
+		return x.Total
+	}
+	return nil
+}
+
+func (x *VersionStats) GetSpanMs() uint64 {
+	if x != nil {
+		return x.SpanMs
+	}
+	return 0
+}
+
+func (x *VersionStats) GetSteps() []*CallCounts {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+type GetCallStatsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *ResponseHeader        `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Versions      []*VersionStats        `protobuf:"bytes,2,rep,name=versions,proto3" json:"versions,omitempty"`
+	StepMs        uint64                 `protobuf:"varint,3,opt,name=step_ms,json=stepMs,proto3" json:"step_ms,omitempty"`
+	Truncated     bool                   `protobuf:"varint,4,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	SilentMembers []string               `protobuf:"bytes,5,rep,name=silent_members,json=silentMembers,proto3" json:"silent_members,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetCallStatsResponse) Reset() {
+	*x = GetCallStatsResponse{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetCallStatsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetCallStatsResponse) ProtoMessage() {}
+
+func (x *GetCallStatsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetCallStatsResponse.ProtoReflect.Descriptor instead.
+func (*GetCallStatsResponse) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{51}
+}
+
+func (x *GetCallStatsResponse) GetHeader() *ResponseHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *GetCallStatsResponse) GetVersions() []*VersionStats {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
+func (x *GetCallStatsResponse) GetStepMs() uint64 {
+	if x != nil {
+		return x.StepMs
+	}
+	return 0
+}
+
+func (x *GetCallStatsResponse) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
+func (x *GetCallStatsResponse) GetSilentMembers() []string {
+	if x != nil {
+		return x.SilentMembers
+	}
+	return nil
+}
+
+type ListHostsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Consistency   Consistency            `protobuf:"varint,1,opt,name=consistency,proto3,enum=rollcall.goclient.Consistency" json:"consistency,omitempty"`
+	Limit         uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListHostsRequest) Reset() {
+	*x = ListHostsRequest{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[52]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListHostsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListHostsRequest) ProtoMessage() {}
+
+func (x *ListHostsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[52]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListHostsRequest.ProtoReflect.Descriptor instead.
+func (*ListHostsRequest) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{52}
+}
+
+func (x *ListHostsRequest) GetConsistency() Consistency {
+	if x != nil {
+		return x.Consistency
+	}
+	return Consistency_CONSISTENCY_LINEARIZABLE
+}
+
+func (x *ListHostsRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+type HostSummary struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Host          string                 `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
+	Zone          string                 `protobuf:"bytes,2,opt,name=zone,proto3" json:"zone,omitempty"`
+	Services      uint32                 `protobuf:"varint,3,opt,name=services,proto3" json:"services,omitempty"`
+	Registered    uint32                 `protobuf:"varint,4,opt,name=registered,proto3" json:"registered,omitempty"`
+	Callable      uint32                 `protobuf:"varint,5,opt,name=callable,proto3" json:"callable,omitempty"`
+	Failing       uint32                 `protobuf:"varint,6,opt,name=failing,proto3" json:"failing,omitempty"`
+	Drained       uint32                 `protobuf:"varint,7,opt,name=drained,proto3" json:"drained,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HostSummary) Reset() {
+	*x = HostSummary{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[53]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HostSummary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HostSummary) ProtoMessage() {}
+
+func (x *HostSummary) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[53]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HostSummary.ProtoReflect.Descriptor instead.
+func (*HostSummary) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{53}
+}
+
+func (x *HostSummary) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *HostSummary) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *HostSummary) GetServices() uint32 {
+	if x != nil {
+		return x.Services
+	}
+	return 0
+}
+
+func (x *HostSummary) GetRegistered() uint32 {
+	if x != nil {
+		return x.Registered
+	}
+	return 0
+}
+
+func (x *HostSummary) GetCallable() uint32 {
+	if x != nil {
+		return x.Callable
+	}
+	return 0
+}
+
+func (x *HostSummary) GetFailing() uint32 {
+	if x != nil {
+		return x.Failing
+	}
+	return 0
+}
+
+func (x *HostSummary) GetDrained() uint32 {
+	if x != nil {
+		return x.Drained
+	}
+	return 0
+}
+
+type ZoneSummary struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Zone          string                 `protobuf:"bytes,1,opt,name=zone,proto3" json:"zone,omitempty"`
+	Hosts         uint32                 `protobuf:"varint,2,opt,name=hosts,proto3" json:"hosts,omitempty"`
+	Registered    uint32                 `protobuf:"varint,3,opt,name=registered,proto3" json:"registered,omitempty"`
+	Callable      uint32                 `protobuf:"varint,4,opt,name=callable,proto3" json:"callable,omitempty"`
+	Failing       uint32                 `protobuf:"varint,5,opt,name=failing,proto3" json:"failing,omitempty"`
+	Drained       uint32                 `protobuf:"varint,6,opt,name=drained,proto3" json:"drained,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ZoneSummary) Reset() {
+	*x = ZoneSummary{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[54]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ZoneSummary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ZoneSummary) ProtoMessage() {}
+
+func (x *ZoneSummary) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[54]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ZoneSummary.ProtoReflect.Descriptor instead.
+func (*ZoneSummary) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{54}
+}
+
+func (x *ZoneSummary) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *ZoneSummary) GetHosts() uint32 {
+	if x != nil {
+		return x.Hosts
+	}
+	return 0
+}
+
+func (x *ZoneSummary) GetRegistered() uint32 {
+	if x != nil {
+		return x.Registered
+	}
+	return 0
+}
+
+func (x *ZoneSummary) GetCallable() uint32 {
+	if x != nil {
+		return x.Callable
+	}
+	return 0
+}
+
+func (x *ZoneSummary) GetFailing() uint32 {
+	if x != nil {
+		return x.Failing
+	}
+	return 0
+}
+
+func (x *ZoneSummary) GetDrained() uint32 {
+	if x != nil {
+		return x.Drained
+	}
+	return 0
+}
+
+type ListHostsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *ResponseHeader        `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Hosts         []*HostSummary         `protobuf:"bytes,2,rep,name=hosts,proto3" json:"hosts,omitempty"`
+	Total         uint32                 `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`
+	Zones         []*ZoneSummary         `protobuf:"bytes,4,rep,name=zones,proto3" json:"zones,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListHostsResponse) Reset() {
+	*x = ListHostsResponse{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[55]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListHostsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListHostsResponse) ProtoMessage() {}
+
+func (x *ListHostsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[55]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListHostsResponse.ProtoReflect.Descriptor instead.
+func (*ListHostsResponse) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{55}
+}
+
+func (x *ListHostsResponse) GetHeader() *ResponseHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ListHostsResponse) GetHosts() []*HostSummary {
+	if x != nil {
+		return x.Hosts
+	}
+	return nil
+}
+
+func (x *ListHostsResponse) GetTotal() uint32 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *ListHostsResponse) GetZones() []*ZoneSummary {
+	if x != nil {
+		return x.Zones
+	}
+	return nil
+}
+
+type SearchInstancesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Text          string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	Host          string                 `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
+	Consistency   Consistency            `protobuf:"varint,3,opt,name=consistency,proto3,enum=rollcall.goclient.Consistency" json:"consistency,omitempty"`
+	Limit         uint32                 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SearchInstancesRequest) Reset() {
+	*x = SearchInstancesRequest{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[56]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SearchInstancesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SearchInstancesRequest) ProtoMessage() {}
+
+func (x *SearchInstancesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[56]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SearchInstancesRequest.ProtoReflect.Descriptor instead.
+func (*SearchInstancesRequest) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{56}
+}
+
+func (x *SearchInstancesRequest) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *SearchInstancesRequest) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *SearchInstancesRequest) GetConsistency() Consistency {
+	if x != nil {
+		return x.Consistency
+	}
+	return Consistency_CONSISTENCY_LINEARIZABLE
+}
+
+func (x *SearchInstancesRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+type ServiceMatch struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Service       string                 `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
+	Instances     uint32                 `protobuf:"varint,3,opt,name=instances,proto3" json:"instances,omitempty"`
+	OtherCallable uint32                 `protobuf:"varint,4,opt,name=other_callable,json=otherCallable,proto3" json:"other_callable,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ServiceMatch) Reset() {
+	*x = ServiceMatch{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[57]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ServiceMatch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ServiceMatch) ProtoMessage() {}
+
+func (x *ServiceMatch) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[57]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ServiceMatch.ProtoReflect.Descriptor instead.
+func (*ServiceMatch) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{57}
+}
+
+func (x *ServiceMatch) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *ServiceMatch) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *ServiceMatch) GetInstances() uint32 {
+	if x != nil {
+		return x.Instances
+	}
+	return 0
+}
+
+func (x *ServiceMatch) GetOtherCallable() uint32 {
+	if x != nil {
+		return x.OtherCallable
+	}
+	return 0
+}
+
+type SearchInstancesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *ResponseHeader        `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Services      []*ServiceMatch        `protobuf:"bytes,2,rep,name=services,proto3" json:"services,omitempty"`
+	Instances     []*InstanceView        `protobuf:"bytes,3,rep,name=instances,proto3" json:"instances,omitempty"`
+	Truncated     bool                   `protobuf:"varint,4,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SearchInstancesResponse) Reset() {
+	*x = SearchInstancesResponse{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[58]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SearchInstancesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SearchInstancesResponse) ProtoMessage() {}
+
+func (x *SearchInstancesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[58]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SearchInstancesResponse.ProtoReflect.Descriptor instead.
+func (*SearchInstancesResponse) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{58}
+}
+
+func (x *SearchInstancesResponse) GetHeader() *ResponseHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *SearchInstancesResponse) GetServices() []*ServiceMatch {
+	if x != nil {
+		return x.Services
+	}
+	return nil
+}
+
+func (x *SearchInstancesResponse) GetInstances() []*InstanceView {
+	if x != nil {
+		return x.Instances
+	}
+	return nil
+}
+
+func (x *SearchInstancesResponse) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
+type ListDrainsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Consistency   Consistency            `protobuf:"varint,1,opt,name=consistency,proto3,enum=rollcall.goclient.Consistency" json:"consistency,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListDrainsRequest) Reset() {
+	*x = ListDrainsRequest{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[59]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDrainsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDrainsRequest) ProtoMessage() {}
+
+func (x *ListDrainsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[59]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDrainsRequest.ProtoReflect.Descriptor instead.
+func (*ListDrainsRequest) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{59}
+}
+
+func (x *ListDrainsRequest) GetConsistency() Consistency {
+	if x != nil {
+		return x.Consistency
+	}
+	return Consistency_CONSISTENCY_LINEARIZABLE
+}
+
+type ServiceDrain struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Service       string                 `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
+	Drain         *Drain                 `protobuf:"bytes,3,opt,name=drain,proto3" json:"drain,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ServiceDrain) Reset() {
+	*x = ServiceDrain{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[60]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ServiceDrain) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ServiceDrain) ProtoMessage() {}
+
+func (x *ServiceDrain) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[60]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ServiceDrain.ProtoReflect.Descriptor instead.
+func (*ServiceDrain) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{60}
+}
+
+func (x *ServiceDrain) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *ServiceDrain) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *ServiceDrain) GetDrain() *Drain {
+	if x != nil {
+		return x.Drain
+	}
+	return nil
+}
+
+type ListDrainsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *ResponseHeader        `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Drains        []*ServiceDrain        `protobuf:"bytes,2,rep,name=drains,proto3" json:"drains,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListDrainsResponse) Reset() {
+	*x = ListDrainsResponse{}
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[61]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDrainsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDrainsResponse) ProtoMessage() {}
+
+func (x *ListDrainsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_rollcall_goclient_traffic_proto_msgTypes[61]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDrainsResponse.ProtoReflect.Descriptor instead.
+func (*ListDrainsResponse) Descriptor() ([]byte, []int) {
+	return file_rollcall_goclient_traffic_proto_rawDescGZIP(), []int{61}
+}
+
+func (x *ListDrainsResponse) GetHeader() *ResponseHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ListDrainsResponse) GetDrains() []*ServiceDrain {
+	if x != nil {
+		return x.Drains
+	}
+	return nil
+}
+
 var File_rollcall_goclient_traffic_proto protoreflect.FileDescriptor
 
 const file_rollcall_goclient_traffic_proto_rawDesc = "" +
@@ -3818,12 +4778,14 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\bafter_id\x18\a \x01(\tR\aafterId\";\n" +
 	"\vLeaseReport\x12\x15\n" +
 	"\x06ttl_ms\x18\x01 \x01(\x04R\x05ttlMs\x12\x15\n" +
-	"\x06age_ms\x18\x02 \x01(\x04R\x05ageMs\"\x91\x01\n" +
+	"\x06age_ms\x18\x02 \x01(\x04R\x05ageMs\"\xb2\x01\n" +
 	"\vCheckReport\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x12\x15\n" +
 	"\x06age_ms\x18\x02 \x01(\x04R\x05ageMs\x129\n" +
 	"\afailure\x18\x03 \x01(\x0e2\x1f.rollcall.goclient.CheckFailureR\afailure\x12\x18\n" +
-	"\arefused\x18\x04 \x01(\tR\arefused\"\xd7\x01\n" +
+	"\arefused\x18\x04 \x01(\tR\arefused\x12\x1f\n" +
+	"\vhttp_status\x18\x05 \x01(\rR\n" +
+	"httpStatus\"\xd7\x01\n" +
 	"\x0eInstanceReport\x12;\n" +
 	"\binstance\x18\x01 \x01(\v2\x1f.rollcall.goclient.InstanceViewR\binstance\x12\x1a\n" +
 	"\bcallable\x18\x02 \x01(\bR\bcallable\x124\n" +
@@ -3998,10 +4960,11 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"intervalMs\x127\n" +
 	"\adigests\x18\x04 \x03(\v2\x1d.rollcall.goclient.CallDigestR\adigests\".\n" +
 	"\x13ReportCallsResponse\x12\x17\n" +
-	"\anext_ms\x18\x01 \x01(\x04R\x06nextMs\"G\n" +
+	"\anext_ms\x18\x01 \x01(\x04R\x06nextMs\"d\n" +
 	"\rGetMapRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
-	"\aservice\x18\x02 \x01(\tR\aservice\"\xdd\x02\n" +
+	"\aservice\x18\x02 \x01(\tR\aservice\x12\x1b\n" +
+	"\twindow_ms\x18\x03 \x01(\x04R\bwindowMs\"\xdd\x02\n" +
 	"\bMapArrow\x12\x16\n" +
 	"\x06caller\x18\x01 \x01(\tR\x06caller\x12\x1a\n" +
 	"\bidentity\x18\x02 \x01(\tR\bidentity\x12\x16\n" +
@@ -4026,7 +4989,82 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x123\n" +
 	"\x06arrows\x18\x02 \x03(\v2\x1b.rollcall.goclient.MapArrowR\x06arrows\x12\x1c\n" +
 	"\ttruncated\x18\x03 \x01(\bR\ttruncated\x12%\n" +
-	"\x0esilent_members\x18\x04 \x03(\tR\rsilentMembers*\x7f\n" +
+	"\x0esilent_members\x18\x04 \x03(\tR\rsilentMembers\"j\n" +
+	"\x13GetCallStatsRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
+	"\aservice\x18\x02 \x01(\tR\aservice\x12\x1b\n" +
+	"\twindow_ms\x18\x03 \x01(\x04R\bwindowMs\"t\n" +
+	"\n" +
+	"CallCounts\x12\x14\n" +
+	"\x05calls\x18\x01 \x01(\x04R\x05calls\x12\x16\n" +
+	"\x06errors\x18\x02 \x01(\x04R\x06errors\x12\x19\n" +
+	"\btotal_us\x18\x03 \x01(\x04R\atotalUs\x12\x1d\n" +
+	"\n" +
+	"slowest_us\x18\x04 \x01(\x04R\tslowestUs\"\xe3\x01\n" +
+	"\fVersionStats\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
+	"\aservice\x18\x02 \x01(\tR\aservice\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\tR\aversion\x123\n" +
+	"\x05total\x18\x04 \x01(\v2\x1d.rollcall.goclient.CallCountsR\x05total\x12\x17\n" +
+	"\aspan_ms\x18\x05 \x01(\x04R\x06spanMs\x123\n" +
+	"\x05steps\x18\x06 \x03(\v2\x1d.rollcall.goclient.CallCountsR\x05steps\"\xec\x01\n" +
+	"\x14GetCallStatsResponse\x129\n" +
+	"\x06header\x18\x01 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x12;\n" +
+	"\bversions\x18\x02 \x03(\v2\x1f.rollcall.goclient.VersionStatsR\bversions\x12\x17\n" +
+	"\astep_ms\x18\x03 \x01(\x04R\x06stepMs\x12\x1c\n" +
+	"\ttruncated\x18\x04 \x01(\bR\ttruncated\x12%\n" +
+	"\x0esilent_members\x18\x05 \x03(\tR\rsilentMembers\"j\n" +
+	"\x10ListHostsRequest\x12@\n" +
+	"\vconsistency\x18\x01 \x01(\x0e2\x1e.rollcall.goclient.ConsistencyR\vconsistency\x12\x14\n" +
+	"\x05limit\x18\x02 \x01(\rR\x05limit\"\xc1\x01\n" +
+	"\vHostSummary\x12\x12\n" +
+	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
+	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x1a\n" +
+	"\bservices\x18\x03 \x01(\rR\bservices\x12\x1e\n" +
+	"\n" +
+	"registered\x18\x04 \x01(\rR\n" +
+	"registered\x12\x1a\n" +
+	"\bcallable\x18\x05 \x01(\rR\bcallable\x12\x18\n" +
+	"\afailing\x18\x06 \x01(\rR\afailing\x12\x18\n" +
+	"\adrained\x18\a \x01(\rR\adrained\"\xa7\x01\n" +
+	"\vZoneSummary\x12\x12\n" +
+	"\x04zone\x18\x01 \x01(\tR\x04zone\x12\x14\n" +
+	"\x05hosts\x18\x02 \x01(\rR\x05hosts\x12\x1e\n" +
+	"\n" +
+	"registered\x18\x03 \x01(\rR\n" +
+	"registered\x12\x1a\n" +
+	"\bcallable\x18\x04 \x01(\rR\bcallable\x12\x18\n" +
+	"\afailing\x18\x05 \x01(\rR\afailing\x12\x18\n" +
+	"\adrained\x18\x06 \x01(\rR\adrained\"\xd0\x01\n" +
+	"\x11ListHostsResponse\x129\n" +
+	"\x06header\x18\x01 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x124\n" +
+	"\x05hosts\x18\x02 \x03(\v2\x1e.rollcall.goclient.HostSummaryR\x05hosts\x12\x14\n" +
+	"\x05total\x18\x03 \x01(\rR\x05total\x124\n" +
+	"\x05zones\x18\x04 \x03(\v2\x1e.rollcall.goclient.ZoneSummaryR\x05zones\"\x98\x01\n" +
+	"\x16SearchInstancesRequest\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\x12\x12\n" +
+	"\x04host\x18\x02 \x01(\tR\x04host\x12@\n" +
+	"\vconsistency\x18\x03 \x01(\x0e2\x1e.rollcall.goclient.ConsistencyR\vconsistency\x12\x14\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\"\x8b\x01\n" +
+	"\fServiceMatch\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
+	"\aservice\x18\x02 \x01(\tR\aservice\x12\x1c\n" +
+	"\tinstances\x18\x03 \x01(\rR\tinstances\x12%\n" +
+	"\x0eother_callable\x18\x04 \x01(\rR\rotherCallable\"\xee\x01\n" +
+	"\x17SearchInstancesResponse\x129\n" +
+	"\x06header\x18\x01 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x12;\n" +
+	"\bservices\x18\x02 \x03(\v2\x1f.rollcall.goclient.ServiceMatchR\bservices\x12=\n" +
+	"\tinstances\x18\x03 \x03(\v2\x1f.rollcall.goclient.InstanceViewR\tinstances\x12\x1c\n" +
+	"\ttruncated\x18\x04 \x01(\bR\ttruncated\"U\n" +
+	"\x11ListDrainsRequest\x12@\n" +
+	"\vconsistency\x18\x01 \x01(\x0e2\x1e.rollcall.goclient.ConsistencyR\vconsistency\"v\n" +
+	"\fServiceDrain\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
+	"\aservice\x18\x02 \x01(\tR\aservice\x12.\n" +
+	"\x05drain\x18\x03 \x01(\v2\x18.rollcall.goclient.DrainR\x05drain\"\x88\x01\n" +
+	"\x12ListDrainsResponse\x129\n" +
+	"\x06header\x18\x01 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x127\n" +
+	"\x06drains\x18\x02 \x03(\v2\x1f.rollcall.goclient.ServiceDrainR\x06drains*\x7f\n" +
 	"\fMissingState\x12\x1d\n" +
 	"\x19MISSING_STATE_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17MISSING_STATE_UNCHECKED\x10\x01\x12\x19\n" +
@@ -4036,7 +5074,7 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\x1aFAIL_OPEN_MODE_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12FAIL_OPEN_MODE_OFF\x10\x01\x12\x19\n" +
 	"\x15FAIL_OPEN_MODE_CHECKS\x10\x02\x12\x17\n" +
-	"\x13FAIL_OPEN_MODE_FULL\x10\x032\xfc\b\n" +
+	"\x13FAIL_OPEN_MODE_FULL\x10\x032\xfa\v\n" +
 	"\aTraffic\x12P\n" +
 	"\aResolve\x12!.rollcall.goclient.ResolveRequest\x1a\".rollcall.goclient.ResolveResponse\x12Q\n" +
 	"\x06Follow\x12 .rollcall.goclient.FollowRequest\x1a!.rollcall.goclient.FollowResponse(\x010\x01\x12P\n" +
@@ -4050,7 +5088,12 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\fListWatchers\x12&.rollcall.goclient.ListWatchersRequest\x1a'.rollcall.goclient.ListWatchersResponse\x12_\n" +
 	"\fReportHealth\x12&.rollcall.goclient.ReportHealthRequest\x1a'.rollcall.goclient.ReportHealthResponse\x12\\\n" +
 	"\vReportCalls\x12%.rollcall.goclient.ReportCallsRequest\x1a&.rollcall.goclient.ReportCallsResponse\x12M\n" +
-	"\x06GetMap\x12 .rollcall.goclient.GetMapRequest\x1a!.rollcall.goclient.GetMapResponseb\x06proto3"
+	"\x06GetMap\x12 .rollcall.goclient.GetMapRequest\x1a!.rollcall.goclient.GetMapResponse\x12_\n" +
+	"\fGetCallStats\x12&.rollcall.goclient.GetCallStatsRequest\x1a'.rollcall.goclient.GetCallStatsResponse\x12V\n" +
+	"\tListHosts\x12#.rollcall.goclient.ListHostsRequest\x1a$.rollcall.goclient.ListHostsResponse\x12h\n" +
+	"\x0fSearchInstances\x12).rollcall.goclient.SearchInstancesRequest\x1a*.rollcall.goclient.SearchInstancesResponse\x12Y\n" +
+	"\n" +
+	"ListDrains\x12$.rollcall.goclient.ListDrainsRequest\x1a%.rollcall.goclient.ListDrainsResponseb\x06proto3"
 
 var (
 	file_rollcall_goclient_traffic_proto_rawDescOnce sync.Once
@@ -4065,154 +5108,192 @@ func file_rollcall_goclient_traffic_proto_rawDescGZIP() []byte {
 }
 
 var file_rollcall_goclient_traffic_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_rollcall_goclient_traffic_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
+var file_rollcall_goclient_traffic_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
 var file_rollcall_goclient_traffic_proto_goTypes = []any{
-	(MissingState)(0),            // 0: rollcall.goclient.MissingState
-	(FailOpenMode)(0),            // 1: rollcall.goclient.FailOpenMode
-	(*ResolveRequest)(nil),       // 2: rollcall.goclient.ResolveRequest
-	(*ResolvedEndpoint)(nil),     // 3: rollcall.goclient.ResolvedEndpoint
-	(*ResolveResponse)(nil),      // 4: rollcall.goclient.ResolveResponse
-	(*FollowRequest)(nil),        // 5: rollcall.goclient.FollowRequest
-	(*FollowOpen)(nil),           // 6: rollcall.goclient.FollowOpen
-	(*FollowResponse)(nil),       // 7: rollcall.goclient.FollowResponse
-	(*Target)(nil),               // 8: rollcall.goclient.Target
-	(*ExplainRequest)(nil),       // 9: rollcall.goclient.ExplainRequest
-	(*LeaseReport)(nil),          // 10: rollcall.goclient.LeaseReport
-	(*CheckReport)(nil),          // 11: rollcall.goclient.CheckReport
-	(*InstanceReport)(nil),       // 12: rollcall.goclient.InstanceReport
-	(*ExplainResponse)(nil),      // 13: rollcall.goclient.ExplainResponse
-	(*ExpiryReport)(nil),         // 14: rollcall.goclient.ExpiryReport
-	(*MissingInstance)(nil),      // 15: rollcall.goclient.MissingInstance
-	(*FallbackReport)(nil),       // 16: rollcall.goclient.FallbackReport
-	(*FallbackPlace)(nil),        // 17: rollcall.goclient.FallbackPlace
-	(*DrainRequest)(nil),         // 18: rollcall.goclient.DrainRequest
-	(*DrainResponse)(nil),        // 19: rollcall.goclient.DrainResponse
-	(*UndrainRequest)(nil),       // 20: rollcall.goclient.UndrainRequest
-	(*UndrainResponse)(nil),      // 21: rollcall.goclient.UndrainResponse
-	(*VersionShare)(nil),         // 22: rollcall.goclient.VersionShare
-	(*Route)(nil),                // 23: rollcall.goclient.Route
-	(*ServiceTls)(nil),           // 24: rollcall.goclient.ServiceTls
-	(*Fallback)(nil),             // 25: rollcall.goclient.Fallback
-	(*FailOpen)(nil),             // 26: rollcall.goclient.FailOpen
-	(*SetPolicyRequest)(nil),     // 27: rollcall.goclient.SetPolicyRequest
-	(*SetPolicyResponse)(nil),    // 28: rollcall.goclient.SetPolicyResponse
-	(*ListPoliciesRequest)(nil),  // 29: rollcall.goclient.ListPoliciesRequest
-	(*TrafficPolicy)(nil),        // 30: rollcall.goclient.TrafficPolicy
-	(*ListPoliciesResponse)(nil), // 31: rollcall.goclient.ListPoliciesResponse
-	(*SetRemoteRequest)(nil),     // 32: rollcall.goclient.SetRemoteRequest
-	(*SetRemoteResponse)(nil),    // 33: rollcall.goclient.SetRemoteResponse
-	(*ListRemotesRequest)(nil),   // 34: rollcall.goclient.ListRemotesRequest
-	(*RemoteReport)(nil),         // 35: rollcall.goclient.RemoteReport
-	(*ListRemotesResponse)(nil),  // 36: rollcall.goclient.ListRemotesResponse
-	(*ListWatchersRequest)(nil),  // 37: rollcall.goclient.ListWatchersRequest
-	(*Watcher)(nil),              // 38: rollcall.goclient.Watcher
-	(*RecentCaller)(nil),         // 39: rollcall.goclient.RecentCaller
-	(*ListWatchersResponse)(nil), // 40: rollcall.goclient.ListWatchersResponse
-	(*ReportHealthRequest)(nil),  // 41: rollcall.goclient.ReportHealthRequest
-	(*ReportHealthResponse)(nil), // 42: rollcall.goclient.ReportHealthResponse
-	(*CallDigest)(nil),           // 43: rollcall.goclient.CallDigest
-	(*ReportCallsRequest)(nil),   // 44: rollcall.goclient.ReportCallsRequest
-	(*ReportCallsResponse)(nil),  // 45: rollcall.goclient.ReportCallsResponse
-	(*GetMapRequest)(nil),        // 46: rollcall.goclient.GetMapRequest
-	(*MapArrow)(nil),             // 47: rollcall.goclient.MapArrow
-	(*VersionFigures)(nil),       // 48: rollcall.goclient.VersionFigures
-	(*GetMapResponse)(nil),       // 49: rollcall.goclient.GetMapResponse
-	nil,                          // 50: rollcall.goclient.Target.MetadataEntry
-	(Consistency)(0),             // 51: rollcall.goclient.Consistency
-	(*InstanceFilter)(nil),       // 52: rollcall.goclient.InstanceFilter
-	(*ResponseHeader)(nil),       // 53: rollcall.goclient.ResponseHeader
-	(CheckFailure)(0),            // 54: rollcall.goclient.CheckFailure
-	(*InstanceView)(nil),         // 55: rollcall.goclient.InstanceView
-	(*Drain)(nil),                // 56: rollcall.goclient.Drain
-	(*DrainSelector)(nil),        // 57: rollcall.goclient.DrainSelector
-	(*InstanceKey)(nil),          // 58: rollcall.goclient.InstanceKey
+	(MissingState)(0),               // 0: rollcall.goclient.MissingState
+	(FailOpenMode)(0),               // 1: rollcall.goclient.FailOpenMode
+	(*ResolveRequest)(nil),          // 2: rollcall.goclient.ResolveRequest
+	(*ResolvedEndpoint)(nil),        // 3: rollcall.goclient.ResolvedEndpoint
+	(*ResolveResponse)(nil),         // 4: rollcall.goclient.ResolveResponse
+	(*FollowRequest)(nil),           // 5: rollcall.goclient.FollowRequest
+	(*FollowOpen)(nil),              // 6: rollcall.goclient.FollowOpen
+	(*FollowResponse)(nil),          // 7: rollcall.goclient.FollowResponse
+	(*Target)(nil),                  // 8: rollcall.goclient.Target
+	(*ExplainRequest)(nil),          // 9: rollcall.goclient.ExplainRequest
+	(*LeaseReport)(nil),             // 10: rollcall.goclient.LeaseReport
+	(*CheckReport)(nil),             // 11: rollcall.goclient.CheckReport
+	(*InstanceReport)(nil),          // 12: rollcall.goclient.InstanceReport
+	(*ExplainResponse)(nil),         // 13: rollcall.goclient.ExplainResponse
+	(*ExpiryReport)(nil),            // 14: rollcall.goclient.ExpiryReport
+	(*MissingInstance)(nil),         // 15: rollcall.goclient.MissingInstance
+	(*FallbackReport)(nil),          // 16: rollcall.goclient.FallbackReport
+	(*FallbackPlace)(nil),           // 17: rollcall.goclient.FallbackPlace
+	(*DrainRequest)(nil),            // 18: rollcall.goclient.DrainRequest
+	(*DrainResponse)(nil),           // 19: rollcall.goclient.DrainResponse
+	(*UndrainRequest)(nil),          // 20: rollcall.goclient.UndrainRequest
+	(*UndrainResponse)(nil),         // 21: rollcall.goclient.UndrainResponse
+	(*VersionShare)(nil),            // 22: rollcall.goclient.VersionShare
+	(*Route)(nil),                   // 23: rollcall.goclient.Route
+	(*ServiceTls)(nil),              // 24: rollcall.goclient.ServiceTls
+	(*Fallback)(nil),                // 25: rollcall.goclient.Fallback
+	(*FailOpen)(nil),                // 26: rollcall.goclient.FailOpen
+	(*SetPolicyRequest)(nil),        // 27: rollcall.goclient.SetPolicyRequest
+	(*SetPolicyResponse)(nil),       // 28: rollcall.goclient.SetPolicyResponse
+	(*ListPoliciesRequest)(nil),     // 29: rollcall.goclient.ListPoliciesRequest
+	(*TrafficPolicy)(nil),           // 30: rollcall.goclient.TrafficPolicy
+	(*ListPoliciesResponse)(nil),    // 31: rollcall.goclient.ListPoliciesResponse
+	(*SetRemoteRequest)(nil),        // 32: rollcall.goclient.SetRemoteRequest
+	(*SetRemoteResponse)(nil),       // 33: rollcall.goclient.SetRemoteResponse
+	(*ListRemotesRequest)(nil),      // 34: rollcall.goclient.ListRemotesRequest
+	(*RemoteReport)(nil),            // 35: rollcall.goclient.RemoteReport
+	(*ListRemotesResponse)(nil),     // 36: rollcall.goclient.ListRemotesResponse
+	(*ListWatchersRequest)(nil),     // 37: rollcall.goclient.ListWatchersRequest
+	(*Watcher)(nil),                 // 38: rollcall.goclient.Watcher
+	(*RecentCaller)(nil),            // 39: rollcall.goclient.RecentCaller
+	(*ListWatchersResponse)(nil),    // 40: rollcall.goclient.ListWatchersResponse
+	(*ReportHealthRequest)(nil),     // 41: rollcall.goclient.ReportHealthRequest
+	(*ReportHealthResponse)(nil),    // 42: rollcall.goclient.ReportHealthResponse
+	(*CallDigest)(nil),              // 43: rollcall.goclient.CallDigest
+	(*ReportCallsRequest)(nil),      // 44: rollcall.goclient.ReportCallsRequest
+	(*ReportCallsResponse)(nil),     // 45: rollcall.goclient.ReportCallsResponse
+	(*GetMapRequest)(nil),           // 46: rollcall.goclient.GetMapRequest
+	(*MapArrow)(nil),                // 47: rollcall.goclient.MapArrow
+	(*VersionFigures)(nil),          // 48: rollcall.goclient.VersionFigures
+	(*GetMapResponse)(nil),          // 49: rollcall.goclient.GetMapResponse
+	(*GetCallStatsRequest)(nil),     // 50: rollcall.goclient.GetCallStatsRequest
+	(*CallCounts)(nil),              // 51: rollcall.goclient.CallCounts
+	(*VersionStats)(nil),            // 52: rollcall.goclient.VersionStats
+	(*GetCallStatsResponse)(nil),    // 53: rollcall.goclient.GetCallStatsResponse
+	(*ListHostsRequest)(nil),        // 54: rollcall.goclient.ListHostsRequest
+	(*HostSummary)(nil),             // 55: rollcall.goclient.HostSummary
+	(*ZoneSummary)(nil),             // 56: rollcall.goclient.ZoneSummary
+	(*ListHostsResponse)(nil),       // 57: rollcall.goclient.ListHostsResponse
+	(*SearchInstancesRequest)(nil),  // 58: rollcall.goclient.SearchInstancesRequest
+	(*ServiceMatch)(nil),            // 59: rollcall.goclient.ServiceMatch
+	(*SearchInstancesResponse)(nil), // 60: rollcall.goclient.SearchInstancesResponse
+	(*ListDrainsRequest)(nil),       // 61: rollcall.goclient.ListDrainsRequest
+	(*ServiceDrain)(nil),            // 62: rollcall.goclient.ServiceDrain
+	(*ListDrainsResponse)(nil),      // 63: rollcall.goclient.ListDrainsResponse
+	nil,                             // 64: rollcall.goclient.Target.MetadataEntry
+	(Consistency)(0),                // 65: rollcall.goclient.Consistency
+	(*InstanceFilter)(nil),          // 66: rollcall.goclient.InstanceFilter
+	(*ResponseHeader)(nil),          // 67: rollcall.goclient.ResponseHeader
+	(CheckFailure)(0),               // 68: rollcall.goclient.CheckFailure
+	(*InstanceView)(nil),            // 69: rollcall.goclient.InstanceView
+	(*Drain)(nil),                   // 70: rollcall.goclient.Drain
+	(*DrainSelector)(nil),           // 71: rollcall.goclient.DrainSelector
+	(*InstanceKey)(nil),             // 72: rollcall.goclient.InstanceKey
 }
 var file_rollcall_goclient_traffic_proto_depIdxs = []int32{
-	51, // 0: rollcall.goclient.ResolveRequest.consistency:type_name -> rollcall.goclient.Consistency
-	52, // 1: rollcall.goclient.ResolveRequest.filter:type_name -> rollcall.goclient.InstanceFilter
-	53, // 2: rollcall.goclient.ResolveResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	65, // 0: rollcall.goclient.ResolveRequest.consistency:type_name -> rollcall.goclient.Consistency
+	66, // 1: rollcall.goclient.ResolveRequest.filter:type_name -> rollcall.goclient.InstanceFilter
+	67, // 2: rollcall.goclient.ResolveResponse.header:type_name -> rollcall.goclient.ResponseHeader
 	3,  // 3: rollcall.goclient.ResolveResponse.endpoints:type_name -> rollcall.goclient.ResolvedEndpoint
 	6,  // 4: rollcall.goclient.FollowRequest.open:type_name -> rollcall.goclient.FollowOpen
 	2,  // 5: rollcall.goclient.FollowOpen.query:type_name -> rollcall.goclient.ResolveRequest
-	53, // 6: rollcall.goclient.FollowResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	67, // 6: rollcall.goclient.FollowResponse.header:type_name -> rollcall.goclient.ResponseHeader
 	8,  // 7: rollcall.goclient.FollowResponse.targets:type_name -> rollcall.goclient.Target
 	1,  // 8: rollcall.goclient.FollowResponse.fail_open:type_name -> rollcall.goclient.FailOpenMode
 	3,  // 9: rollcall.goclient.Target.endpoint:type_name -> rollcall.goclient.ResolvedEndpoint
-	50, // 10: rollcall.goclient.Target.metadata:type_name -> rollcall.goclient.Target.MetadataEntry
-	51, // 11: rollcall.goclient.ExplainRequest.consistency:type_name -> rollcall.goclient.Consistency
-	54, // 12: rollcall.goclient.CheckReport.failure:type_name -> rollcall.goclient.CheckFailure
-	55, // 13: rollcall.goclient.InstanceReport.instance:type_name -> rollcall.goclient.InstanceView
+	64, // 10: rollcall.goclient.Target.metadata:type_name -> rollcall.goclient.Target.MetadataEntry
+	65, // 11: rollcall.goclient.ExplainRequest.consistency:type_name -> rollcall.goclient.Consistency
+	68, // 12: rollcall.goclient.CheckReport.failure:type_name -> rollcall.goclient.CheckFailure
+	69, // 13: rollcall.goclient.InstanceReport.instance:type_name -> rollcall.goclient.InstanceView
 	10, // 14: rollcall.goclient.InstanceReport.lease:type_name -> rollcall.goclient.LeaseReport
 	11, // 15: rollcall.goclient.InstanceReport.checks:type_name -> rollcall.goclient.CheckReport
-	53, // 16: rollcall.goclient.ExplainResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	67, // 16: rollcall.goclient.ExplainResponse.header:type_name -> rollcall.goclient.ResponseHeader
 	12, // 17: rollcall.goclient.ExplainResponse.instances:type_name -> rollcall.goclient.InstanceReport
-	56, // 18: rollcall.goclient.ExplainResponse.drains:type_name -> rollcall.goclient.Drain
+	70, // 18: rollcall.goclient.ExplainResponse.drains:type_name -> rollcall.goclient.Drain
 	16, // 19: rollcall.goclient.ExplainResponse.fallback:type_name -> rollcall.goclient.FallbackReport
 	14, // 20: rollcall.goclient.ExplainResponse.expiry:type_name -> rollcall.goclient.ExpiryReport
 	15, // 21: rollcall.goclient.ExpiryReport.instances:type_name -> rollcall.goclient.MissingInstance
 	0,  // 22: rollcall.goclient.MissingInstance.state:type_name -> rollcall.goclient.MissingState
 	17, // 23: rollcall.goclient.FallbackReport.places:type_name -> rollcall.goclient.FallbackPlace
-	57, // 24: rollcall.goclient.DrainRequest.selector:type_name -> rollcall.goclient.DrainSelector
-	53, // 25: rollcall.goclient.DrainResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	57, // 26: rollcall.goclient.UndrainRequest.selector:type_name -> rollcall.goclient.DrainSelector
-	53, // 27: rollcall.goclient.UndrainResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	71, // 24: rollcall.goclient.DrainRequest.selector:type_name -> rollcall.goclient.DrainSelector
+	67, // 25: rollcall.goclient.DrainResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	71, // 26: rollcall.goclient.UndrainRequest.selector:type_name -> rollcall.goclient.DrainSelector
+	67, // 27: rollcall.goclient.UndrainResponse.header:type_name -> rollcall.goclient.ResponseHeader
 	22, // 28: rollcall.goclient.Route.shares:type_name -> rollcall.goclient.VersionShare
 	1,  // 29: rollcall.goclient.FailOpen.mode:type_name -> rollcall.goclient.FailOpenMode
 	23, // 30: rollcall.goclient.SetPolicyRequest.route:type_name -> rollcall.goclient.Route
 	24, // 31: rollcall.goclient.SetPolicyRequest.tls:type_name -> rollcall.goclient.ServiceTls
 	25, // 32: rollcall.goclient.SetPolicyRequest.fallback:type_name -> rollcall.goclient.Fallback
 	26, // 33: rollcall.goclient.SetPolicyRequest.fail_open:type_name -> rollcall.goclient.FailOpen
-	53, // 34: rollcall.goclient.SetPolicyResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	51, // 35: rollcall.goclient.ListPoliciesRequest.consistency:type_name -> rollcall.goclient.Consistency
+	67, // 34: rollcall.goclient.SetPolicyResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	65, // 35: rollcall.goclient.ListPoliciesRequest.consistency:type_name -> rollcall.goclient.Consistency
 	23, // 36: rollcall.goclient.TrafficPolicy.route:type_name -> rollcall.goclient.Route
 	24, // 37: rollcall.goclient.TrafficPolicy.tls:type_name -> rollcall.goclient.ServiceTls
 	25, // 38: rollcall.goclient.TrafficPolicy.fallback:type_name -> rollcall.goclient.Fallback
 	26, // 39: rollcall.goclient.TrafficPolicy.fail_open:type_name -> rollcall.goclient.FailOpen
-	53, // 40: rollcall.goclient.ListPoliciesResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	67, // 40: rollcall.goclient.ListPoliciesResponse.header:type_name -> rollcall.goclient.ResponseHeader
 	30, // 41: rollcall.goclient.ListPoliciesResponse.policies:type_name -> rollcall.goclient.TrafficPolicy
-	53, // 42: rollcall.goclient.SetRemoteResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	53, // 43: rollcall.goclient.ListRemotesResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	67, // 42: rollcall.goclient.SetRemoteResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	67, // 43: rollcall.goclient.ListRemotesResponse.header:type_name -> rollcall.goclient.ResponseHeader
 	35, // 44: rollcall.goclient.ListRemotesResponse.remotes:type_name -> rollcall.goclient.RemoteReport
 	16, // 45: rollcall.goclient.ListRemotesResponse.active:type_name -> rollcall.goclient.FallbackReport
-	53, // 46: rollcall.goclient.ListWatchersResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	67, // 46: rollcall.goclient.ListWatchersResponse.header:type_name -> rollcall.goclient.ResponseHeader
 	38, // 47: rollcall.goclient.ListWatchersResponse.watchers:type_name -> rollcall.goclient.Watcher
 	39, // 48: rollcall.goclient.ListWatchersResponse.recent_callers:type_name -> rollcall.goclient.RecentCaller
-	58, // 49: rollcall.goclient.ReportHealthRequest.key:type_name -> rollcall.goclient.InstanceKey
+	72, // 49: rollcall.goclient.ReportHealthRequest.key:type_name -> rollcall.goclient.InstanceKey
 	43, // 50: rollcall.goclient.ReportCallsRequest.digests:type_name -> rollcall.goclient.CallDigest
 	48, // 51: rollcall.goclient.MapArrow.versions:type_name -> rollcall.goclient.VersionFigures
-	53, // 52: rollcall.goclient.GetMapResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	67, // 52: rollcall.goclient.GetMapResponse.header:type_name -> rollcall.goclient.ResponseHeader
 	47, // 53: rollcall.goclient.GetMapResponse.arrows:type_name -> rollcall.goclient.MapArrow
-	2,  // 54: rollcall.goclient.Traffic.Resolve:input_type -> rollcall.goclient.ResolveRequest
-	5,  // 55: rollcall.goclient.Traffic.Follow:input_type -> rollcall.goclient.FollowRequest
-	9,  // 56: rollcall.goclient.Traffic.Explain:input_type -> rollcall.goclient.ExplainRequest
-	18, // 57: rollcall.goclient.Traffic.Drain:input_type -> rollcall.goclient.DrainRequest
-	20, // 58: rollcall.goclient.Traffic.Undrain:input_type -> rollcall.goclient.UndrainRequest
-	27, // 59: rollcall.goclient.Traffic.SetPolicy:input_type -> rollcall.goclient.SetPolicyRequest
-	29, // 60: rollcall.goclient.Traffic.ListPolicies:input_type -> rollcall.goclient.ListPoliciesRequest
-	32, // 61: rollcall.goclient.Traffic.SetRemote:input_type -> rollcall.goclient.SetRemoteRequest
-	34, // 62: rollcall.goclient.Traffic.ListRemotes:input_type -> rollcall.goclient.ListRemotesRequest
-	37, // 63: rollcall.goclient.Traffic.ListWatchers:input_type -> rollcall.goclient.ListWatchersRequest
-	41, // 64: rollcall.goclient.Traffic.ReportHealth:input_type -> rollcall.goclient.ReportHealthRequest
-	44, // 65: rollcall.goclient.Traffic.ReportCalls:input_type -> rollcall.goclient.ReportCallsRequest
-	46, // 66: rollcall.goclient.Traffic.GetMap:input_type -> rollcall.goclient.GetMapRequest
-	4,  // 67: rollcall.goclient.Traffic.Resolve:output_type -> rollcall.goclient.ResolveResponse
-	7,  // 68: rollcall.goclient.Traffic.Follow:output_type -> rollcall.goclient.FollowResponse
-	13, // 69: rollcall.goclient.Traffic.Explain:output_type -> rollcall.goclient.ExplainResponse
-	19, // 70: rollcall.goclient.Traffic.Drain:output_type -> rollcall.goclient.DrainResponse
-	21, // 71: rollcall.goclient.Traffic.Undrain:output_type -> rollcall.goclient.UndrainResponse
-	28, // 72: rollcall.goclient.Traffic.SetPolicy:output_type -> rollcall.goclient.SetPolicyResponse
-	31, // 73: rollcall.goclient.Traffic.ListPolicies:output_type -> rollcall.goclient.ListPoliciesResponse
-	33, // 74: rollcall.goclient.Traffic.SetRemote:output_type -> rollcall.goclient.SetRemoteResponse
-	36, // 75: rollcall.goclient.Traffic.ListRemotes:output_type -> rollcall.goclient.ListRemotesResponse
-	40, // 76: rollcall.goclient.Traffic.ListWatchers:output_type -> rollcall.goclient.ListWatchersResponse
-	42, // 77: rollcall.goclient.Traffic.ReportHealth:output_type -> rollcall.goclient.ReportHealthResponse
-	45, // 78: rollcall.goclient.Traffic.ReportCalls:output_type -> rollcall.goclient.ReportCallsResponse
-	49, // 79: rollcall.goclient.Traffic.GetMap:output_type -> rollcall.goclient.GetMapResponse
-	67, // [67:80] is the sub-list for method output_type
-	54, // [54:67] is the sub-list for method input_type
-	54, // [54:54] is the sub-list for extension type_name
-	54, // [54:54] is the sub-list for extension extendee
-	0,  // [0:54] is the sub-list for field type_name
+	51, // 54: rollcall.goclient.VersionStats.total:type_name -> rollcall.goclient.CallCounts
+	51, // 55: rollcall.goclient.VersionStats.steps:type_name -> rollcall.goclient.CallCounts
+	67, // 56: rollcall.goclient.GetCallStatsResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	52, // 57: rollcall.goclient.GetCallStatsResponse.versions:type_name -> rollcall.goclient.VersionStats
+	65, // 58: rollcall.goclient.ListHostsRequest.consistency:type_name -> rollcall.goclient.Consistency
+	67, // 59: rollcall.goclient.ListHostsResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	55, // 60: rollcall.goclient.ListHostsResponse.hosts:type_name -> rollcall.goclient.HostSummary
+	56, // 61: rollcall.goclient.ListHostsResponse.zones:type_name -> rollcall.goclient.ZoneSummary
+	65, // 62: rollcall.goclient.SearchInstancesRequest.consistency:type_name -> rollcall.goclient.Consistency
+	67, // 63: rollcall.goclient.SearchInstancesResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	59, // 64: rollcall.goclient.SearchInstancesResponse.services:type_name -> rollcall.goclient.ServiceMatch
+	69, // 65: rollcall.goclient.SearchInstancesResponse.instances:type_name -> rollcall.goclient.InstanceView
+	65, // 66: rollcall.goclient.ListDrainsRequest.consistency:type_name -> rollcall.goclient.Consistency
+	70, // 67: rollcall.goclient.ServiceDrain.drain:type_name -> rollcall.goclient.Drain
+	67, // 68: rollcall.goclient.ListDrainsResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	62, // 69: rollcall.goclient.ListDrainsResponse.drains:type_name -> rollcall.goclient.ServiceDrain
+	2,  // 70: rollcall.goclient.Traffic.Resolve:input_type -> rollcall.goclient.ResolveRequest
+	5,  // 71: rollcall.goclient.Traffic.Follow:input_type -> rollcall.goclient.FollowRequest
+	9,  // 72: rollcall.goclient.Traffic.Explain:input_type -> rollcall.goclient.ExplainRequest
+	18, // 73: rollcall.goclient.Traffic.Drain:input_type -> rollcall.goclient.DrainRequest
+	20, // 74: rollcall.goclient.Traffic.Undrain:input_type -> rollcall.goclient.UndrainRequest
+	27, // 75: rollcall.goclient.Traffic.SetPolicy:input_type -> rollcall.goclient.SetPolicyRequest
+	29, // 76: rollcall.goclient.Traffic.ListPolicies:input_type -> rollcall.goclient.ListPoliciesRequest
+	32, // 77: rollcall.goclient.Traffic.SetRemote:input_type -> rollcall.goclient.SetRemoteRequest
+	34, // 78: rollcall.goclient.Traffic.ListRemotes:input_type -> rollcall.goclient.ListRemotesRequest
+	37, // 79: rollcall.goclient.Traffic.ListWatchers:input_type -> rollcall.goclient.ListWatchersRequest
+	41, // 80: rollcall.goclient.Traffic.ReportHealth:input_type -> rollcall.goclient.ReportHealthRequest
+	44, // 81: rollcall.goclient.Traffic.ReportCalls:input_type -> rollcall.goclient.ReportCallsRequest
+	46, // 82: rollcall.goclient.Traffic.GetMap:input_type -> rollcall.goclient.GetMapRequest
+	50, // 83: rollcall.goclient.Traffic.GetCallStats:input_type -> rollcall.goclient.GetCallStatsRequest
+	54, // 84: rollcall.goclient.Traffic.ListHosts:input_type -> rollcall.goclient.ListHostsRequest
+	58, // 85: rollcall.goclient.Traffic.SearchInstances:input_type -> rollcall.goclient.SearchInstancesRequest
+	61, // 86: rollcall.goclient.Traffic.ListDrains:input_type -> rollcall.goclient.ListDrainsRequest
+	4,  // 87: rollcall.goclient.Traffic.Resolve:output_type -> rollcall.goclient.ResolveResponse
+	7,  // 88: rollcall.goclient.Traffic.Follow:output_type -> rollcall.goclient.FollowResponse
+	13, // 89: rollcall.goclient.Traffic.Explain:output_type -> rollcall.goclient.ExplainResponse
+	19, // 90: rollcall.goclient.Traffic.Drain:output_type -> rollcall.goclient.DrainResponse
+	21, // 91: rollcall.goclient.Traffic.Undrain:output_type -> rollcall.goclient.UndrainResponse
+	28, // 92: rollcall.goclient.Traffic.SetPolicy:output_type -> rollcall.goclient.SetPolicyResponse
+	31, // 93: rollcall.goclient.Traffic.ListPolicies:output_type -> rollcall.goclient.ListPoliciesResponse
+	33, // 94: rollcall.goclient.Traffic.SetRemote:output_type -> rollcall.goclient.SetRemoteResponse
+	36, // 95: rollcall.goclient.Traffic.ListRemotes:output_type -> rollcall.goclient.ListRemotesResponse
+	40, // 96: rollcall.goclient.Traffic.ListWatchers:output_type -> rollcall.goclient.ListWatchersResponse
+	42, // 97: rollcall.goclient.Traffic.ReportHealth:output_type -> rollcall.goclient.ReportHealthResponse
+	45, // 98: rollcall.goclient.Traffic.ReportCalls:output_type -> rollcall.goclient.ReportCallsResponse
+	49, // 99: rollcall.goclient.Traffic.GetMap:output_type -> rollcall.goclient.GetMapResponse
+	53, // 100: rollcall.goclient.Traffic.GetCallStats:output_type -> rollcall.goclient.GetCallStatsResponse
+	57, // 101: rollcall.goclient.Traffic.ListHosts:output_type -> rollcall.goclient.ListHostsResponse
+	60, // 102: rollcall.goclient.Traffic.SearchInstances:output_type -> rollcall.goclient.SearchInstancesResponse
+	63, // 103: rollcall.goclient.Traffic.ListDrains:output_type -> rollcall.goclient.ListDrainsResponse
+	87, // [87:104] is the sub-list for method output_type
+	70, // [70:87] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_rollcall_goclient_traffic_proto_init() }
@@ -4239,7 +5320,7 @@ func file_rollcall_goclient_traffic_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_rollcall_goclient_traffic_proto_rawDesc), len(file_rollcall_goclient_traffic_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   49,
+			NumMessages:   63,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
