@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -31,6 +31,9 @@ export async function startRollcall(directory: string): Promise<Servers> {
 /** @param program The Consul executable. */
 export async function startConsul(program: string, directory: string): Promise<Servers> {
   const ports = await freePorts(12);
+  // Versions before 1.14 reject this key.
+  const isOld = /^Consul v?1\.(?:\d|1[0-3])\./.test(execFileSync(program, ['version'], { encoding: 'utf8' }));
+  const grpcTls = isOld ? {} : { grpc_tls: -1 };
   const servers = [0, 1, 2].map((i) => {
     const [http = 0, server = 0, lan = 0, wan = 0] = ports.slice(i * 4);
     return { http, server, lan, wan };
@@ -52,7 +55,7 @@ export async function startConsul(program: string, directory: string): Promise<S
       disable_anonymous_signature: true,
       log_level: 'error',
       limits: { http_max_conns_per_client: 10_000 },
-      ports: { http, server, serf_lan: lan, serf_wan: wan, dns: -1, https: -1, grpc: -1, grpc_tls: -1 },
+      ports: { http, server, serf_lan: lan, serf_wan: wan, dns: -1, https: -1, grpc: -1, ...grpcTls },
     };
     const file = join(folder, 'configuration.json');
     writeFileSync(file, JSON.stringify(configuration));

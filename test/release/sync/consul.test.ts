@@ -9,12 +9,13 @@ import { httpServer, rollcallCaller, Site } from './site.ts';
 
 vi.setConfig({ testTimeout: 600_000 });
 
-const [consul, rollcall] = ['127.0.0.1:8500', '127.0.0.1:7403'];
+// `rollcall dev` has the usual port of Consul.
+const [consul, rollcall] = ['127.0.0.1:8510', '127.0.0.1:7403'];
 const config = { registries: { consul: { kind: 'consul', url: `http://${consul}`, import: ['*'], export: ['*'] } } };
 
 /** Calls the instances that `consul watch` reports. */
 const consulCaller = `sh -c ${quoted(`
-  consul watch -type service -service web -passingonly true 'grep -o "\\"Port\\":[0-9]*" > next; mv next ports' &
+  consul watch -http-addr ${consul} -type service -service web -passingonly true 'grep -o "\\"Port\\":[0-9]*" > next; mv next ports' &
   for turn in $(seq 10000); do
     name=$(curl -sSf 127.0.0.1:$(shuf -n 1 ports | cut -d: -f2) 2>&1) && echo "called $name" || echo "call failed: $name"
     sleep 0.1
@@ -23,7 +24,10 @@ const consulCaller = `sh -c ${quoted(`
 /** It keeps nothing on disk. */
 function startConsul(site: Site, settings: string = ''): Promise<TerminalCommand> {
   const hcl = `disable_update_check = true ${settings}`;
-  return site.start(`consul agent -dev -bind 127.0.0.1 -log-level info -hcl '${hcl}'`, 'Synced node info');
+  return site.start(
+    `consul agent -dev -http-port 8510 -bind 127.0.0.1 -log-level info -hcl '${hcl}'`,
+    'Synced node info',
+  );
 }
 
 function put(site: Site, server: string, path: string, body: object): Promise<string> {
@@ -44,8 +48,9 @@ it('moves a service to Rollcall and back, and no call fails', async () => {
     callers: [consulCaller, `${rollcallCaller} web`],
     startOriginal: async () => {
       const program = await site.start(httpServer('original', 8_080));
-      await site.sandbox.outputOf('consul services register -name web -port 8080');
-      const deregister = (): Promise<string> => site.sandbox.outputOf('consul services deregister -id web');
+      await site.sandbox.outputOf(`consul services register -http-addr ${consul} -name web -port 8080`);
+      const deregister = (): Promise<string> =>
+        site.sandbox.outputOf(`consul services deregister -http-addr ${consul} -id web`);
       return { deregister, stop: () => program.interrupt('SIGKILL') };
     },
     moved: httpServer('moved', 8_081),
@@ -71,7 +76,7 @@ it("keeps what Consul's clients read, and restores its copies after Consul has l
   await expectEntries(site, rollcall, 'orderapi?node-meta=rack:a', [{ Node: { Node: 'n1', Address: '10.0.0.4' } }]);
 
   await server.interrupt('SIGKILL');
-  await site.expectStatus(/to consul: .* problem: .*8500 does not answer/);
+  await site.expectStatus(/to consul: .* problem: .*8510 does not answer/);
   await startConsul(site);
   await expectEntries(site, consul, 'cartapi', [{ Service: consulOnlyFields }]);
   expect(sync.isRunning).toBe(true);
