@@ -87,7 +87,7 @@ it('a member accepts every configuration snippet in the pages', () => {
     .filter(({ language }) => language === 'yaml')
     .map(({ text }) => parse(text) as object)
     .filter((part) => Object.keys(part).some((key) => key in whole));
-  expect(parts.flatMap((part) => Object.keys(part)).toSorted()).toEqual(['audit', 'auth', 'backup', 'storage']);
+  expect(parts.flatMap((part) => Object.keys(part)).toSorted()).toEqual(['audit', 'auth', 'backup', 'limits', 'storage']);
   for (const part of parts) {
     expect(() => memberConfigOf(stringify({ ...whole, ...part }), '/etc/rollcall/member.yaml', '/', {})).not.toThrow();
   }
