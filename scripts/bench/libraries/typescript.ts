@@ -1,5 +1,5 @@
 // The TypeScript caller of `npm run bench -- libraries`.
-import { RollcallClient } from 'rollcall';
+import { RollcallClient } from '../../../src/client/client.ts';
 
 const [service = '', url = '', calls, rounds] = process.argv.slice(2);
 const warmUpRounds = 5;

@@ -1,5 +1,6 @@
 import { RollcallError } from '../../base/errors.ts';
 import { commandWeightMax, weightOf } from './entry-weight.ts';
+import { specOf, statusOf, statusUp } from '../state-machine/codecs/view-codec.ts';
 import { drainTableName } from '../state-machine/tables/drain-table.ts';
 import { policyTableName } from '../state-machine/tables/policy-table.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
@@ -74,7 +75,7 @@ export function checkGrowthLimits(command: Command, state: Registry, bytesMax: n
     throw full(`there are ${servicesMax} services, the maximum; deregister the instances of some first`);
   }
   const { storedBytes } = state;
-  if (storedBytes < bytesMax) return;
+  if (storedBytes < bytesMax || reportsStatus(body, state)) return;
   if (body.kind === 'change-table' && onlyRemoves(body, state)) return;
   throw full(
     `the registry holds ${storedBytes} bytes, and storage.stateBytesMax is ${bytesMax}; deregister instances ` +
@@ -82,9 +83,27 @@ export function checkGrowthLimits(command: Command, state: Registry, bytesMax: n
   );
 }
 
+/** What an instance may add to its spec, such as a reason, when it reports that it cannot serve. */
+const statusReportBytesMax = 256;
+
+/** Sessions report a status by updating the whole spec. If that were rejected, a broken instance would keep its calls. */
+function reportsStatus(body: CommandBody, state: Registry): boolean {
+  if (body.kind !== 'write-session') return false;
+  return body.operations.every((operation) => {
+    if (operation.kind !== 'update') return operation.kind === 'deregister';
+    const { name, spec } = operation;
+    const view = state.view(name.namespace, name.service, name.id);
+    if (view === undefined) return false;
+    const stored = specOf(view);
+    const addedBytes = spec.length - stored.length;
+    const status = statusOf(spec);
+    return status !== statusOf(stored) && addedBytes <= (status === statusUp ? 0 : statusReportBytesMax);
+  });
+}
+
 function needsSpace(command: Command, state: Registry): boolean {
   const { body } = command;
-  if (!mayGrow(command)) return false;
+  if (!mayGrow(command) || reportsStatus(body, state)) return false;
   // Drains and routes are allowed: they are few, and steer traffic away from failures.
   const isOfTraffic = body.kind === 'change-table' && [drainTableName, policyTableName].includes(body.table);
   return !isOfTraffic && !(body.kind === 'change-table' && onlyRemoves(body, state));

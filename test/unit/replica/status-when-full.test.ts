@@ -1,0 +1,30 @@
+import { expect, it } from 'vitest';
+import { checkGrowthLimits, rejectOnFullDisk, rejectOnFullMemory } from '../../../src/core/replica/rejections.ts';
+import { refusalOf, specBytes } from '../../kit/support/api/requests.ts';
+import { command, Driver, nameOf } from '../../kit/support/state-machine/driver.ts';
+
+const up = { status: 2 };
+const down = { status: 4 };
+/** Adds this many bytes to an encoded spec. */
+const padding = (bytes: number) => ({ metadata: { a: 'x'.repeat(bytes - 9) } });
+
+it.each([
+  ['accepts an instance that goes down with a reason', up, { ...down, ...padding(256) }, true],
+  ['accepts its recovery', { ...down, ...padding(256) }, up, true],
+  ['rejects a longer reason', up, { ...down, ...padding(257) }, false],
+  ['rejects a recovery that adds data', down, { ...up, ...padding(200) }, false],
+  ['rejects other updates', down, { ...down, ...padding(200) }, false],
+])('a full cluster %s', (_, before, after, isAccepted) => {
+  const driver = new Driver();
+  const name = nameOf('one');
+  const lifetime = { kind: 'persistent' } as const;
+  driver.apply({ kind: 'register', name, spec: specBytes(before), lifetime, ifAbsent: false, ifIncarnation: 0 });
+  const operations = [{ kind: 'update', name, spec: specBytes(after), incarnation: 0 }] as const;
+  const write = command({ kind: 'write-session', sessionId: 1, attachment: 1, sequence: 1, operations });
+  const rejections = [
+    () => rejectOnFullMemory(write, driver.state, ['a']),
+    () => rejectOnFullDisk(write, driver.state, [{ memberId: 'a', freeBytes: 0 }]),
+    () => checkGrowthLimits(write, driver.state, 1),
+  ].map(refusalOf);
+  expect(rejections.map((reason) => reason === '')).toEqual([isAccepted, isAccepted, isAccepted]);
+});
