@@ -1,117 +1,155 @@
+import {
+  Boxes,
+  Database,
+  KeyRound,
+  LayoutDashboard,
+  Lock,
+  RefreshCw,
+  Server,
+  SlidersHorizontal,
+  User,
+  Waypoints,
+} from 'lucide-preact';
 import { render } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
-import { signIn } from './api.ts';
-import { Cluster, ClusterSwitch, RemoteService, type RemotesJson } from './clusters.tsx';
-import { Configuration } from './configuration.tsx';
-import { useCall, useTicks } from './hooks.ts';
-import { CallMap } from './map.tsx';
-import { Members, MembersLine, type StatusJson } from './members.tsx';
-import { SignIn, signedIn } from './parts.tsx';
-import { useRoute } from './route.ts';
-import { Service } from './service.tsx';
-import { Services } from './services.tsx';
-import { Syncs } from './syncs.tsx';
+import { useEffect } from 'preact/hooks';
+import { Page, SignIn } from './components/page.tsx';
+import { signedIn, signIn } from './data/api.ts';
+import { type Live, useCall } from './data/hooks.ts';
+import type { WhoAmIJson } from './data/permissions.ts';
+import { usePath } from './data/route.ts';
+import { Access } from './views/access.tsx';
+import { Cluster, ClusterSwitch, RemoteService, type RemotesJson } from './views/clusters.tsx';
+import { Host } from './views/hosts/host.tsx';
+import { Hosts } from './views/hosts/hosts.tsx';
+import { Locks } from './views/locks.tsx';
+import { CallMap } from './views/map/map.tsx';
+import { Members, MembersLine, type StatusJson } from './views/members.tsx';
+import { Overview } from './views/overview/overview.tsx';
+import { InstanceView } from './views/service/instance.tsx';
+import { Service } from './views/service/service.tsx';
+import { Services } from './views/services.tsx';
+import { Configuration } from './views/settings/configuration.tsx';
+import { Key } from './views/settings/key.tsx';
+import { Syncs } from './views/syncs.tsx';
 
-const statusEveryMs = 2_000;
+const menu = [
+  { label: 'Overview', Icon: LayoutDashboard, views: [''] },
+  { label: 'Services', Icon: Boxes, views: ['services', 'service'] },
+  { label: 'Hosts', Icon: Server, views: ['hosts', 'host'] },
+  { label: 'Map', Icon: Waypoints, views: ['map'] },
+  { label: 'Settings', Icon: SlidersHorizontal, views: ['configuration'] },
+  { label: 'Locks', Icon: Lock, views: ['locks'] },
+  { label: 'Members', Icon: Database, views: ['members'] },
+  { label: 'Sync', Icon: RefreshCw, views: ['sync'] },
+  { label: 'Access', Icon: KeyRound, views: ['access'] },
+];
 
-interface WhoAmIJson {
-  readonly identity: string;
-  readonly problem: string;
-}
-
-/** A new token makes a new session, so that the page shows nothing that another user may see. */
-function Page() {
-  const [sessions, setSessions] = useState(0);
-  useEffect(() => {
-    const onSignedIn = (): void => setSessions((before) => before + 1);
-    window.addEventListener(signedIn, onSignedIn);
-    return () => window.removeEventListener(signedIn, onSignedIn);
-  }, []);
-  return <Session key={sessions} />;
-}
+const logo = document.querySelector<HTMLLinkElement>('link[rel=icon]')?.href;
 
 function Session() {
-  const [view = '', ...names] = useRoute();
-  const ticks = useTicks(statusEveryMs);
-  const status = useCall<StatusJson>('cluster/status', {}, ticks);
-  const who = useCall<WhoAmIJson>('access/who-am-i', {}, '').value;
+  const path = usePath();
+  const [view = '', ...names] = path;
+  // Each response renders the view again, which also keeps its ages current.
+  const status = useCall<StatusJson>('cluster/status', {}, { everyMs: 2_000 });
+  const remotes = useCall<RemotesJson>('traffic/list-remotes', {});
+  const who = useCall<WhoAmIJson>('access/who-am-i', {}, { revision: 'constant' }).value;
   const isSignedIn = who !== undefined && who.identity !== 'anonymous';
-  const isDone = view === 'sign-in' && isSignedIn;
   useEffect(() => {
-    if (isDone) location.replace('#/');
-  }, [isDone]);
-  const cluster = view === 'cluster' ? (names[0] ?? '') : '';
-  const [namespace = '', service = '', id] = view === 'cluster' ? names.slice(1) : names;
-  const remotes = useCall<RemotesJson>('traffic/list-remotes', {}, ticks);
+    if (view === 'sign-in' && isSignedIn) location.replace('#/');
+  }, [view, isSignedIn]);
+  const [cluster = '', namespace = '', service = ''] = view === 'cluster' ? names : ['', ...names];
   const shown = ['service', 'cluster'].includes(view) && service !== '' ? { namespace, service } : undefined;
-  const signOut = (): void => {
-    signIn('');
-    window.dispatchEvent(new Event(signedIn));
-  };
   return (
     <>
       <header>
-        <nav aria-label="Views">
-          <a class="brand" href="#/">
-            Rollcall
-          </a>
-          <a href="#/" aria-current={['', 'service'].includes(view) ? 'page' : undefined}>
-            Services
-          </a>
-          <a href="#/map" aria-current={view === 'map' ? 'page' : undefined}>
-            Map
-          </a>
-          <a href="#/configuration" aria-current={view === 'configuration' ? 'page' : undefined}>
-            Configuration
-          </a>
-          <a href="#/sync" aria-current={view === 'sync' ? 'page' : undefined}>
-            Sync
-          </a>
-        </nav>
+        <a class="brand" href="#/">
+          <img src={logo} alt="" />
+          Rollcall
+        </a>
         <ClusterSwitch known={remotes.value} cluster={cluster} names={shown} />
-        {isSignedIn ? (
-          <span class="who">
-            {who.identity}{' '}
-            <button type="button" class="plain" onClick={signOut}>
-              Sign out
-            </button>
-          </span>
-        ) : (
-          <a class="who" href="#/sign-in">
-            Sign in
-          </a>
-        )}
+        <nav aria-label="Views">
+          {menu.map(({ Icon, label, views }) => (
+            <a key={label} href={`#/${views[0]}`} aria-current={views.includes(view) ? 'page' : undefined}>
+              <Icon aria-hidden="true" />
+              {label}
+            </a>
+          ))}
+        </nav>
+        <div class="cluster-health">
+          <MembersLine {...status} />
+        </div>
+        <div class="who">
+          <User aria-hidden="true" />
+          {isSignedIn ? (
+            <>
+              <span>{who.identity}</span>
+              <button type="button" class="plain" onClick={() => signIn('')}>
+                Sign out
+              </button>
+            </>
+          ) : (
+            <a href="#/sign-in">Sign in</a>
+          )}
+        </div>
       </header>
-      {cluster !== '' ? (
-        shown ? (
-          <RemoteService key={`${cluster}/${namespace}/${service}`} cluster={cluster} {...shown} />
-        ) : (
-          <Cluster cluster={cluster} live={remotes} />
-        )
-      ) : view === 'service' && service !== '' ? (
-        <Service key={`${namespace}/${service}`} namespace={namespace} service={service} id={id} />
-      ) : view === 'map' ? (
-        <CallMap key={`${namespace}/${service}`} namespace={namespace} service={service} />
-      ) : view === 'configuration' ? (
-        <Configuration namespace={namespace || 'default'} name={service} />
-      ) : view === 'sync' ? (
-        <Syncs />
-      ) : view === 'members' ? (
-        <Members {...status} />
-      ) : view === 'sign-in' && !isSignedIn ? (
-        <main>
-          <SignIn {...(who?.problem ? { problem: who.problem } : {})} />
-        </main>
-      ) : (
-        <Services active={remotes.value?.active ?? []} />
-      )}
-      <MembersLine {...status} />
+      <View key={JSON.stringify(path)} path={path} status={status} remotes={remotes} problem={who?.problem} />
     </>
   );
 }
 
-const place = document.querySelector('#page');
-if (place !== null) {
-  place.textContent = '';
-  render(<Page />, place);
+interface ViewProps {
+  readonly path: readonly string[];
+  readonly status: Live<StatusJson>;
+  readonly remotes: Live<RemotesJson>;
+  /** Why the token is invalid. */
+  readonly problem: string | undefined;
+}
+
+function View({ path: [view = '', first = '', second = '', third = ''], problem, remotes, status }: ViewProps) {
+  const names = { namespace: first, service: second };
+  switch (view) {
+    case 'services':
+    case 'service':
+      if (second === '') return <Services />;
+      return third === '' ? <Service names={names} /> : <InstanceView names={names} id={third} />;
+    case 'hosts':
+    case 'host':
+      return first === '' ? <Hosts /> : <Host host={first} />;
+    case 'map':
+      return <CallMap names={names} />;
+    case 'configuration':
+      return second === '' ? <Configuration namespace={first || 'default'} /> : <Key namespace={first} name={second} />;
+    case 'locks':
+      return <Locks namespace={first || 'default'} />;
+    case 'members':
+      return <Members {...status} />;
+    case 'sync':
+      return <Syncs />;
+    case 'access':
+      return <Access />;
+    case 'cluster':
+      return third === '' ? (
+        <Cluster cluster={first} live={remotes} />
+      ) : (
+        <RemoteService cluster={first} namespace={second} service={third} />
+      );
+    case 'sign-in':
+      return (
+        <Page title="Sign in" live={{ value: true, trouble: undefined }}>
+          <SignIn problem={problem} />
+        </Page>
+      );
+    default:
+      return <Overview status={status.value} fallbacks={remotes.value?.active ?? []} />;
+  }
+}
+
+const root = document.querySelector('#page');
+if (root !== null) {
+  let sessions = 0;
+  // A new token makes a new session, so that the page keeps nothing that only the former user may see.
+  const start = (): void => render(<Session key={++sessions} />, root);
+  root.textContent = '';
+  window.addEventListener(signedIn, start);
+  start();
 }

@@ -13,6 +13,7 @@ const contentTypes: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',
   '.js': 'text/javascript; charset=utf-8',
   '.svg': 'image/svg+xml',
+  '.woff2': 'font/woff2',
 };
 
 /** The Content Security Policy forbids external and inline content, so user data can never run as a script. */
@@ -21,6 +22,7 @@ const policy = [
   "script-src 'self'",
   "style-src 'self'",
   "img-src 'self'",
+  "font-src 'self'",
   "connect-src 'self'",
   "base-uri 'none'",
   "form-action 'none'",
@@ -59,7 +61,7 @@ function readFiles(): ReadonlyMap<string, Page> {
     // Other names hold a hash of the contents.
     const age = name === start ? 'no-cache' : 'public, max-age=31536000, immutable';
     const headers = { 'Cache-Control': age, 'Content-Security-Policy': policy, 'Referrer-Policy': 'no-referrer' };
-    return [name, { status: 200, contentType, body: String(readPackageFile(join(folder, name))), headers }];
+    return [name, { status: 200, contentType, body: readPackageFile(join(folder, name)), headers }];
   });
   return new Map(pages);
 }

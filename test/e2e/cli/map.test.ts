@@ -79,6 +79,42 @@ it('shows ten services that call each other, in the terminal, in metrics and bef
   expect((await run(['drain', 's1', '--id', 'later'])).stderr).toMatch(/^s1 is called by s0 \([\d.]+\/s\)$/m);
 });
 
+it('adds up the versions that callers report to different members, and moves their calls off a drained host', async () => {
+  for (const [i, version] of ['v1', 'v2'].entries()) {
+    const own = {
+      endpoints: endpoints.map((each) => ({ ...each, port: i + 1 })),
+      metadata: { 'rollcall-host': `n${i}` },
+    };
+    await admin.register({
+      instance: { service: 'pay', id: version, version, ...own },
+      lifetime: { persistent: true },
+    });
+  }
+  for (const { web } of cluster.members) {
+    const digests = [
+      { service: 'pay', version: 'v1', calls: 90 },
+      { service: 'pay', version: 'v2', calls: 10, errors: 8, totalUs: 70_000 },
+    ];
+    const init = { method: 'POST', headers: { 'content-type': 'application/json' } };
+    await fetch(`http://127.0.0.1:${web}/api/v1/traffic/report-calls`, {
+      ...init,
+      body: JSON.stringify({ intervalMs: 5_000, digests }),
+    });
+  }
+  expect((await run(['route', 'pay'])).stdout).toMatch(/^v1 +270 +90% +0% +0 ms\nv2 +30 +10% +80% +7 ms$/m);
+  const metrics = await (await fetch(`http://127.0.0.1:${cluster.members[2]?.web}/metrics/versions`)).text();
+  expect(metrics).toContain('rollcall_version_mean_seconds{namespace="default",service="pay",version="v2"} 0.007');
+
+  const resolver = clientAt(1).resolver('pay');
+  await resolver.ready();
+  expect((await run(['drain', '--host', 'n1', '--wait', '30s'])).stderr).toContain('acknowledged it (1 watcher)');
+  expect(new Set(Array.from({ length: 50 }, () => resolver.pick().id))).toEqual(new Set(['v1']));
+  expect((await run(['drain', '--host', 'n0'])).stderr).toContain('no other host has a callable instance of pay');
+  expect((await run(['hosts'])).stdout).toMatch(/^n1 +(?:- +)?1 +0 of 1 +0 +1$/m);
+  expect((await run(['drain', '--host', 'n1', '--undo'])).stdout).toBe('ended the drain of 1 service on host n1\n');
+  await vi.waitFor(() => expect(resolver.pick().id).toBe('v2'), soon);
+});
+
 it('identifies a raw gRPC client by its registration, and a proxy by its cluster', async () => {
   const channel = new Client(addressOf(1), credentials.createInsecure());
   const same = (bytes: Uint8Array): Buffer => Buffer.from(bytes);

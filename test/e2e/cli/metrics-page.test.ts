@@ -20,9 +20,11 @@ it('the manual names each metric of members, gateways and syncs; alerts and dash
   try {
     const { http, web } = JSON.parse(devDocument.exec(dev.stdout)?.[0] ?? '') as { http: string; web: string };
     // The feature level rises a moment after the start.
-    await vi.waitUntil(async () => (await fetch(`http://${web}/metrics/map`)).ok, 20_000);
+    await vi.waitUntil(async () => (await fetch(`http://${web}/metrics/versions`)).ok, 20_000);
     const pages = await Promise.all(
-      [`${http}/metrics`, `${web}/metrics/services`, `${web}/metrics/map`].map((at) => fetch(`http://${at}`)),
+      [`${http}/metrics`, ...['services', 'map', 'versions'].map((page) => `${web}/metrics/${page}`)].map((at) =>
+        fetch(`http://${at}`),
+      ),
     );
     const metrics = (await Promise.all(pages.map((page) => page.text()))).join('');
     const ofGateway = await new GatewayMetrics(new Map()).text();

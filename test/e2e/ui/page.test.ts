@@ -4,12 +4,12 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
 import { startPlace } from '../../kit/support/remote/places.ts';
-import { faultsOf, hasBrowser, postTo, startBrowser } from './browser.ts';
+import { act, hasBrowser, postTo, startBrowser } from '../../kit/support/ui/browser.ts';
 
 /** An id may have these characters. */
 const hostile = "<img>'`";
@@ -44,6 +44,10 @@ async function expectText(text: string | RegExp, of: Page = page): Promise<void>
   await of.getByText(text).first().waitFor();
 }
 
+async function open(view: string, member: number = 0): Promise<void> {
+  await page.goto(`${url(member)}/ui/#/${view}`);
+}
+
 beforeAll(async () => {
   if (!hasBrowser) return;
   directory = mkdtempSync(join(tmpdir(), 'rollcall-page-'));
@@ -62,7 +66,7 @@ beforeAll(async () => {
 beforeEach(async (context) => {
   if (!hasBrowser) context.skip('needs the command chromium');
   await page?.close();
-  page = await browser.newPage();
+  page = await browser.newPage({ locale: 'en-US' });
   page.setDefaultTimeout(20_000);
   await page.goto(`${url(0)}/`);
 });
@@ -74,13 +78,15 @@ afterAll(async () => {
 });
 
 describe('the page', () => {
-  it('shows changes without a reload, problems first', async () => {
-    await expectText('All instances of 2 services can be called.');
+  it('shows changes without a reload, and does not count a planned drain as a problem', async () => {
+    await open('services');
+    await expectText('3 / 3');
     await post('traffic/drain', { service: 'web', selector: { id: 'web-2' }, reason: 'new disk' });
-    await expectText('2 of 3 can be called');
-    expect(await page.getByRole('list', { name: 'Services' }).getByRole('link').first().textContent()).toContain('web');
+    await expectText('1 drained');
+    await expectText('2 services, 0 with a problem');
+    expect(await page.getByRole('table').getByRole('link').first().textContent()).toBe('web');
     await post('traffic/undrain', { service: 'web', selector: { id: 'web-2' } });
-    await expectText('All instances of 2 services can be called.');
+    await expectText('3 / 3');
   });
 
   it('switches to another cluster, and shows a fallback that is active', async () => {
@@ -92,107 +98,155 @@ describe('the page', () => {
     await page.reload();
     await expectText('eu gets 100% of the calls');
     await page.getByLabel('Cluster', { exact: true }).selectOption('eu');
-    await expectText('It answers, and knows this cluster as anonymous.');
+    await expectText('It responds, and knows this cluster as anonymous.');
     await page.getByRole('link', { name: 'pay' }).click();
     await expectText('127.0.0.1:8080');
     await post('traffic/set-policy', { service: 'pay', fallback: {} });
     await post('traffic/set-remote', { name: 'eu' });
   });
 
-  it('drains an instance and undoes it, by keyboard', async () => {
-    await page.getByRole('link', { name: /web/ }).press('Enter');
-    const first = page.getByRole('list', { name: 'Instances' }).getByRole('link').first();
-    await first.press('ArrowDown');
+  it('drains an instance and undoes it by keyboard, and is no watcher itself', async () => {
+    await page.getByRole('table').getByRole('link', { name: 'web' }).press('Enter');
+    await page.getByRole('table', { name: 'Instances' }).getByRole('link').first().press('ArrowDown');
     await page.locator('a:focus', { hasText: 'web-2' }).press('Enter');
-    await expectText('It can be called.');
-    await page.getByRole('textbox', { name: 'Reason' }).fill("it's slow");
-    await expectText("rollcall drain web --id web-2 --reason 'it'\\''s slow'");
-    await page.getByRole('textbox', { name: 'Reason' }).press('Enter');
-    await expectText(/^drained by anonymous .* ago: it's slow$/);
+    await page.getByRole('heading', { name: 'web-2' }).waitFor();
+    await page.getByRole('button', { name: 'Drain…' }).press('Enter');
+    await page.getByRole('row', { name: 'web 1 2 healthy none known' }).waitFor();
+    await page.getByLabel('Duration').selectOption('1h');
+    await page.getByLabel('Duration').press('Tab');
+    await page.keyboard.type("it's slow");
+    await expectText("rollcall drain web --id web-2 --for 1h --reason 'it'\\''s slow'");
+    await page.keyboard.press('Enter');
+    await expectText('There are no watchers');
+    await page.locator('button:focus', { hasText: 'Close' }).press('Enter');
+    await expectText(/^drained by anonymous .* ago, ends in .*: it's slow$/);
+    await act(page, 'End…');
     await page.getByRole('textbox', { name: 'Reason' }).fill('repaired');
-    await page.getByRole('button', { name: 'Undo the drain' }).click();
-    await expectText('It can be called.');
-    await expectText('can be called: repaired');
+    await page.keyboard.press('Enter');
+    await expectText('healthy: repaired');
   });
 
-  it("sets a route, shows each version's share, and removes the route", async () => {
-    for (const [i, version] of ['v1', '<b>v2'].entries()) {
-      const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port: 80 + i }];
-      await post('registry/register', {
-        instance: { service: 'routed', id: version, version, endpoints },
-        persistent: true,
-      });
-    }
-    await page.goto(`${url(0)}/ui/#/`);
-    await page.getByRole('link', { name: /routed/ }).click();
-    await page.getByText('Divide the calls…').click();
-    await page.getByRole('spinbutton', { name: 'Percent for <b>v2' }).fill('10');
+  it('has no default drain, confirms one that leaves nothing, and keeps its target during a rollout', async () => {
+    for (const version of ['v1', 'v2']) await register('rollout', version, { version });
+    await open('service/default/rollout');
+    await act(page, 'Drain…');
+    const [choice, drain] = [
+      page.getByRole('combobox', { name: 'Instances' }),
+      page.getByRole('button', { name: 'Drain', exact: true }),
+    ];
+    await page.getByRole('textbox', { name: 'Reason' }).fill('old');
+    expect(await drain.isDisabled()).toBe(true);
+    await choice.selectOption('all of rollout');
+    await expectText('No healthy instance of rollout remains');
+    expect(await drain.isDisabled()).toBe(true);
+    await choice.selectOption('version v1 of rollout');
+    await post('registry/deregister', { key: { service: 'rollout', id: 'v1' } });
+    await expectText('No instance matches now');
+    await act(page, 'Drain', 'Close');
+    await page.getByRole('link', { name: 'version v1 of rollout' }).waitFor();
+    await expectText('1 of 1 instance healthy');
+  });
+
+  it('sets a route before its version starts, promotes it, rolls it back, and removes it', async () => {
+    await register('routed', 'a', { version: 'v1' });
+    await open('service/default/routed');
+    await act(page, 'Split traffic…');
+    await page.getByLabel('Upcoming version').fill('<b>v2');
+    await page.getByLabel('Its percent').fill('10');
     await expectText("rollcall route routed '<b>v2=10'");
-    await page.getByRole('button', { name: 'Set the route' }).click();
-    await expectText('<b>v2 gets 10%');
-    await expectText('v1 gets 90%');
-    await page.getByRole('spinbutton', { name: 'Percent for <b>v2' }).fill('');
-    await page.getByRole('button', { name: 'Remove the route' }).click();
-    await page.getByRole('region', { name: 'Route' }).waitFor({ state: 'detached' });
-    for (const id of ['v1', '<b>v2']) await post('registry/deregister', { key: { service: 'routed', id } });
+    await act(page, 'Set the route');
+    const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port: 81 }];
+    await register('routed', 'b', { version: '<b>v2', endpoints });
+    await page.getByRole('row', { name: '<b>v2 1 / 1 10%' }).waitFor();
+    await act(page, 'Promote <b>v2…', 'Set the route');
+    await page.getByRole('row', { name: '<b>v2 1 / 1 100%' }).waitFor();
+    await act(page, 'Roll back <b>v2…', 'Set the route');
+    await page.getByRole('row', { name: '<b>v2 1 / 1 0%' }).waitFor();
+    await act(page, 'Split traffic…');
+    await page.getByLabel('Percent for <b>v2').fill('');
+    await act(page, 'Remove the route');
+    await page.getByText('Routed by').waitFor({ state: 'detached' });
   });
 
   it("shows a setting's diff and rolls it back", async () => {
     await setKey('web/nginx.conf', 'gzip on;\nlisten 80;\n');
-    await page.getByRole('link', { name: 'Configuration' }).click();
+    await page.getByRole('link', { name: 'Settings' }).click();
     await page.getByRole('link', { name: /nginx/ }).click();
-    await expectText('listen 80;');
+    await expectText('Version 1 (current)');
     await setKey('web/nginx.conf', 'gzip on;\nlisten 8080;\n');
-    await page.getByText('Version 2, the current one').click();
+    await page.getByText('Version 2 (current)').click();
     await expectText('-listen 80;');
-    await page.getByText('Version 1').click();
-    await page.getByRole('button', { name: 'Roll back', exact: true }).click();
-    await expectText('Version 3, the current one');
-    const next = 'web/nginx.conf/.next';
-    await post('config/put', { key: next, value: '', flags: '10' });
-    await expectText('A release gives 10 % of the instances another value.');
-    await expectText('rollcall config promote web/nginx.conf');
-    await post('config/delete', { key: next });
-    await page.getByText('A release gives').waitFor({ state: 'detached' });
+    await act(page, 'Roll back…', 'Roll back');
+    await expectText('Version 3 (current)');
   });
 
-  it('creates a key, and shows its changes live in other tabs', async () => {
+  it('checks the syntax of a value, keeps its line endings, and promotes and aborts releases', async () => {
+    await setKey('app.yaml', '\uFEFFport: 80\r\n');
+    await open('configuration/default/app.yaml');
+    const value = page.getByRole('textbox', { name: 'Value' });
+    await act(page, 'Release gradually…');
+    const stored = await value.inputValue();
+    await value.fill('port: [8080');
+    await act(page, 'Review');
+    await expectText(/^Invalid YAML: .* line 1/);
+    await expectText('+port: [8080');
+    expect(await page.getByRole('button', { name: 'Release to 10%' }).isDisabled()).toBe(true);
+    await act(page, 'Back');
+    await value.fill(stored.replace('80', '8080'));
+    await act(page, 'Review', 'Release to 10%', 'Promote…', 'Promote');
+    await expectText('Version 2 (current)');
+    await act(page, 'Release gradually…', 'Review', 'Release to 10%', 'Abort…', 'Abort the release');
+    await page.getByText('Release to 10% of').waitFor({ state: 'detached' });
+    const found = await fetch(`${url(0)}/api/v1/config/list?prefix=app.yaml`);
+    expect(await found.json()).toMatchObject({
+      entries: [{ value: Buffer.from('\uFEFFport: 8080\r\n').toString('base64') }],
+    });
+  });
+
+  it('creates, changes and deletes a key, and shows that live in other tabs', async () => {
     const other = await browser.newPage();
     await other.goto(`${url(1)}/ui/#/configuration`);
-    await page.getByRole('link', { name: 'Configuration' }).click();
-    await page.getByText('New key…').press('Enter');
+    await open('configuration');
+    await act(page, 'New key…');
     const name = page.getByRole('textbox', { name: 'Name', exact: true });
     await name.fill('shop/a\tb');
     await page.getByRole('textbox', { name: 'Value' }).fill(script);
-    await page.getByRole('textbox', { name: 'Reason' }).fill('new shop');
-    await page.getByRole('button', { name: 'Create the key' }).press('Enter');
+    await act(page, 'Review', 'Save');
+    await page.locator('input[aria-invalid=true]').waitFor();
     await page.getByRole('alert').getByText('control characters').waitFor();
-    expect(await name.getAttribute('aria-invalid')).toBe('true');
     await name.fill('shop/greeting');
-    await expectText(`rollcall config set shop/greeting '${script}' --if-absent --reason 'new shop'`);
     await name.press('Enter');
-    await page.getByRole('heading', { name: 'shop/greeting' }).waitFor();
-    await expectText(/^Version 1, the current one by anonymous, .*: new shop$/);
-    await other.getByRole('link', { name: `shop/greeting ${script}` }).click();
-    await page.getByText('Change the value…').click();
-    await page.getByRole('textbox', { name: 'Value' }).fill('hunter2');
-    await page.getByRole('checkbox', { name: /^Secret/ }).check();
+    await page.getByRole('textbox', { name: 'Reason' }).fill('new shop');
+    await expectText(`rollcall config set shop/greeting '${script}' --if-absent --reason 'new shop'`);
+    await act(page, 'Save');
+    await expectText(/^Version 1 \(current\) by anonymous, .*: new shop$/);
+    await other
+      .getByRole('row', { name: `shop/greeting ${script}` })
+      .getByRole('link')
+      .click();
+    const reviewSecret = async (): Promise<void> => {
+      await act(page, 'Edit…');
+      await page.getByRole('textbox', { name: 'Value' }).fill('hunter2');
+      await page.getByRole('checkbox', { name: /^Secret/ }).check();
+      await act(page, 'Review');
+    };
+    await reviewSecret();
     await expectText('rollcall config set shop/greeting - --secret --if-version 1');
     await post('config/put', { key: 'shop/greeting', value: '', reason: 'overtakes' });
-    await page.getByRole('button', { name: 'Save the value' }).click();
+    await expectText('Version 2 (current)');
+    await act(page, 'Save');
     await page.getByRole('alert').getByText('is at version 2, not at version 1').waitFor();
-    await page.getByText('Change the value…').click();
-    await page.getByText('Change the value…').click();
-    await page.getByRole('textbox', { name: 'Value' }).fill('hunter2');
-    await page.getByRole('checkbox', { name: /^Secret/ }).check();
-    await page.getByRole('button', { name: 'Save the value' }).click();
-    await other.getByRole('button', { name: 'Show the secret value' }).click();
+    await act(page, 'Cancel');
+    await reviewSecret();
+    await act(page, 'Save');
+    await act(other, 'Show the secret value');
     await expectText('hunter2', other);
-    await post('config/delete', { key: 'shop/greeting' });
+    await expectText('Version 3 (current)');
+    await act(page, 'Delete…', 'Delete');
     await expectText('It was deleted.', other);
-    await other.getByText(/^Version 1/).click();
-    await other.getByRole('button', { name: 'Roll back', exact: true }).click();
-    await expectText('Version 5, the current one', other);
+    await other.getByRole('button', { name: 'Roll back…' }).last().click();
+    await act(other, 'Roll back');
+    await expectText('Version 5 (current)', other);
     await other.close();
   });
 
@@ -206,7 +260,7 @@ describe('the page', () => {
     await page.goto(`${url(0)}/ui/#/configuration`);
     await page.getByText('New key…').click();
     const value = page.getByRole('textbox', { name: 'Value' });
-    const create = page.getByRole('button', { name: 'Create the key' });
+    const create = page.getByRole('button', { name: 'Review' });
     await page.getByRole('textbox', { name: 'Name', exact: true }).fill('checked/retries');
     await value.fill('many');
     await create.click();
@@ -218,17 +272,18 @@ describe('the page', () => {
     await page.getByRole('alert').getByText('checked/.schema cannot be used: ').waitFor();
     await setKey('checked/.schema', integer);
     await create.click();
+    await act(page, 'Save');
     await page.getByRole('heading', { name: 'checked/retries' }).waitFor();
-    await expectText(/^Version 1, the current one/);
+    await expectText('Version 1 (current)');
   });
 
   it('does not skip validation if the member serves assets of another version', async () => {
     await setKey('upgraded/.schema', '{}');
-    await page.route(/\/ui\/(?!page-)[^/]*\.js$/, (route) => route.fulfill({ status: 404 }));
+    await page.route(/\/ui\/(?!page-|chunk-)[^/]*\.js$/, (route) => route.fulfill({ status: 404 }));
     await page.goto(`${url(0)}/ui/#/configuration`);
     await page.getByText('New key…').click();
     await page.getByRole('textbox', { name: 'Name', exact: true }).fill('upgraded/retries');
-    await page.getByRole('button', { name: 'Create the key' }).click();
+    await page.getByRole('button', { name: 'Review' }).click();
     await page.getByRole('alert').getByText('copy the value, and reload the page').waitFor();
     const found = await fetch(`${url(0)}/api/v1/config/get?key=upgraded/retries`);
     expect(await found.json()).not.toHaveProperty('entry');
@@ -237,31 +292,26 @@ describe('the page', () => {
   it('escapes user-supplied content', async () => {
     const more = { version: script, tags: [script], metadata: { [script]: script } };
     await register('hostile', hostile, more);
-    await page.getByRole('link', { name: /hostile/ }).click();
-    await page.getByRole('link', { name: hostile }).click();
-    await page.getByRole('heading', { name: hostile }).waitFor();
+    await open('service/default/hostile');
+    await page.getByRole('link', { name: hostile }).first().click();
+    await page.getByRole('heading', { name: 'Metadata' }).waitFor();
     expect(await page.getByText(script, { exact: true }).count()).toBe(4);
-    expect(await page.locator('img, script:not([src])').count()).toBe(0);
-    expect(await page.title()).toBe('Rollcall');
+    expect(await page.locator('main img, script:not([src])').count()).toBe(0);
+    expect(await page.title()).toBe(`${hostile} · Rollcall`);
   });
 
-  it('scrolls through 10,000 instances and finds one', async () => {
+  it('pages through 10,000 instances and finds one', async () => {
+    await open('service/default/large?page=500');
     for (let from = 0; from < 10_000; from += 1_000) {
       const items = Array.from({ length: 1_000 }, (_, i) => ({ instance: instanceOf('large', `l-${from + i}`) }));
       await post('registry/batch-register', { items, persistent: true });
     }
-    await page.getByRole('link', { name: /large/ }).click();
-    await expectText('all 10000 can be called');
-    const list = page.getByRole('list', { name: 'Instances' });
-    await list.evaluate((element: { scrollTop: number }) => {
-      element.scrollTop = 1e9;
-    });
-    await list.getByRole('link', { name: 'l-9999' }).waitFor();
-    expect(await list.getByRole('listitem').count()).toBeLessThan(100);
+    const table = page.getByRole('table', { name: 'Instances' });
+    await table.getByRole('link', { name: 'l-9999' }).waitFor();
     await page.keyboard.press('/');
     await page.keyboard.type('l-4711');
-    await list.getByRole('link', { name: 'l-4711' }).waitFor();
-    expect(await list.getByRole('link').count()).toBe(1);
+    await table.getByRole('link', { name: 'l-4711' }).waitFor();
+    expect(await table.getByRole('link', { name: 'l-' }).count()).toBe(1);
   });
 
   it('loads more keys on request, and keeps all loaded keys live', async () => {
@@ -269,28 +319,18 @@ describe('the page', () => {
     for (let from = 0; from < 2_560; from += 128) {
       await post('config/txn', { then: Array.from({ length: 128 }, (_, i) => ({ key: nameOf(from + i) })) });
     }
-    await page.goto(`${url(0)}/ui/#/configuration`);
-    await expectText('The first 1000 keys are shown.');
-    await page.keyboard.press('/');
-    await page.keyboard.type('many/');
-    const list = page.getByRole('list', { name: 'Keys' });
-    // New rows may replace the list after the first scroll.
-    const scrollTo = (text: string): Promise<void> =>
-      vi.waitFor(async () => {
-        await list.evaluate((element: { scrollTop: number }) => {
-          element.scrollTop = 1e9;
-        });
-        expect(await list.getByText(text).count()).toBe(1);
-      }, 20_000);
+    await open('configuration?q=many/&sort=-key');
+    await expectText('The first 1000 keys are loaded.');
+    const list = page.getByRole('table', { name: 'Keys' });
     await setKey(nameOf(2_559), 'behind what is shown');
     await setKey(nameOf(999), 'the end of what is shown');
-    await scrollTo('the end of what is shown');
+    await expectText('the end of what is shown');
     expect(await list.getByText('behind what is shown').count()).toBe(0);
-    await page.getByRole('button', { name: 'Show more' }).click();
-    await expectText('The first 2000 keys are shown.');
-    await page.getByRole('button', { name: 'Show more' }).click();
-    await page.getByText(/keys are shown/).waitFor({ state: 'detached' });
-    await scrollTo('behind what is shown');
+    await page.getByRole('button', { name: 'Load more' }).click();
+    await expectText('The first 2000 keys are loaded.');
+    await page.getByRole('button', { name: 'Load more' }).click();
+    await page.getByText(/keys are loaded/).waitFor({ state: 'detached' });
+    await expectText('behind what is shown');
     await post('config/delete', { key: nameOf(2_559) });
     await setKey('many/more', 'new');
     await list.getByRole('link', { name: 'many/more' }).waitFor();
@@ -306,9 +346,9 @@ describe('the page', () => {
       route.fulfill({ contentType: 'text/event-stream', body: part('reset/a', true) + part('reset/b', false) }),
     );
     await page.goto(`${url(0)}/ui/#/configuration/reset`);
-    const keys = page.getByRole('list', { name: 'Keys' }).getByRole('link');
+    const keys = page.getByRole('table', { name: 'Keys' }).getByRole('link');
     await keys.first().waitFor();
-    expect(await keys.locator('.name').allTextContents()).toEqual(['reset/a', 'reset/b']);
+    expect(await keys.allTextContents()).toEqual(['reset/a', 'reset/b']);
   });
 
   it("shows a sync's copied and skipped instances, and a copy's origin", async () => {
@@ -324,31 +364,9 @@ describe('the page', () => {
     await expectText('Copies from old: 10m old');
     await expectText(`db/${hostile}: ${script}`);
     await page.getByRole('link', { name: 'copied' }).click();
-    await page.getByRole('link', { name: /a@old/ }).click();
+    await page.getByRole('link', { name: /a@old/ }).first().click();
     await expectText('It is a copy of copied/a in old.');
     await post('registry/deregister', { key: { service: 'copied', id: 'a@old' } });
-  });
-
-  it('has no serious accessibility violations', async () => {
-    const read = await browser.newPage({ bypassCSP: true });
-    const found: unknown[] = [];
-    for (const view of [
-      '',
-      'service/default/web',
-      'service/default/web/web-1',
-      'service/default/none',
-      'members',
-      'sync',
-      'configuration',
-      'configuration/default/web%2Fnginx.conf',
-    ]) {
-      await read.goto(`${url(0)}/ui/?${view}#/${view}`);
-      await expectText(/leads$/, read);
-      for (const form of await read.locator('main summary').all()) await form.click();
-      found.push(...(await faultsOf(read)).filter(({ impact }) => ['serious', 'critical'].includes(impact)));
-    }
-    await read.close();
-    expect(found).toEqual([]);
   });
 
   it('asks for a token if access control is enforced, and forgets it on reload', async () => {
@@ -369,38 +387,44 @@ describe('the page', () => {
     await page.getByLabel('Token').fill(token);
     await page.getByLabel('Token').press('Enter');
     await expectText('token:reader');
-    await expectText('All instances of 1 service can be called.');
-    await page.getByRole('link', { name: /web/ }).click();
-    await page.getByRole('link', { name: /web-1/ }).click();
-    await page.getByRole('button', { name: 'Drain', exact: true }).click();
-    await expectText('token:reader has no right to operate');
+    await open('hosts', 1);
+    await page.getByRole('link', { name: '10.0.0.1' }).click();
+    await expectText('3 of 3 instances healthy · 1 service');
+    await page.getByRole('table').getByRole('link', { name: 'web-1' }).click();
+    await page.getByRole('region', { name: 'History' }).getByText('registered').waitFor();
+    expect(await page.getByRole('button', { name: '…' }).count()).toBe(0);
+    await open('access', 1);
+    await expectText('token:reader has no right to admin');
     await page.goto(`${url(1)}/ui/#/configuration`);
     await expectText('token:reader has no right to read');
     await page.goto(`${url(1)}/ui/#/configuration/default/web%2Fnginx.conf`);
-    await expectText('Version 3, the current one');
+    await expectText('Version 3 (current)');
     expect(await page.getByLabel('Token').count()).toBe(0);
     // This user may not read the schema.
-    await page.getByText('Change the value…').click();
+    await act(page, 'Edit…');
     await page.getByRole('textbox', { name: 'Value' }).fill('gzip off;');
-    await page.getByRole('button', { name: 'Save the value' }).click();
-    await expectText(/^Version 4, the current one/);
+    await act(page, 'Review', 'Save');
+    await expectText('Version 4 (current)');
     await page.reload();
     await page.getByLabel('Token').waitFor();
   });
 
   it('reports an unreachable member, including the one serving the page', async () => {
     const [own, , other] = cluster.members.map(({ id }) => id);
-    await expectText('All 3 members are healthy');
+    await expectText('Healthy: 3 members');
     await cluster.kill(other ?? '', 'SIGKILL');
-    await page.getByRole('link', { name: `Member ${other} does not answer.` }).click();
-    await expectText(/silent for/);
-    await page.getByRole('link', { name: 'Rollcall' }).click();
+    await page
+      .getByRole('banner')
+      .getByRole('link', { name: `Member ${other} does not respond.` })
+      .click();
+    await expectText(/Silent for/);
+    await page.getByRole('link', { name: 'Services' }).click();
     await expectText('web');
     await cluster.kill(own ?? '', 'SIGKILL');
-    await page.getByRole('alert').getByText('This member does not answer.').waitFor();
+    await page.getByRole('alert').getByText('This member does not respond.').waitFor();
     await expectText('web');
     cluster.startAll();
-    await expectText(/leads$/);
+    await expectText(/^Healthy: 3 members/);
     await page.getByRole('alert').waitFor({ state: 'detached' });
   });
 });

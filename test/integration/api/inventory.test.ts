@@ -1,5 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { SystemClock } from '../../../src/base/system-clock.ts';
+import { encodeBatch, encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { inventoryLimits } from '../../../src/registry/api/inventory/limits.ts';
 import { parseListHosts, parseSearchInstances } from '../../../src/registry/api/inventory/parse-inventory.ts';
@@ -68,8 +69,22 @@ it('searches addresses, tags and metadata, but not checks', async () => {
 it('limits the lists in its responses', async () => {
   const { hostsMax, instancesMax, servicesMax, zonesMax } = inventoryLimits;
   const { double, hosts, search } = open();
-  for (let i = 0; i <= hostsMax; i++)
-    double.register('a', { service: `s${i}`, locality: { zone: `${i}` }, ...on(`h${i}`) });
+  // The driver of the double keeps a copy of every revision, which is too slow for so many.
+  const { state } = double.replica;
+  for (let i = 0; i <= hostsMax; i++) {
+    const name = { namespace: 'default', service: `s${i}`, id: 'a' };
+    const spec = v1.InstanceSpec.encode({ ...name, locality: { zone: `${i}` }, ...on(`h${i}`) }).finish();
+    const body = {
+      kind: 'register',
+      name,
+      spec,
+      lifetime: { kind: 'persistent' },
+      ifAbsent: false,
+      ifIncarnation: 0,
+    } as const;
+    const commands = [encodeCommand({ ...caller, reason: '', requestId: '', body })];
+    state.apply({ index: state.position.index + 1, term: 1, data: encodeBatch({ wallMs: 1, elapsedMs: 1, commands }) });
+  }
   const [listed, found] = await Promise.all([hosts(), search({ text: 'a' })]);
   expect([listed.hosts.length, listed.zones.length, listed.total]).toEqual([hostsMax, zonesMax, hostsMax + 1]);
   expect([found.instances.length, found.services.length, found.truncated]).toEqual([instancesMax, servicesMax, true]);

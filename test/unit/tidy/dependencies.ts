@@ -12,6 +12,7 @@ const exactVersion = /^\d+\.\d+\.\d+(?:-[\w.]+)?$/;
 
 /** Packages that the code does not import because something else loads them, by name. */
 const loadedByName: ReadonlySet<string> = new Set([
+  '@fontsource-variable/inter',
   '@grpc/grpc-js-xds',
   '@types/dns-packet',
   'pino-pretty',
@@ -33,6 +34,7 @@ const loadedByName: ReadonlySet<string> = new Set([
 const bundled: ReadonlySet<string> = new Set([
   '@bufbuild/protobuf',
   '@cfworker/json-schema',
+  '@dagrejs/dagre',
   '@peculiar/x509',
   'commander',
   'diff',
@@ -42,6 +44,7 @@ const bundled: ReadonlySet<string> = new Set([
   '@opentelemetry/resources',
   '@opentelemetry/sdk-trace',
   'jose',
+  'lucide-preact',
   'node-zookeeper-client',
   'pino',
   'pino-pretty',
@@ -49,6 +52,7 @@ const bundled: ReadonlySet<string> = new Set([
   'prom-client',
   're2js',
   'reflect-metadata',
+  'uplot',
   'yaml',
   'zod',
 ]);

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { changedLines } from '../../../src/ui/line-diff.ts';
+import { changedLines } from '../../../src/ui/views/settings/line-diff.ts';
 
 const msMax = 60_000;
 const textOf = (letters: string): string => letters.replace(/./g, '$&\n');

@@ -1,0 +1,150 @@
+// Calls and streams of the member that serves the page.
+
+/** The member rejected a request. */
+export class RejectedError extends Error {
+  readonly status: number;
+  /** The invalid field of the request; '': none. */
+  readonly field: string;
+  /** As in docs/reference/errors.md. */
+  readonly reason: string;
+
+  constructor({ detail, field = '', reason = '', status }: Problem) {
+    super(detail);
+    this.status = status;
+    this.field = field;
+    this.reason = reason;
+  }
+}
+
+interface Problem {
+  readonly status: number;
+  readonly detail: string;
+  readonly field?: string;
+  readonly reason?: string;
+}
+
+/** The member did not respond. */
+export class NoResponseError extends Error {}
+
+const root = '/api/v1/';
+const answerMsMax = 10_000;
+const againMs = 1_000;
+
+/** Kept in memory only, so closing the page discards it. */
+let token = '';
+
+/** The window event dispatched when the token changes. */
+export const signedIn = 'rollcall-signed-in';
+
+/** For reads that must also work without a leader. */
+export const stale = { consistency: 'CONSISTENCY_STALE' } as const;
+
+export function isDenied(error: unknown): error is RejectedError {
+  return error instanceof RejectedError && [401, 403].includes(error.status);
+}
+
+export function signIn(text: string): void {
+  token = text.trim();
+  window.dispatchEvent(new Event(signedIn));
+}
+
+export async function call<Answer>(method: string, message: object = {}): Promise<Answer> {
+  const signal = AbortSignal.timeout(answerMsMax);
+  const headers = { 'content-type': 'application/json' };
+  const response = await answered(method, { method: 'POST', headers, body: JSON.stringify(message), signal });
+  return (await response.json()) as Answer;
+}
+
+async function answered(path: string, init: RequestInit): Promise<Response> {
+  const headers = new Headers(init.headers);
+  if (token !== '') headers.set('authorization', `Bearer ${token}`);
+  let response: Response;
+  try {
+    response = await fetch(root + path, { ...init, headers });
+  } catch {
+    throw new NoResponseError('This member does not respond.');
+  }
+  if (response.ok) return response;
+  const text = await response.text();
+  if (!(response.headers.get('content-type') ?? '').includes('json')) {
+    throw new RejectedError({ status: response.status, detail: text });
+  }
+  throw new RejectedError(JSON.parse(text) as Problem);
+}
+
+export interface Follower<Event> {
+  /** Fetches the initial event separately, with a path that resumes after it. Default: the stream sends it. */
+  readonly begin?: ((stopped: AbortSignal) => Promise<{ readonly first: Event; readonly path: string }>) | undefined;
+  /** Called on each start; the next event is a full snapshot. */
+  readonly onStart: () => void;
+  readonly onEvent: (event: Event) => void;
+  /** Called with undefined while events are arriving. */
+  readonly onTrouble: (trouble: Error | undefined) => void;
+}
+
+/** Follows a stream while the page is visible, reconnecting as needed. Returns a function that stops it. */
+export function follow<Event>(path: string, follower: Follower<Event>): () => void {
+  const stop = new AbortController();
+  void (async () => {
+    while (!stop.signal.aborted) {
+      if (document.hidden) await once(document, 'visibilitychange', stop.signal);
+      else if (!(await followOnce(path, follower, stop.signal))) return;
+      else await new Promise((resolve) => setTimeout(resolve, againMs));
+    }
+  })();
+  return () => stop.abort();
+}
+
+/** Returns false after an error that a retry cannot fix. */
+async function followOnce<Event>(path: string, follower: Follower<Event>, stopped: AbortSignal): Promise<boolean> {
+  const hidden = new AbortController();
+  const onChange = (): void => {
+    if (document.hidden) hidden.abort();
+  };
+  document.addEventListener('visibilitychange', onChange);
+  const signal = AbortSignal.any([stopped, hidden.signal]);
+  try {
+    const begun = await follower.begin?.(signal);
+    if (signal.aborted) return true;
+    if (begun !== undefined) {
+      follower.onStart();
+      follower.onEvent(begun.first);
+    }
+    const response = await answered(begun?.path ?? path, { signal });
+    if (begun === undefined) follower.onStart();
+    for await (const { data, name } of eventsOf(response)) {
+      if (signal.aborted) return true;
+      if (name === 'end') throw new RejectedError(JSON.parse(data) as Problem);
+      follower.onTrouble(undefined);
+      follower.onEvent(JSON.parse(data) as Event);
+    }
+    throw new NoResponseError('This member has ended the stream.');
+  } catch (error) {
+    if (signal.aborted) return true;
+    const trouble = error instanceof RejectedError ? error : new NoResponseError('This member does not respond.');
+    follower.onTrouble(trouble);
+    return !(trouble instanceof RejectedError) || ![400, 401, 403].includes(trouble.status);
+  } finally {
+    document.removeEventListener('visibilitychange', onChange);
+  }
+}
+
+async function* eventsOf(response: Response): AsyncGenerator<{ readonly name: string; readonly data: string }> {
+  const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
+  let rest = '';
+  for (let part = await reader?.read(); part?.done === false; part = await reader?.read()) {
+    const events = (rest + part.value).split('\n\n');
+    rest = events.pop() ?? '';
+    for (const event of events) {
+      const [, name = '', data] = /^(?:event: (.*)\n)?(?:id: .*\n)?data: (.*)$/.exec(event) ?? [];
+      if (data !== undefined) yield { name, data };
+    }
+  }
+}
+
+function once(target: EventTarget, event: string, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    target.addEventListener(event, () => resolve(), { once: true, signal });
+    signal.addEventListener('abort', () => resolve(), { once: true });
+  });
+}

@@ -1,0 +1,89 @@
+// The calls that callers report, as rates and ratios.
+import { shortName } from '../../format/map-text.ts';
+import type { Names } from './model.ts';
+
+export type Tone = 'bad' | 'fair' | 'good' | 'neutral' | 'planned';
+
+export type CountsJson = Readonly<Record<'calls' | 'errors' | 'totalUs', string>>;
+
+export interface VersionJson extends Names {
+  readonly version: string;
+  readonly total: CountsJson;
+  readonly spanMs: string;
+  readonly steps: readonly CountsJson[];
+}
+
+export interface Gaps {
+  readonly truncated: boolean;
+  readonly silentMembers: readonly string[];
+}
+
+export interface StatsJson extends Gaps {
+  readonly versions: readonly VersionJson[];
+  readonly stepMs: string;
+}
+
+export interface MapJson extends Gaps {
+  readonly arrows: readonly Readonly<
+    Record<'caller' | 'callsPerMinute' | 'errorsPerMinute' | 'identity' | 'meanUs' | 'target', string>
+  >[];
+}
+
+export interface Figures {
+  readonly perSecond: number;
+  /** From 0 to 1. */
+  readonly errorRatio: number;
+  readonly meanMs: number;
+}
+
+export interface Edge {
+  /** `namespace/service`, or `~identity` for a caller that is no service. */
+  readonly from: string;
+  readonly to: string;
+  /** Undefined: no calls were reported. */
+  readonly figures: Figures | undefined;
+}
+
+/** docs/operating/web-ui.md lists them. */
+export const thresholds = { errorsMin: 3, fairErrorRatio: 0.02, badErrorRatio: 0.2, slowMs: 1_000 } as const;
+
+/** Undefined without calls. */
+export function figuresOf(versions: readonly VersionJson[]): (Figures & { readonly errors: number }) | undefined {
+  let [calls, errors, totalUs, perSecond] = [0, 0, 0, 0];
+  for (const { spanMs, total } of versions) {
+    calls += Number(total.calls);
+    errors += Number(total.errors);
+    totalUs += Number(total.totalUs);
+    perSecond += (1_000 * Number(total.calls)) / Number(spanMs);
+  }
+  return calls === 0 ? undefined : { perSecond, errors, errorRatio: errors / calls, meanMs: totalUs / calls / 1_000 };
+}
+
+export function edgesOf(map: MapJson | undefined): Edge[] {
+  return (map?.arrows ?? []).map(({ caller, callsPerMinute, errorsPerMinute, identity, meanUs, target }) => {
+    const calls = Number(callsPerMinute);
+    const figures = {
+      perSecond: calls / 60,
+      errorRatio: Number(errorsPerMinute) / calls,
+      meanMs: Number(meanUs) / 1_000,
+    };
+    return { from: caller || `~${identity}`, to: target, figures: calls === 0 ? undefined : figures };
+  });
+}
+
+export function isService(end: string): boolean {
+  return !end.startsWith('~');
+}
+
+export function labelOf(end: string): string {
+  return isService(end) ? shortName(end) : end.slice(1);
+}
+
+export function errorTone({ errorRatio }: Figures): Tone {
+  if (errorRatio >= thresholds.badErrorRatio) return 'bad';
+  return errorRatio >= thresholds.fairErrorRatio ? 'fair' : 'neutral';
+}
+
+export function latencyTone({ meanMs }: Figures): Tone {
+  return meanMs >= thresholds.slowMs ? 'fair' : 'neutral';
+}

@@ -1,0 +1,93 @@
+// The queries that several views share.
+import { useMemo } from 'preact/hooks';
+import { type FailOpen, failOpenModes } from '../../base/instances/callable-set.ts';
+import { failOpenIn } from '../../client/traffic/fail-open.ts';
+import type { Route, TrafficPolicy } from '../../client/traffic/policy-types.ts';
+import { call, stale } from './api.ts';
+import { type Edge, edgesOf, type MapJson, type StatsJson } from './calls.ts';
+import { type Live, useCall, usePoll, useServices } from './hooks.ts';
+import type { ChangeJson, DrainJson, Names } from './model.ts';
+import { healthOf, type ServiceHealth } from './problems.ts';
+
+/** Problems are judged by the calls of this time, so that they disappear soon after a fix. */
+export const presentMs = 60_000;
+
+interface Health extends Live<readonly ServiceHealth[]> {
+  readonly stats: Live<StatsJson>;
+  /** Changes whenever an instance does. */
+  readonly revision: unknown;
+}
+
+export function useHealth(windowMs: number = presentMs): Health {
+  const { trouble, value: counts } = useServices();
+  const stats = useCall<StatsJson>('traffic/get-call-stats', { windowMs });
+  const value = useMemo(() => counts && healthOf(counts, stats.value?.versions ?? []), [counts, stats.value]);
+  return { value, trouble, stats, revision: counts };
+}
+
+/** The edges from and to a service, or all. */
+export function useEdges(names: Partial<Names>, windowMs: number): Live<MapJson> & { readonly edges: readonly Edge[] } {
+  const request = { namespace: names.namespace, service: names.service, windowMs };
+  const live = usePoll(JSON.stringify(request), () =>
+    call<MapJson>('traffic/get-map', request).catch((error: Error & { field?: string }) => {
+      // During an upgrade, there are only the last reports.
+      if (error.field === 'window_ms') return call<MapJson>('traffic/get-map', { ...request, windowMs: 0 });
+      throw error;
+    }),
+  );
+  return { edges: useMemo(() => edgesOf(live.value), [live.value]), ...live };
+}
+
+export interface ServiceDrain extends Names {
+  readonly drain: DrainJson;
+}
+
+export function useDrains(): readonly ServiceDrain[] {
+  return useCall<{ drains: readonly ServiceDrain[] }>('traffic/list-drains', stale).value?.drains ?? [];
+}
+
+interface PolicyJson extends Names {
+  readonly route?: { readonly shares: Route['shares']; readonly reviewAfterMs: string } | null;
+  readonly failOpen?: { readonly mode: string } | null;
+  readonly identity: string;
+  readonly reason: string;
+  readonly timeMs: string;
+  readonly revision: string;
+}
+
+export type RoutePolicy = TrafficPolicy & { readonly route: Route };
+
+/** The routes of all services, or the route and the fail-open policy of one. */
+export function usePolicies(names?: Names): { readonly routes: readonly RoutePolicy[]; readonly failOpen: FailOpen } {
+  const request = { ...names, ...stale };
+  const { policies = [] } = useCall<{ policies: PolicyJson[] }>('traffic/list-policies', request).value ?? {};
+  const routes = policies.flatMap(({ identity, namespace, reason, revision, route, service, timeMs }) => {
+    const policy = { namespace, service, identity, reason, timeMs: Number(timeMs), revision: Number(revision) };
+    return route ? [{ route: { shares: route.shares, reviewAfterMs: Number(route.reviewAfterMs) }, ...policy }] : [];
+  });
+  const modes = policies.map(({ failOpen, service }) => ({
+    service,
+    failOpen: failOpenModes.find((mode) => failOpen?.mode.endsWith(mode.toUpperCase())) ?? null,
+  }));
+  return { routes, failOpen: failOpenIn(modes, names?.service ?? '') };
+}
+
+const namespacesMax = 8;
+
+/** The latest changes of the first namespaces among these services, the latest first. */
+export function useRecentChanges(services: readonly Names[] | undefined, revision: unknown): readonly ChangeJson[] {
+  const namespaces = [...new Set(services?.map(({ namespace }) => namespace))].slice(0, namespacesMax).sort();
+  const load = async (): Promise<ChangeJson[]> => {
+    const changes: ChangeJson[] = [];
+    for (const namespace of namespaces) {
+      const page = await call<{ changes: ChangeJson[] }>('registry/list-changes', {
+        namespace,
+        pageSize: 100,
+        ...stale,
+      });
+      for (const change of page.changes) changes.push(change);
+    }
+    return changes.sort((a, b) => Number(b.revision) - Number(a.revision));
+  };
+  return usePoll(namespaces.join(), load, { revision }).value ?? [];
+}

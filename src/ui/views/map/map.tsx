@@ -1,0 +1,116 @@
+import { useMemo, useState } from 'preact/hooks';
+import { Choice, Search, useSearch, useWindowMs, WindowChoice } from '../../components/filters.tsx';
+import { Card, Empty, Page } from '../../components/page.tsx';
+import { GapsNote } from '../../components/status.tsx';
+import { type Column, figureColumns, Table } from '../../components/table.tsx';
+import { type Edge, isService, labelOf } from '../../data/calls.ts';
+import { useDebounced } from '../../data/hooks.ts';
+import { linkOf } from '../../data/links.ts';
+import { commandOf, nameOf, type Names, targetOf } from '../../data/model.ts';
+import { useEdges, useHealth } from '../../data/queries.ts';
+import { useParameter } from '../../data/route.ts';
+import { counted, numberText } from '../../data/text.ts';
+import { Graph, MapNode } from './graph.tsx';
+import { drawable, edgeKey, endsOf, mapLimits, matching } from './selection.ts';
+import { useLayout } from './use-layout.ts';
+
+export function endColumn(end: 'from' | 'to'): Column<Edge> {
+  return {
+    title: end === 'from' ? 'Caller' : 'Service',
+    sortBy: (edge) => labelOf(edge[end]),
+    cell: ({ [end]: name }) =>
+      isService(name) ? <a href={linkOf('service', ...name.split('/'))}>{labelOf(name)}</a> : labelOf(name),
+  };
+}
+
+/** The service map. With a service, only its callers and dependencies. */
+export function CallMap({ names }: { readonly names: Names }) {
+  const focus = names.service && targetOf(names);
+  const windowMs = useWindowMs();
+  const health = useHealth(windowMs);
+  const map = useEdges(names, windowMs);
+  const [text, [status]] = [useDebounced(useSearch()), useParameter('status')];
+  const services = useMemo(() => new Map(health.value?.map((each) => [targetOf(each), each])), [health.value]);
+  const { edges, nodes } = useMemo(
+    () =>
+      matching(map.edges, new Map([...services].map(([name, { tone }]) => [name, tone])), text, status === 'problems'),
+    [map.edges, services, text, status],
+  );
+  const [isTooSlow, setTooSlow] = useState(false);
+  const drawn = drawable(edges, isTooSlow);
+  const layout = useLayout(drawn, () => setTooSlow(true));
+  const connected = new Set(endsOf(edges));
+  const isolated = nodes.filter((name) => !connected.has(name) && (focus === '' || name === focus));
+  const isolatedMax = mapLimits[nodes.length > mapLimits.whole.nodes ? 'part' : 'whole'].nodes;
+  return (
+    <Page
+      title={focus ? `Map of ${nameOf(names)}` : 'Map'}
+      {...(focus !== '' && { path: [['Whole map', '#/map']] })}
+      live={{ value: health.value && map.value, trouble: map.trouble ?? health.trouble }}
+      commands={[
+        commandOf(
+          ['map', ...(focus ? [names.service] : []), '--window', `${windowMs / 60_000}m`],
+          names.namespace || 'default',
+        ),
+      ]}
+      actions={
+        <>
+          <Search label="Search services" />
+          <Choice label="Status" all="Any status" values={['problems']} />
+          <WindowChoice />
+        </>
+      }
+    >
+      <GapsNote value={map.value} />
+      {drawn.length < edges.length && (
+        <p class="note">
+          The graph shows {endsOf(drawn).length} of {counted(connected.size, 'service')}: those with problems, then the
+          busiest. Search to see the others.
+        </p>
+      )}
+      <Card>
+        {map.edges.length === 0 ? (
+          <Empty title="No calls are known">
+            <p>Programs appear here when they call a service through a client library, the gateway or xDS.</p>
+          </Empty>
+        ) : layout ? (
+          <>
+            <Graph key={`${text} ${status}`} layout={layout} edges={drawn} services={services} focus={focus} />
+            <p class="card-foot">
+              Thick: busy · Amber: slow, or some errors · Red: many errors · Dashed: no calls reported
+            </p>
+          </>
+        ) : (
+          <p class="empty tall">
+            {edges.length === 0
+              ? 'No calls match.'
+              : `Arranging the map…${isTooSlow ? ' If it does not appear, reload the page.' : ''}`}
+          </p>
+        )}
+      </Card>
+      {isolated.length > 0 && (
+        <Card title="Without known calls">
+          <div class="padded badges">
+            {isolated.slice(0, isolatedMax).map((name) => (
+              <MapNode key={name} name={name} health={services.get(name)} isFocus={false} />
+            ))}
+            {isolated.length > isolatedMax && <small>and {numberText(isolated.length - isolatedMax)} more</small>}
+          </div>
+        </Card>
+      )}
+      {edges.length > 0 && (
+        <Card title="Calls">
+          <Table
+            isMain
+            label="Calls"
+            rows={edges}
+            columns={[endColumn('from'), endColumn('to'), ...figureColumns]}
+            keyOf={edgeKey}
+            pageSize={20}
+            empty=""
+          />
+        </Card>
+      )}
+    </Page>
+  );
+}

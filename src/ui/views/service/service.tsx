@@ -1,0 +1,147 @@
+import { useMemo } from 'preact/hooks';
+import type { HealthCounts } from '../../../base/instances/health-counts.ts';
+import { Action } from '../../components/action.tsx';
+import { Command } from '../../components/command.tsx';
+import { DrainList } from '../../components/drains.tsx';
+import { useWindowMs } from '../../components/filters.tsx';
+import { History } from '../../components/history.tsx';
+import { InstanceTable } from '../../components/instance-table.tsx';
+import { Card, Empty, Page } from '../../components/page.tsx';
+import { ProblemList } from '../../components/status.tsx';
+import { figureColumns, Table } from '../../components/table.tsx';
+import { stale } from '../../data/api.ts';
+import type { StatsJson } from '../../data/calls.ts';
+import { useCall, useInstances } from '../../data/hooks.ts';
+import { linkOf } from '../../data/links.ts';
+import { commandOf, countsOf, type ExplainJson, nameOf, type Names, targetOf } from '../../data/model.ts';
+import { useMay } from '../../data/permissions.ts';
+import { callProblems } from '../../data/problems.ts';
+import { presentMs, useEdges, usePolicies } from '../../data/queries.ts';
+import { counted, healthText } from '../../data/text.ts';
+import { FallbackNote } from '../clusters.tsx';
+import { endColumn } from '../map/map.tsx';
+import { RouteForm } from './route-form.tsx';
+import { ServiceDrain } from './service-drain.tsx';
+import { Versions } from './versions.tsx';
+
+/** A service: its instances, and how the calls to each version end. */
+export function Service({ names }: { readonly names: Names }) {
+  const { namespace, service } = names;
+  const live = useInstances(namespace, service);
+  const { value: instances = [] } = live;
+  const explained = useCall<ExplainJson>('traffic/explain', { pageSize: 1, ...names, ...stale });
+  const { degraded, drains = [], expiry, fallback } = explained.value ?? {};
+  const present = useCall<StatsJson>('traffic/get-call-stats', { windowMs: presentMs, ...names });
+  const { failOpen, routes } = usePolicies(names);
+  const routing = { names, instances, failOpen, policy: routes[0] };
+  const mayOperate = useMay('OPERATE', [targetOf(names)]) && live.value !== undefined;
+  const counts = countsOf(instances);
+  const actions = (
+    <>
+      <a class="button" href={linkOf('map', namespace, service)}>
+        Show on map
+      </a>
+      <Action label="Split traffic" title={`Split the traffic of ${nameOf(names)}`} isOffered={mayOperate}>
+        <RouteForm {...routing} />
+      </Action>
+      <Action
+        label="Drain"
+        title={`Drain instances of ${nameOf(names)}`}
+        isOffered={mayOperate && instances.length > 0}
+      >
+        <ServiceDrain names={names} instances={instances} />
+      </Action>
+    </>
+  );
+  const sections = {
+    versions: <Versions key="versions" {...routing} mayOperate={mayOperate} />,
+    instances:
+      instances.length === 0 ? (
+        <NoInstances key="none" {...names} />
+      ) : (
+        <InstanceTable key="instances" instances={instances} scope="service" />
+      ),
+    neighbours: <Neighbours key="neighbours" names={names} />,
+    history: <History key="history" names={names} revision={live.value} />,
+  };
+  const problems = counts.callable === 0 ? [] : callProblems(names, present.value?.versions ?? []);
+  return (
+    <Page
+      title={nameOf(names)}
+      path={[['Services', '#/services']]}
+      summary={healthText(counts)}
+      actions={actions}
+      live={live}
+      commands={['explain', 'route', 'watch'].map((command) => commandOf([command, service], namespace))}
+    >
+      <ProblemList problems={problems} />
+      {degraded && (
+        <p class="note bad">
+          {counts.failing > 1 && counts.failing === counts.registered
+            ? `All ${counts.failing} instances fail their check, and still get calls.`
+            : 'Too few instances are healthy, so failing or expired ones still get calls.'}
+        </p>
+      )}
+      {!!expiry?.expired && (
+        <p class="note fair">The leases of {counted(expiry.expired, 'instance')} expired together.</p>
+      )}
+      {fallback && <FallbackNote report={fallback} />}
+      {drains.length > 0 && (
+        <Card title="Drains">
+          <DrainList drains={drains.map((drain) => ({ drain, ...names }))} />
+        </Card>
+      )}
+      {useOrder(live.value && counts).map((name) => sections[name])}
+    </Page>
+  );
+}
+
+type Section = 'history' | 'instances' | 'neighbours' | 'versions';
+
+/** The likely cause comes first. The order is chosen once, so that nothing moves while the user reads. */
+function useOrder(counts: HealthCounts | undefined): readonly Section[] {
+  return useMemo((): readonly Section[] => {
+    if (counts?.registered === 0) return ['instances', 'history', 'neighbours', 'versions'];
+    return counts?.callable === 0
+      ? ['instances', 'versions', 'neighbours', 'history']
+      : ['versions', 'instances', 'neighbours', 'history'];
+  }, [counts === undefined]);
+}
+
+function NoInstances({ namespace, service }: Names) {
+  return (
+    <Card>
+      <Empty title="No instance is registered">
+        <p>The history shows which ones left, and why. To register one:</p>
+        <Command
+          text={commandOf(['run', service, '--endpoint', 'main=http://127.0.0.1:8080', '--', './server'], namespace)}
+        />
+      </Empty>
+    </Card>
+  );
+}
+
+const directions = [
+  { title: 'Callers', own: 'to', other: 'from', empty: 'No caller is known.' },
+  { title: 'Dependencies', own: 'from', other: 'to', empty: 'It reports no calls to other services.' },
+] as const;
+
+function Neighbours({ names }: { readonly names: Names }) {
+  const { edges, trouble, value } = useEdges(names, useWindowMs());
+  return (
+    <div class="columns equal">
+      {directions.map(({ empty, other, own, title }) => (
+        <Card key={title} title={title}>
+          <Table
+            label={title}
+            rows={edges.filter((edge) => edge[own] === targetOf(names))}
+            columns={[endColumn(other), ...figureColumns]}
+            keyOf={(edge) => edge[other]}
+            pageSize={8}
+            empty={value ? empty : (trouble?.message ?? 'Loading…')}
+          />
+        </Card>
+      ))}
+    </div>
+  );
+}

@@ -1,0 +1,95 @@
+// Changes of a key without a new text. Each applies only to the versions that the user saw when the form opened.
+import { ChangeForm, useFixed } from '../../components/action.tsx';
+import { call } from '../../data/api.ts';
+import type { ConfigJson } from '../../data/model.ts';
+import { Difference, textOf } from './difference.tsx';
+import { keptFlags } from './key-form.tsx';
+
+export interface KeyState {
+  readonly namespace: string;
+  readonly name: string;
+  readonly present: ConfigJson | undefined;
+  /** The value of its gradual release. */
+  readonly next: ConfigJson | undefined;
+  readonly isHidden: boolean;
+}
+
+function releaseWarning(next: ConfigJson | undefined): string | undefined {
+  return next && `${next.flags ?? 0}% of the instances keep the value of the release`;
+}
+
+export function DeleteForm(props: KeyState) {
+  const { isHidden, name: key, namespace, next, present } = useFixed(props);
+  return (
+    <ChangeForm
+      submit="Delete"
+      isDangerous
+      warning={releaseWarning(next)}
+      words={['config', 'delete', key]}
+      namespace={namespace}
+      onSubmit={async (reason) =>
+        void (await call('config/delete', { namespace, key, ifVersion: present?.version, reason }))
+      }
+    >
+      <p>Programs that follow this key lose its value at once.</p>
+      <Difference before={textOf(present)} after="" isHidden={isHidden} />
+    </ChangeForm>
+  );
+}
+
+export function RollbackForm(props: KeyState & { readonly to: ConfigJson }) {
+  const { isHidden, name: key, namespace, next, present, to } = useFixed(props);
+  const request = { namespace, key, toVersion: to.version, ifVersion: present?.version };
+  return (
+    <ChangeForm
+      submit="Roll back"
+      warning={releaseWarning(next)}
+      words={['config', 'rollback', key, '--to', to.version]}
+      namespace={namespace}
+      onSubmit={async (reason) => void (await call('config/rollback', { reason, ...request }))}
+    >
+      <Difference before={textOf(present)} after={textOf(to)} isHidden={isHidden} />
+    </ChangeForm>
+  );
+}
+
+export function PromoteForm(props: KeyState & { readonly next: ConfigJson }) {
+  const { isHidden, name: key, namespace, next, present } = useFixed(props);
+  const promote = async (reason: string): Promise<void> => {
+    const { succeeded } = await call<{ succeeded: boolean }>('config/txn', {
+      namespace,
+      compare: [
+        { key, version: present?.version ?? 0 },
+        { key: next.key, version: next.version },
+      ],
+      then: [
+        { key, value: next.value, secret: next.secret, flags: keptFlags(present) },
+        { key: next.key, delete: true },
+      ],
+      reason: reason || next.reason,
+    });
+    if (!succeeded) throw new Error('The key or its release has changed. Close this form, and review it again.');
+  };
+  return (
+    <ChangeForm submit="Promote" words={['config', 'promote', key]} namespace={namespace} onSubmit={promote}>
+      <Difference before={textOf(present)} after={textOf(next)} isHidden={isHidden} />
+    </ChangeForm>
+  );
+}
+
+export function AbortForm(props: KeyState & { readonly next: ConfigJson }) {
+  const { isHidden, name, namespace, next, present } = useFixed(props);
+  return (
+    <ChangeForm
+      submit="Abort the release"
+      isDangerous
+      words={['config', 'abort', name]}
+      namespace={namespace}
+      onSubmit={async (reason) =>
+        void (await call('config/delete', { namespace, key: next.key, ifVersion: next.version, reason }))
+      }
+    >
+      <Difference before={textOf(next)} after={textOf(present)} isHidden={isHidden} />
+    </ChangeForm>
+  );
+}

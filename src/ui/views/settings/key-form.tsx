@@ -1,0 +1,174 @@
+import { useState } from 'preact/hooks';
+import { nextKeyOf } from '../../../client/config/next-key.ts';
+import { Buttons, ChangeForm, Field, useFixed } from '../../components/action.tsx';
+import { call, RejectedError } from '../../data/api.ts';
+import { linkToKey } from '../../data/links.ts';
+import { base64Of, type ConfigJson } from '../../data/model.ts';
+import { checkValue, syntaxErrorOf } from './check-value.ts';
+import { Difference, textOf } from './difference.tsx';
+
+interface KeyFormProps {
+  readonly namespace: string;
+  /** The key's name, or the prefix for a new key. */
+  readonly name: string;
+  readonly present?: ConfigJson | undefined;
+  /** Writes the value of a gradual release, which may have begun. */
+  readonly release?: { readonly next: ConfigJson | undefined };
+  /** The stored values are secret, and the user has not revealed them. */
+  readonly isHidden?: boolean;
+}
+
+interface Draft {
+  readonly key: string;
+  readonly value: string;
+  readonly isTyped?: true;
+  readonly secret: boolean;
+  /** Of a release, in percent. */
+  readonly share: string;
+}
+
+/** Edits a value, checks it, shows the diff, and saves it unless somebody else has changed it since the form opened. */
+export function KeyForm(props: KeyFormProps) {
+  const fixed = useFixed(props);
+  const { isHidden = false, name, namespace, present, release } = fixed;
+  const source = release?.next ?? present;
+  const [draft, setDraft] = useState<Draft>({
+    key: name,
+    value: textOf(source) ?? '',
+    secret: source?.secret ?? false,
+    share: release?.next?.flags ?? '10',
+  });
+  const [{ error, isChecked, warning }, setStep] = useState<{
+    error?: Error;
+    isChecked?: true;
+    warning?: string | undefined;
+  }>({});
+  const { isTyped, secret, share, value } = draft;
+  const isNew = present === undefined && !release;
+  const key = isNew ? draft.key.trim() : name;
+  if (isChecked)
+    return (
+      <Review
+        {...fixed}
+        draft={{ ...draft, key }}
+        warning={warning}
+        onBack={(failure) => setStep(failure ? { error: failure } : {})}
+      />
+    );
+  const onSubmit = (event: Event): void => {
+    event.preventDefault();
+    checkValue(namespace, key, value)
+      .then(() => syntaxErrorOf(key, value))
+      .then(
+        (text) => setStep({ isChecked: true, warning: text }),
+        (failure: Error) => setStep({ error: failure }),
+      );
+  };
+  const fault = error?.message.replace(/^\w+: /, '');
+  const isNameFault = isNew && isAboutName(error);
+  const plain = { autocapitalize: 'off', autocomplete: 'off', spellcheck: false } as const;
+  // A text area turns CRLF into LF.
+  const newline = textOf(source)?.includes('\r\n') ? '\r\n' : '\n';
+  const isConcealed = isHidden && !isTyped;
+  return (
+    <form class="stack" onSubmit={onSubmit}>
+      {isNew && (
+        <Field label="Name" fault={isNameFault ? fault : undefined}>
+          <input
+            {...plain}
+            required
+            value={draft.key}
+            placeholder="web/timeout"
+            onInput={(event) => setDraft({ ...draft, key: event.currentTarget.value })}
+          />
+        </Field>
+      )}
+      <Field label="Value" fault={isNameFault ? undefined : fault}>
+        <textarea
+          {...plain}
+          class={secret ? 'secret' : ''}
+          value={isConcealed ? '' : value.replaceAll('\r\n', '\n')}
+          placeholder={isConcealed ? 'Unchanged' : ''}
+          rows={Math.min(18, value.split('\n').length + 3)}
+          onInput={(event) =>
+            setDraft({ ...draft, isTyped: true, value: event.currentTarget.value.replaceAll('\n', newline) })
+          }
+        />
+      </Field>
+      {release && (
+        <label>
+          Percent of the instances
+          <input
+            type="number"
+            required
+            min={1}
+            max={100}
+            value={share}
+            onInput={(event) => setDraft({ ...draft, share: event.currentTarget.value })}
+          />
+        </label>
+      )}
+      <label class="inline">
+        <input
+          type="checkbox"
+          checked={secret}
+          onChange={(event) => setDraft({ ...draft, secret: event.currentTarget.checked })}
+        />
+        Secret: hidden until a reader reveals it
+      </label>
+      <Buttons>
+        <button type="submit" class="primary">
+          Review
+        </button>
+      </Buttons>
+    </form>
+  );
+}
+
+function isAboutName(error: unknown): error is RejectedError {
+  return error instanceof RejectedError && ['key', 'if_absent'].includes(error.field);
+}
+
+interface ReviewProps extends KeyFormProps {
+  readonly draft: Draft;
+  readonly warning: string | undefined;
+  readonly onBack: (error?: Error) => void;
+}
+
+function Review({ draft, isHidden = false, namespace, onBack, present, release, warning }: ReviewProps) {
+  const { key, secret, share, value } = draft;
+  const replaced = release ? release.next : present;
+  const condition = replaced ? { ifVersion: replaced.version } : { ifAbsent: true };
+  const target = release ? { key: nextKeyOf(key), flags: share } : { key, flags: keptFlags(present) };
+  const save = async (reason: string): Promise<void> => {
+    try {
+      await call('config/put', { namespace, value: base64Of(value), secret, reason, ...target, ...condition });
+      location.hash = linkToKey(namespace, key);
+    } catch (error) {
+      if (isAboutName(error)) onBack(error);
+      throw error;
+    }
+  };
+  // A value that is secret, long or looks like an option is read from standard input.
+  const argument = !secret && !isHidden && /^(?!-).{0,80}$/.test(value) ? value : '-';
+  const secrecy = secret ? ['--secret'] : (replaced ?? present)?.secret ? ['--no-secret'] : [];
+  const options = release ? ['--share', share] : replaced ? ['--if-version', replaced.version] : ['--if-absent'];
+  const isBinary = textOf(replaced ?? present) === undefined;
+  return (
+    <ChangeForm
+      submit={release ? `Release to ${share}%` : 'Save'}
+      warning={warning ?? (isBinary ? 'This replaces a binary value with text' : undefined)}
+      words={['config', release ? 'release' : 'set', key, argument, ...secrecy, ...options]}
+      namespace={namespace}
+      onBack={() => onBack()}
+      onSubmit={save}
+    >
+      <Difference before={textOf(present)} after={value} isHidden={isHidden || (secret && !present?.secret)} />
+    </ChangeForm>
+  );
+}
+
+/** A write without flags keeps those of Consul's clients, which may be too large to send. */
+export function keptFlags(present: ConfigJson | undefined): string | undefined {
+  return Number.isSafeInteger(Number(present?.flags)) ? present?.flags : undefined;
+}

@@ -1,0 +1,151 @@
+// The web UI with 40 services and planted problems, in Chromium.
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { soon } from '../../kit/support/remote/places.ts';
+import { act, faultsOf, hasBrowser } from '../../kit/support/ui/browser.ts';
+import { deadHost } from '../../kit/support/ui/large-shop.ts';
+import { type ShopPage, startShopPage } from '../../kit/support/ui/shop-page.ts';
+
+describe.skipIf(!hasBrowser)('the web UI with 40 services', () => {
+  let ui: ShopPage;
+  beforeAll(async () => {
+    ui = await startShopPage({ bypassCSP: false });
+    await vi.waitUntil(async () => (await ui.client.listHosts()).hosts[0]?.failing === 11, soon);
+  });
+  afterAll(() => ui?.stop());
+
+  async function expectOnScreen(text: string | RegExp): Promise<void> {
+    const box = await ui.page.getByText(text).first().boundingBox();
+    expect(box && box.y + box.height).toBeLessThan(900);
+  }
+
+  it('loads less than 200 KB of scripts and styles at first', async () => {
+    await ui.open('');
+    await ui.expectText('6 problems');
+    const files = await ui.page.evaluate<{ name: string; decodedBodySize: number }[]>(
+      "performance.getEntriesByType('resource').map((each) => each.toJSON())",
+    );
+    const sizes = files.filter(({ name }) => /\.(?:js|css)$/.test(name)).map((each) => each.decodedBodySize);
+    expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(200_000);
+  });
+
+  it.each([
+    ['sms has no instances', 'deregistered: scaled to zero'],
+    ['invoices has no healthy instance', /^check fails for .*bad status/],
+    [`Host ${deadHost}: 11 of 11 instances fail`, /^check fails for .*bad status/],
+    ['fraud fails 100% of its calls', /^100%$/],
+    [/Version 2\.8\.0 of payments fails (?:79|8\d)/, 'Roll back 2.8.0…'],
+    ['reports takes 1.9 s per call', /^1\.9 s$/],
+  ])('shows "%s" on the first screen, and its cause after one click', async (problem, cause) => {
+    await ui.open('');
+    await ui.expectText('6 problems');
+    await expectOnScreen(problem);
+    await ui.page.getByRole('link', { name: problem }).click();
+    await ui.page.getByRole('navigation', { name: 'Path' }).waitFor();
+    await expectOnScreen(cause);
+  });
+
+  it('draws the charts of a canary', async () => {
+    await ui.open('service/default/payments');
+    for (const name of ['Share of calls', 'Errors', 'Mean latency'])
+      await ui.page.getByRole('img', { name }).locator('canvas').waitFor();
+    expect(ui.errors).toEqual([]);
+  });
+
+  it('searches instances, and keeps search and order in the URL', async () => {
+    const { expectText, open, page } = ui;
+    await open('services');
+    await act(page, 'Service', 'Service');
+    await page.getByRole('searchbox').fill(deadHost);
+    await page.reload();
+    await expectText('1 instance');
+    const names = await page.locator('td:first-child').allTextContents();
+    expect([names.length, names[0]]).toEqual([11, 'tax']);
+  });
+
+  it('draws all services with figures and zoom, and tells some errors from many', async () => {
+    const { open, page } = ui;
+    await open('map');
+    const graph = page.getByRole('region', { name: 'Graph' });
+    await graph.waitFor();
+    expect(await graph.getByRole('link').count()).toBe(40);
+    expect(await graph.locator('.edge.bad text').allTextContents()).toEqual(['100% fail', '100% fail']);
+    expect(await graph.locator('.edge.fair text').allTextContents()).toEqual([
+      expect.stringMatching(/% fail$/),
+      '1.9 s',
+    ]);
+    const width = async (): Promise<number> => Number(await graph.locator('> svg').getAttribute('width'));
+    const before = await width();
+    await act(page, 'Zoom in');
+    expect(await width()).toBeGreaterThan(before);
+    await open('map/default/payments');
+    await vi.waitFor(async () => expect(await graph.getByRole('link').count()).toBe(4), soon);
+  });
+
+  it('reports missing calls, draws cycles, and renders a caller that is no service as text', async () => {
+    const { expectText, open, page } = ui;
+    const identity = 'jwt:a:<img src=x>/b';
+    const ends = [
+      ['', 'x/a'],
+      ['x/a', 'x/a'],
+      ['x/a', 'x/b'],
+      ['x/b', 'x/a'],
+    ];
+    const arrows = ends.map(([caller, target]) => ({ caller, identity, target, callsPerMinute: '0' }));
+    await page.route(/get-map/, (route) => route.fulfill({ json: { arrows, truncated: true, silentMembers: ['b'] } }));
+    await open('map');
+    await expectText(/member b are missing.*A limit was reached/);
+    await page.locator('div.node', { hasText: identity }).waitFor();
+    expect(await page.locator('.edge path[stroke-dasharray="5"]:not([d*=NaN])').count()).toBe(4);
+    expect(await page.locator('main img').count()).toBe(0);
+    await page.unrouteAll();
+  });
+
+  it('passes axe in its main views', async () => {
+    const page = await ui.browser.newPage({ bypassCSP: true, locale: 'en-US' });
+    for (const [view, text] of [
+      ['', '6 problems'],
+      ['service/default/payments', 'Mean latency'],
+    ] as const) {
+      await page.goto(`${ui.url}/ui/#/${view}`);
+      await page.getByText(text).waitFor();
+      expect(await faultsOf(page)).toEqual([]);
+    }
+    await page.close();
+  });
+
+  it('drains a host, after which it is no problem, and ends that drain', async () => {
+    const { client, expectText, open, page } = ui;
+    await open(`host/${deadHost}`);
+    await act(page, 'Drain host…');
+    await page.getByRole('row', { name: 'auth 1 3 healthy accounts' }).waitFor();
+    await page.getByRole('textbox', { name: 'Reason' }).fill('new disk');
+    await act(page, 'Drain', 'Close');
+    await open('');
+    await expectText('5 problems');
+    await expectText(`11 services on host ${deadHost}`);
+    await act(page, 'End…', 'End the drain');
+    await expectText('Nothing is drained');
+    expect((await client.listDrains()).drains).toEqual([]);
+  });
+
+  it('shows a check with a current result, and its status code only to operators', async () => {
+    const { client, expectText, open, page } = ui;
+    await open('service/default/invoices/invoices-1');
+    await expectText(/^GET http:\/\/127\.0\.0\.1:\d+\/healthz every 5s, timeout 2s$/);
+    const result = page.getByText(/^HTTP status 503, \d+s ago/);
+    const first = await result.textContent();
+    await vi.waitFor(async () => expect(await result.textContent()).not.toBe(first), soon);
+    const rules = [{ verbs: ['read' as const], service: 'default/invoices' }];
+    await client.access.putRole({ name: 'reader', rules, identities: ['token:reader'] });
+    const { token } = await client.access.createToken({ name: 'reader' });
+    await client.drain('ledger', { selector: { id: 'ledger-1' } });
+    await client.access.enforce('on');
+    await open('sign-in');
+    await page.getByLabel('Token').fill(token);
+    await act(page, 'Sign in');
+    await expectText('1 problem,');
+    expect(await page.getByRole('main').textContent()).not.toMatch(/ledger|payments|fraud|node-07/);
+    await open('service/default/invoices/invoices-1');
+    await expectText(/^the response has a bad status, \d+s ago/);
+  });
+});

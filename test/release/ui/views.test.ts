@@ -1,0 +1,92 @@
+// Every view of the web UI in Chromium: accessibility, narrow screens, and large registries.
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { RollcallProcess } from '../../kit/support/cli/rollcall-process.ts';
+import { act, faultsOf, hasBrowser } from '../../kit/support/ui/browser.ts';
+import { type ShopPage, startShopPage } from '../../kit/support/ui/shop-page.ts';
+
+describe.skipIf(!hasBrowser)('the web UI', () => {
+  let ui: ShopPage;
+  beforeAll(async () => {
+    ui = await startShopPage({ bypassCSP: true });
+    const { client } = ui;
+    await client.config.put('app.yaml', 'port: 80\n');
+    await client.config.put('app.yaml/.next', 'port: 81\n', { flags: 10 });
+    await client.drain('ledger', { selector: { id: 'ledger-1' } });
+    await client.lock('nightly');
+    await client.access.createToken({ name: 'ci' });
+    await client.access.putRole({
+      name: 'deploy',
+      rules: [{ verbs: ['read'], service: '*' }],
+      identities: ['token:ci'],
+    });
+  });
+  afterAll(() => ui?.stop());
+
+  it.each([
+    ['', '6 problems'],
+    ['services', 'Bad version'],
+    ['service/default/payments', 'Mean latency', 'Split traffic…'],
+    ['service/default/none', 'No instance is registered'],
+    ['service/default/invoices/invoices-1', 'HTTP status 503', 'Deregister…'],
+    ['hosts', '12 hosts in 3 zones'],
+    ['host/node-07', '11 services', 'Drain host…'],
+    ['map', '100% fail'],
+    ['configuration', 'Release to 10%', 'New key…'],
+    ['configuration/default/app.yaml', '+port: 81'],
+    ['locks', 'nightly'],
+    ['members', 'Client address'],
+    ['sync', 'Nothing is copied'],
+    ['access', 'never'],
+    ['sign-in', 'The token stays'],
+  ])('#/%s passes axe, and fits a phone', async (view, text, button = '') => {
+    const { errors, expectText, open, page } = ui;
+    await page.setViewportSize({ width: 1_440, height: 900 });
+    await open(view);
+    await expectText(text);
+    expect(await faultsOf(page)).toEqual([]);
+    await page.setViewportSize({ width: 390, height: 800 });
+    expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(390);
+    if (button !== '') {
+      await act(page, button);
+      expect(await faultsOf(page)).toEqual([]);
+      await page.keyboard.press('Escape');
+      await page.locator('button:focus', { hasText: button }).waitFor();
+    }
+    expect(errors).toEqual([]);
+  });
+
+  it('deregisters a persistent instance', async () => {
+    const { expectText, open, page } = ui;
+    await open('service/default/mail/mail-1');
+    await act(page, 'Deregister…', 'Deregister');
+    await expectText('It is not registered.');
+  });
+
+  it('draws all of 300 services, and the problems among 1,000', async () => {
+    const { expectText, open, page, shop } = ui;
+    const nodes = page.locator('.viewport .node');
+    await shop.grow(0, 13);
+    await open('map');
+    await nodes.nth(299).waitFor();
+    await shop.grow(13, 48);
+    await expectText(/The graph shows \d+ of 1,000 services/);
+    await nodes.nth(30).waitFor({ state: 'detached' });
+    await nodes.getByText('fraud').waitFor();
+    await page.getByRole('searchbox').fill('team47-worker19');
+    await nodes.getByText('team47-worker19').waitFor();
+    await open('');
+    await expectText('6 problems');
+  });
+
+  it('shows the bad canary and the dead host of `rollcall dev --demo`', async () => {
+    const { expectText, page } = ui;
+    const dev = new RollcallProcess(['dev', '--demo', '--port', '0']);
+    onTestFinished(() => dev.kill());
+    await dev.says('A demo shop is running');
+    await page.goto(/http:\S+\/ui\//.exec(dev.stdout)?.[0] ?? '');
+    await expectText('Host node-4: 4 of 4 instances fail');
+    await expectText('Version 2.8.0 of payments fails');
+    dev.signal('SIGINT');
+    expect(await dev.exitCode).toBe(0);
+  });
+});

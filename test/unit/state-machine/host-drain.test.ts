@@ -1,0 +1,23 @@
+import { expect, it } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import { encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
+import { conditionOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
+import { drainTableName, encodeDrainCommand } from '../../../src/core/state-machine/tables/drain-table.ts';
+import { rollcall } from '../../../src/gen/rollcall.js';
+import { golden } from '../../kit/project/golden.ts';
+import { command, Driver, nameOf, register, reload } from '../../kit/support/state-machine/driver.ts';
+
+it('a host drain keeps its format, and survives a restart', () => {
+  const driver = new Driver();
+  driver.raiseLevel(9);
+  const name = nameOf('a', 'web', 'default');
+  const selector = { kind: 'host', value: '::1' } as const;
+  const put = encodeDrainCommand({ kind: 'put', ...name, selector, reason: 'new disk', identity: 'cert:op', ttlMs: 0 });
+  const body = { kind: 'change-table', table: drainTableName, command: put } as const;
+  driver.apply(body);
+  const spec = rollcall.v1.InstanceSpec.encode({ ...name, endpoints: [{ address: '::1', port: 80 }] }).finish();
+  driver.apply(register(name, { spec }));
+  golden('host-drain-v9.hex', new Map([['put', encodeCommand(command(body))]]));
+  const { state } = reload(golden('state-host-drain-v9.hex', driver.flush()), driver.state.position);
+  expect(conditionOf(must(state.view('default', 'web', 'a'), 'instance'))).toMatchObject({ drain: { selector } });
+});
