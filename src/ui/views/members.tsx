@@ -11,6 +11,7 @@ export interface StatusJson {
   readonly memberId: string;
   readonly leaderId: string;
   readonly revision: string;
+  readonly memoryLimited: boolean;
   readonly fenced: boolean;
   readonly waitingFor: string;
   readonly version: string;
@@ -47,6 +48,7 @@ export function memberProblems(status: StatusJson | undefined): readonly Problem
   const isOld = expiresMs > 0 && expiresMs < Date.now() + certificateMsMin;
   add(isOld, `The certificate of member ${memberId} expires soon.`, 'Renew it.');
   add(Number(diskFreeBytes) < diskFreeMin, `The disk of member ${memberId} is nearly full.`, 'Free some space.');
+  add(status.memoryLimited, 'The memory budget is used up: new data is rejected.', 'Remove data, or raise the budget.');
   return found;
 }
 

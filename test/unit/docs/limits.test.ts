@@ -6,6 +6,8 @@ import { featureLevels } from '../../../src/base/feature-levels.ts';
 import { keyBytesMax } from '../../../src/base/key-names.ts';
 import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 import { retireLimits } from '../../../src/base/limits/retire-limits.ts';
+import { inventoryLimits } from '../../../src/registry/api/inventory/limits.ts';
+import { callHistoryLimits } from '../../../src/registry/api/traffic/call-history.ts';
 import { lockLimits } from '../../../src/registry/api/locks/locks-api.ts';
 import { viewCacheLimits } from '../../../src/registry/api/views/view-cache.ts';
 import { serviceCountLimits } from '../../../src/registry/api/registry/service-counts.ts';
@@ -122,6 +124,8 @@ const limits: readonly (readonly [string, string])[] = [
     'time that a drain lasts',
     `${time(apiLimits.drainTtlMsMin)} to ${time(apiLimits.drainTtlMsMax)}, or until it is ended`,
   ],
+  ['hosts in one list', count(inventoryLimits.hostsMax)],
+  ['instances in one search result', count(inventoryLimits.instancesMax)],
 
   ['calls in progress', count(set('limits.callsInFlightMax'))],
   ['calls in progress of one identity', count(set('limits.callsPerIdentityMax'))],
@@ -163,6 +167,7 @@ const limits: readonly (readonly [string, string])[] = [
   ['watches of settings', count(apiLimits.configWatchesMax)],
   ['session streams', count(apiLimits.sessionStreamsMax)],
   ['digests for the call map', count(apiLimits.mapDigestsMax)],
+  ['combinations of caller, service and version in the call history', count(callHistoryLimits.seriesMax)],
 
   ['members that form a cluster', `1 to ${initialMembersMax}`],
   ['members, including learners', count(membersMax)],
