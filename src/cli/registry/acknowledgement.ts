@@ -1,5 +1,6 @@
 import { type Clock, timerMsMax } from '../../base/clock.ts';
 import { SystemClock } from '../../base/system-clock.ts';
+import { printable } from '../../base/text/printable.ts';
 import { pause } from '../../client/connection/backoff.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
@@ -73,6 +74,7 @@ export function notAcknowledged(
   timeoutMs: number,
   behind: LaggingWatchers | undefined,
   isInterrupted: boolean,
+  syncs: readonly string[] = [],
 ): CliError {
   const { silentMembers = [], watchers = [] } = behind ?? {};
   const named = watchers.slice(0, namedMax).map(watcherText);
@@ -80,6 +82,7 @@ export function notAcknowledged(
     isInterrupted ? 'stopped waiting' : `not acknowledged by every watcher within ${formatDuration(timeoutMs)}`,
     ...named.map((each) => `  ${each}`),
     ...(watchers.length > namedMax ? [`  and ${watchers.length - namedMax} more`] : []),
+    ...syncs.map((each) => `  ${printable(each)}`),
     ...silentMembers.map((member) => `  those of member ${member}, which does not answer`),
     ...(behind === undefined ? ['  no member has reported its watchers'] : []),
   ];

@@ -11,6 +11,7 @@ import { printRecentCallers } from './recent-callers.ts';
 import { coveredText, selectorOption } from '../../format/callable-text.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { originsOf } from '../sync/copy-notes.ts';
+import { syncsBehind } from '../sync/read-syncs.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { counted } from '../output/render.ts';
 import { durationOption, parseLongDuration, single } from '../values.ts';
@@ -115,7 +116,8 @@ async function begin(client: RollcallClient, context: CliContext, request: Drain
     timeoutMs === undefined
       ? undefined
       : await watchersBehind(client, { namespace, service, revision, timeoutMs, signal }, knowAll);
-  const acknowledged = timeoutMs === undefined ? null : behind !== undefined && knowAll(behind);
+  const syncs = behind === undefined ? [] : await syncsBehind(client, { namespace, service, signal }, knowAll(behind));
+  const acknowledged = timeoutMs === undefined ? null : behind !== undefined && knowAll(behind) && syncs.length === 0;
   const all = behind === undefined ? undefined : await allCallers(client, { namespace, service, signal });
   if (output.format === 'json') {
     const { silentMembers = [], watchers = [] } = behind ?? {};
@@ -127,7 +129,7 @@ async function begin(client: RollcallClient, context: CliContext, request: Drain
   if (acknowledged === true) output.message(acknowledgedText(service, all?.watchers.length));
   if (all !== undefined)
     printRecentCallers(output, all, 'cannot acknowledge, and may still call the drained instances');
-  if (acknowledged === false) throw notAcknowledged(service, timeoutMs ?? 0, behind, signal.aborted);
+  if (acknowledged === false) throw notAcknowledged(service, timeoutMs ?? 0, behind, signal.aborted, syncs);
 }
 
 /** Undefined after a failure, which must not hide the result of the wait. */

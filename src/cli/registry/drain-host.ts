@@ -6,6 +6,7 @@ import type { CliContext } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { tableLines } from '../output/output.ts';
 import { counted } from '../output/render.ts';
+import { syncsBehind } from '../sync/read-syncs.ts';
 import { knowAll, notAcknowledged, watchersBehind } from './acknowledgement.ts';
 import { unknownHost } from './hosts-command.ts';
 import { printRecentCallers } from './recent-callers.ts';
@@ -109,9 +110,10 @@ async function awaitWatchers(
   for (const each of drained) {
     const leftMs = Math.max(1, endMs - performance.now());
     const behind = await watchersBehind(client, { ...each, timeoutMs: leftMs, signal }, knowAll);
-    if (behind !== undefined && knowAll(behind)) continue;
+    const syncs = behind === undefined ? [] : await syncsBehind(client, { ...each, signal }, knowAll(behind));
+    if (behind !== undefined && knowAll(behind) && syncs.length === 0) continue;
     const scope = each.namespace === 'default' ? '' : ` --namespace ${each.namespace}`;
-    return notAcknowledged(`${each.service}${scope}`, timeoutMs, behind, signal.aborted);
+    return notAcknowledged(`${each.service}${scope}`, timeoutMs, behind, signal.aborted, syncs);
   }
   let watchers = 0;
   for (const each of drained) {

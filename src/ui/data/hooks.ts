@@ -21,6 +21,7 @@ interface PollOptions {
 const refreshEvent = 'rollcall-refresh';
 /** A slow query pauses for this multiple of its duration, so that a large registry is polled less often. */
 const pauseFactor = 5;
+const pauseMsMax = 15_000;
 
 /** Repeats all queries of the page at once, after the user has changed something. */
 export function refresh(): void {
@@ -55,7 +56,8 @@ export function usePoll<Value>(
         // Each denial is written to the audit log.
         if (isDenied(result.trouble)) return;
       }
-      timer = window.setTimeout(() => void poll(false), Math.max(everyMs, pauseFactor * (performance.now() - startMs)));
+      const pauseMs = Math.min(pauseFactor * (performance.now() - startMs), pauseMsMax);
+      timer = window.setTimeout(() => void poll(false), Math.max(everyMs, pauseMs));
     };
     const force = (): void => void poll(true);
     force();

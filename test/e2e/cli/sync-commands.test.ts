@@ -135,6 +135,10 @@ describe('rollcall sync', () => {
 
     expect(await rollcall('sync', 'remove', 'both', '--config', file)).toMatchObject({ exitCode: 6 });
     await stop(second);
+    expect(await rollcall('drain', 'web', '--id', 'later', '--wait', '30s')).toMatchObject({
+      exitCode: 7,
+      stderr: expect.stringContaining('the sync both is not running'),
+    });
     expect(await rollcall('sync', 'status')).toMatchObject({
       exitCode: 1,
       stdout: expect.stringContaining('not running'),
