@@ -11,9 +11,9 @@ import { httpServer, rollcallCaller, type Site } from './site.ts';
 const target = `${import.meta.dirname}/java/target`;
 
 /** These programs are short-lived, so the flags favour a cheap start. */
-export const java =
-  'java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData -Xms128m -Xmx384m -Duser.home=. -Djava.io.tmpdir=. ' +
-  `-cp '${target}/classes:${target}/dependency/*'`;
+const jvm = 'java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData -Xms128m -Duser.home=. -Djava.io.tmpdir=.';
+
+export const java = `${jvm} -cp '${target}/classes:${target}/dependency/*'`;
 
 /** Starts the sync with the guide's file for this registry. */
 export function startDocumentedSync(site: Site, name: string, changes: object): Promise<TerminalCommand> {
@@ -53,7 +53,9 @@ export function springMove(site: Site, registry: 'eureka' | 'zookeeper'): Move {
 
 /** Dubbo replaces loopback addresses, so its providers use the sandbox's own. */
 export function dubboMove(site: Site, registry: string): Move {
-  const client = `${java} registries.DubboClient`;
+  // Dubbo loads its adapters for the frameworks that it finds, and fails with Spring 7.
+  const jars = `ls ${target}/dependency/* | grep -vE 'dependency/(spring|jersey|jakarta|tomcat|micrometer)'`;
+  const client = `${jvm} -cp ${target}/classes:$(${jars} | paste -sd:) registries.DubboClient`;
   return {
     service: 'greeter',
     callers: [`${client} call '${registry}'`, `${rollcallCaller} greeter /registries.Greeter/name`],
