@@ -1,4 +1,4 @@
-import { expect } from 'vitest';
+import assert from 'node:assert/strict';
 import type { TerminalCommand } from '../../kit/support/docs/terminal.ts';
 import { eventually } from '../consul/datacenter.ts';
 import type { Site } from './site.ts';
@@ -29,7 +29,7 @@ export class Calls {
     await this.completed(sampleSize);
     await eventually(() => {
       for (const caller of this.#callers) {
-        expect(new Set(outcomesOf(caller).slice(-sampleSize)), caller.line.slice(-60)).toEqual(expected);
+        assert.deepEqual(new Set(outcomesOf(caller).slice(-sampleSize)), expected);
       }
     });
   }
@@ -40,7 +40,7 @@ export class Calls {
       this.#callers.map(async (caller) => {
         const total = outcomesOf(caller).length + count;
         await caller.until(`${count} calls`, () => outcomesOf(caller).length >= total, 120_000);
-        expect(caller.isRunning).toBe(true);
+        assert.ok(caller.isRunning, 'a caller has ended');
       }),
     );
   }

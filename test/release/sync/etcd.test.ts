@@ -1,4 +1,4 @@
-import { it } from 'vitest';
+import { expect, it } from 'vitest';
 import { moveAndReturn } from './move.ts';
 import { originalOf, restart, startDocumentedSync } from './registries.ts';
 import { rollcallCaller, Site } from './site.ts';
@@ -15,7 +15,7 @@ it.each(['grpc', 'go-zero'])(
     const corrupt = JSON.stringify({ key: btoa('acme/cart/1'), value: btoa('{') });
     await site.sandbox.outputOf(`curl -fsS -d '${corrupt}' http://127.0.0.1:2379/v3/kv/put`);
     await startDocumentedSync(site, 'etcd', { format, drainDelay: '5s' });
-    await moveAndReturn(site, {
+    const calls = await moveAndReturn(site, {
       service: 'web',
       callers: [`${client} call ${format}`, `${rollcallCaller} web`],
       startOriginal: originalOf(site, `${client} register ${format}`, `${client} serve original 8081`),
@@ -24,5 +24,6 @@ it.each(['grpc', 'go-zero'])(
       whileMoved: () => restart(site, server, start),
     });
     await site.expectStatus(/acme-cart.*its value is not in the format/);
+    expect(calls.failures).toEqual([]);
   },
 );

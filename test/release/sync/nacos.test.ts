@@ -1,5 +1,5 @@
 // No package registry has Alibaba's server, so this runs r-nacos, with API version 1. Integration tests mock version 3.
-import { it, vi } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import type { TerminalCommand } from '../../kit/support/docs/terminal.ts';
 import { moveAndReturn } from './move.ts';
 import { dubboMove, expectCopyReturns, java, restart, startDocumentedSync, webMove } from './registries.ts';
@@ -37,5 +37,6 @@ it('a service of Dubbo moves and returns', async () => {
     rename: { 'providers:registries.Greeter:1.2.0:blue': 'greeter' },
     drainDelay: '10s',
   });
-  await moveAndReturn(site, dubboMove(site, 'nacos://127.0.0.1:8848'));
+  const calls = await moveAndReturn(site, dubboMove(site, 'nacos://127.0.0.1:8848'));
+  expect(calls.failures).toEqual([]);
 });

@@ -54,7 +54,7 @@ export function springMove(site: Site, registry: 'eureka' | 'zookeeper'): Move {
 /** Dubbo replaces loopback addresses, so its providers use the sandbox's own. */
 export function dubboMove(site: Site, registry: string): Move {
   // Dubbo loads its adapters for the frameworks that it finds, and fails with Spring 7.
-  const jars = `ls ${target}/dependency/* | grep -vE 'dependency/(spring|jersey|jakarta|tomcat|micrometer)'`;
+  const jars = `ls ${target}/dependency/* | grep -vE 'dependency/(spring|jersey|jakarta|tomcat)'`;
   const client = `${jvm} -cp ${target}/classes:$(${jars} | paste -sd:) registries.DubboClient`;
   return {
     service: 'greeter',

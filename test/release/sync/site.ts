@@ -1,5 +1,6 @@
+import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { expect, onTestFailed, onTestFinished } from 'vitest';
+import { onTestFailed, onTestFinished } from 'vitest';
 import { launcher } from '../../kit/processes/process-cluster.ts';
 import type { TerminalCommand } from '../../kit/support/docs/terminal.ts';
 import { eventually } from '../consul/datacenter.ts';
@@ -44,7 +45,7 @@ export class Site {
     const program = this.sandbox.start(`exec ${command}`);
     this.#programs.push(program);
     await program.until(`"${ready}"`, () => program.output.includes(ready), 300_000);
-    expect(program.isRunning, program.output.slice(-3_000)).toBe(true);
+    assert.ok(program.isRunning, program.output.slice(-3_000));
     return program;
   }
 
@@ -65,6 +66,9 @@ export class Site {
   /** Waits until the output of `rollcall sync status` matches, whatever its exit code. */
   async expectStatus(pattern: string | RegExp): Promise<void> {
     const status = (): Promise<string> => this.sandbox.outputOf(`sleep 1; ${rollcall} sync status || true`);
-    await eventually(async () => expect((await status()).replace(/\s+/g, ' ')).toMatch(pattern), 90_000);
+    await eventually(async () => {
+      const text = (await status()).replace(/\s+/g, ' ');
+      assert.ok(typeof pattern === 'string' ? text.includes(pattern) : pattern.test(text), `no ${pattern} in: ${text}`);
+    }, 90_000);
   }
 }

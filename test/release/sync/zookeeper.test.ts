@@ -1,5 +1,5 @@
 import { createRequire } from 'node:module';
-import { it, vi } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import type { TerminalCommand } from '../../kit/support/docs/terminal.ts';
 import { quoted } from '../deployment/sandbox.ts';
 import { moveAndReturn } from './move.ts';
@@ -32,11 +32,12 @@ it('a service of Curator moves and returns, despite a restart and an unreadable 
   await createUnreadable(site, '/prod/services/cart', 'secret');
   await startDocumentedSync(site, 'zookeeper', { format: 'curator', url: '[::1]:2181/prod', drainDelay: '5s' });
   const client = (role: string): string => `${java} registries.CuratorClient ${role} 127.0.0.1:2181/prod`;
-  await moveAndReturn(site, {
+  const calls = await moveAndReturn(site, {
     ...webMove(site, client('call'), client('provide')),
     whileMoved: () => restart(site, server, () => startZooKeeper(site)),
   });
   await site.expectStatus('/prod/services/cart/secret: NO_AUTH');
+  expect(calls.failures).toEqual([]);
 });
 
 it('a service of Spring Cloud moves and returns', async () => {
@@ -44,7 +45,8 @@ it('a service of Spring Cloud moves and returns', async () => {
   await startZooKeeper(site);
   await startDocumentedSync(site, 'zookeeper', { drainDelay: '5s' });
   await site.expectStatus('ZooKeeper has no node /services');
-  await moveAndReturn(site, springMove(site, 'zookeeper'));
+  const calls = await moveAndReturn(site, springMove(site, 'zookeeper'));
+  expect(calls.failures).toEqual([]);
 });
 
 it('a service of Dubbo moves and returns, beside an unreadable interface', async () => {
@@ -52,6 +54,7 @@ it('a service of Dubbo moves and returns, beside an unreadable interface', async
   await startZooKeeper(site);
   await createUnreadable(site, '/dubbo/com.acme.Secret', 'providers');
   await startDocumentedSync(site, 'dubbo', { rename: { 'registries.Greeter': 'greeter' } });
-  await moveAndReturn(site, dubboMove(site, 'zookeeper://127.0.0.1:2181'));
+  const calls = await moveAndReturn(site, dubboMove(site, 'zookeeper://127.0.0.1:2181'));
   await site.expectStatus('/dubbo/com.acme.Secret/providers: NO_AUTH');
+  expect(calls.failures).toEqual([]);
 });
