@@ -3,7 +3,7 @@ import { finished } from 'node:stream/promises';
 import { type Dispatcher, Pool } from 'undici';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { XdsClient } from '../../../test/kit/doubles/xds-client.ts';
-import { type MemberPlan, waitFor } from '../../../test/kit/processes/process-cluster.ts';
+import { type MemberPlan, sleep } from '../../../test/kit/processes/process-cluster.ts';
 import { Delays } from './delays.ts';
 import { isDeployed, serviceName } from './instances.ts';
 import { inLanes, nth, range, Tasks } from './tasks.ts';
@@ -57,9 +57,7 @@ export class Consumers {
     const name = serviceName(service);
     for (const consumer of ['Follow', 'Watch', 'xDS', 'health/service', 'DNS'])
       this.delays.expect(consumer, name, address);
-    const poll = async (): Promise<true | undefined> =>
-      (await this.#lookUp(service, name)).includes(address) || undefined;
-    this.tasks.start(waitFor('an address in DNS', 30_000, poll));
+    this.tasks.start(this.#poll(service, address));
   }
 
   expectFailure(id: string): void {
@@ -126,6 +124,14 @@ export class Consumers {
     client.send('ClusterLoadAssignment', { resourceNames });
     await next();
     this.tasks.loop(next);
+  }
+
+  /** Slows down, so that it does not add to an overload. */
+  async #poll(service: number, address: string): Promise<void> {
+    for (let pauseMs = 5; pauseMs < 10_000; pauseMs *= 1.3) {
+      await sleep(pauseMs);
+      if ((await this.#lookUp(service, serviceName(service))).includes(address)) return;
+    }
   }
 
   async #lookUp(member: number, name: string): Promise<readonly string[]> {

@@ -6,9 +6,9 @@ export class Delays {
   readonly #awaited = new Map<string, Map<string, number>>();
   readonly #samples = new Map<string, number[]>();
 
-  /** Changes that a consumer has not received yet. */
-  get pending(): number {
-    return [...this.#awaited.values()].reduce((sum, { size }) => sum + size, 0);
+  /** The consumer of each change that has not arrived yet. */
+  get pending(): readonly string[] {
+    return [...this.#awaited].flatMap(([key, markers]) => Array.from(markers, () => key.split(' ')[0] ?? ''));
   }
 
   /** @param marker A text that only the change brings, such as a new address. */

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { Pool } from 'undici';
 import { RollcallClient } from '../../../src/client/client.ts';
-import type { Session } from '../../../src/client/types.ts';
+import type { Session } from '../../../src/client/session/session-types.ts';
 import type { MemberPlan } from '../../../test/kit/processes/process-cluster.ts';
 import { inLanes, nth, range, type Tasks } from './tasks.ts';
 

@@ -10,7 +10,7 @@ import {
 import { type Usage, usageOf } from '../cluster/member-figures.ts';
 import { Consumers, critical, filteredServices } from './consumers.ts';
 import type { Instances } from './instances.ts';
-import { range, Tasks } from './tasks.ts';
+import { nth, range, Tasks } from './tasks.ts';
 
 export interface Fleet {
   readonly cluster: ProcessCluster;
@@ -34,7 +34,7 @@ export async function mix(fleet: Fleet): Promise<void> {
   await printCost(fleet, 'sessions and checks');
   await consumers.startAll(instances.services);
   await printCost(fleet, 'with consumers');
-  await whileChanging(fleet, consumers, instances.services.length / 500, 'with deployments and failures');
+  await whileChanging(fleet, consumers, 'with deployments and failures');
   printHead('delay to', 'samples', 'median', '95 %', 'maximum');
   for (const row of consumers.delays.rows()) printRow(...row);
   await finish(consumers.tasks, heartbeats);
@@ -61,7 +61,7 @@ export async function lists(fleet: Fleet): Promise<void> {
     Object.assign(consumers.received, { bytes: 0, responses: 0 });
     let replaced = 0;
     changes.every(perSecond, () => fleet.instances.replaceNext(() => replaced++));
-    const [{ cpuMs = 0 } = {}] = await usagePerSecond(fleet);
+    const { cpuMs } = nth(await usagePerSecond(fleet), 0);
     const { bytes, responses } = consumers.received;
     const figures = [
       `${(cpuMs / perSecond).toFixed(1)} ms`,
@@ -79,7 +79,7 @@ export async function replicas(fleet: Fleet): Promise<void> {
   const phase = async (name: string, members?: readonly MemberPlan[]): Promise<void> => {
     const consumers = members && new Consumers(members);
     await consumers?.startAll(instances.services);
-    await whileChanging(fleet, consumers, 10, name);
+    await whileChanging(fleet, consumers, name);
     if (consumers !== undefined) await finish(consumers.tasks);
   };
   printHead(...costColumns);
@@ -92,23 +92,20 @@ export async function replicas(fleet: Fleet): Promise<void> {
   await phase('two replicas, no consumers');
 }
 
-/** Measures a phase with this many replacements a second, and waits until the consumers have all of them. */
-async function whileChanging(
-  fleet: Fleet,
-  consumers: Consumers | undefined,
-  perSecond: number,
-  name: string,
-): Promise<void> {
+/** Measures a phase in which one instance in 5,000 is replaced each second, and waits for the consumers. */
+async function whileChanging(fleet: Fleet, consumers: Consumers | undefined, name: string): Promise<void> {
   const { instances } = fleet;
   const changes = new Tasks();
-  changes.every(perSecond, () =>
+  changes.every(instances.services.length / 500, () =>
     instances.replaceNext((service, address) => consumers?.expectInstance(service, address)),
   );
   changes.every(1, () => instances.failCheck((id) => consumers?.expectFailure(id)));
   await printCost(fleet, name);
   await finish(changes);
-  const hasAll = async (): Promise<true | undefined> => (consumers?.delays.pending ?? 0) === 0 || undefined;
-  await waitFor('all changes', 30_000, hasAll).catch(() => fail(`${consumers?.delays.pending} changes never arrived`));
+  const pending = (): readonly string[] => consumers?.delays.pending ?? [];
+  await waitFor('all changes', 30_000, async () => pending().length === 0 || undefined).catch(() =>
+    fail(`${pending().length} changes did not reach ${[...new Set(pending())].join(', ')} within 30 s`),
+  );
 }
 
 const costColumns = ['phase', '% of a core: leader, others', 'MiB: leader, others', 'load average'];

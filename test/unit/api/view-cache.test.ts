@@ -68,8 +68,8 @@ it.each(seeds)('equals the plain computation under changes, restores and slow re
     if (below(10) === 0) costOf(bench, ...query());
     for (const [at, { batches, before, changed, rows }] of readers.entries()) {
       for (let steps = below(10); steps > 0; steps--) rows.push(...(batches.next().value ?? []));
-      const { done, value = [] } = batches.next();
-      rows.push(...value);
+      const { done, value } = batches.next();
+      rows.push(...(value ?? []));
       if (!done) continue;
       const isUnchanged = (row: string): boolean => !changed.has(row.split(' ')[0]);
       expect(rows.filter(isUnchanged).join()).toBe(before.filter(isUnchanged).join());

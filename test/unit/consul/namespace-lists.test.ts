@@ -31,7 +31,7 @@ function change(cluster: ConsulCluster, pick: Choose, ns: string): Promise<unkno
 }
 
 /** Compares each list with what `health/service`, which has no view, shows to the same caller. */
-async function compare(cluster: ConsulCluster, ns: string, as: string, at: string, step: number): Promise<void> {
+async function expectLists(cluster: ConsulCluster, ns: string, as: string, at: string, step: number): Promise<void> {
   const get = async (path: string): Promise<unknown> => {
     const { status, text } = await cluster.call(`GET ${path}&stale&ns=${ns}`, undefined, { as, at });
     return status === 403 ? [] : JSON.parse(text);
@@ -89,7 +89,7 @@ it.each(seeds)('lists equal the plain computation after each change, seed %i', a
     await change(cluster, pick, ns);
     await cluster.run(20);
     await cluster.hashes();
-    for (const as of ['root', 'team']) await compare(cluster, ns, as, pick(['a', 'a', 'b']), step);
+    for (const as of ['root', 'team']) await expectLists(cluster, ns, as, pick(['a', 'a', 'b']), step);
   }
 });
 
