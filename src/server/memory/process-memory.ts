@@ -40,10 +40,16 @@ export class ProcessMemory implements MemoryGauge {
   }
 
   measure(): void {
+    const resident = this.#resident();
+    // Unlike V8's own collections, forced ones pause the thread, so avoid them while memory is plentiful.
+    if (resident < this.budgetBytes / 2) {
+      this.#usedBytes = resident;
+      return;
+    }
     const { marginBytes, warnBytes } = memoryThresholds(this.budgetBytes);
     this.#limiter.check(this.#usedBytes >= warnBytes - marginBytes);
     const heapBytes = this.#limiter.liveBytes + memoryShares(this.budgetBytes).garbage;
-    this.#usedBytes = Math.min(this.#resident(), Math.round(overhead.fixedBytes + overhead.factor * heapBytes));
+    this.#usedBytes = Math.min(resident, Math.round(overhead.fixedBytes + overhead.factor * heapBytes));
   }
 }
 

@@ -38,7 +38,7 @@ describe('the memory budget', () => {
 
 function measured(budgetMib: number) {
   const clock = new ManualClock();
-  const sizes = { live: 20, young: 0, old: 0, resident: 60 };
+  const sizes = { live: 20, young: 0, old: 0, resident: 192 };
   const collections: string[] = [];
   const heap: Heap = {
     bytes: () => (sizes.live + sizes.young + sizes.old) * mib,
@@ -63,7 +63,7 @@ function measured(budgetMib: number) {
 describe('the memory of the process', () => {
   it('collects the old generation only if the young one was not enough', () => {
     const { collections, usedAfter } = measured(384);
-    for (const change of [{ young: 10 }, { young: 30 }, { old: 30 }]) expect(usedAfter(change)).toBe(60);
+    for (const change of [{ young: 10 }, { young: 30 }, { old: 30 }]) expect(usedAfter(change)).toBe(192);
     expect(collections).toEqual(['young', 'young', 'all']);
   });
 
@@ -73,8 +73,8 @@ describe('the memory of the process', () => {
     expect(usedAfter({ live: 90, old: 110 })).toBeLessThan(318);
   });
 
-  it('leaves garbage to V8 without a budget', () => {
-    const { collections, usedAfter } = measured(Infinity);
+  it.each([4_096, Infinity])('leaves garbage to V8 below half of a budget of %d MiB', (budgetMib) => {
+    const { collections, usedAfter } = measured(budgetMib);
     expect([usedAfter({ old: 900, resident: 2_000 }), collections]).toEqual([2_000, []]);
   });
 });
