@@ -15,9 +15,8 @@ const alone = '--kubeconfig .kube/config --leader-elect=false --secure-port 0';
 
 /** Afterwards, `kubectl` in the sandbox calls these servers. */
 export async function startKubernetes(sandbox: Sandbox): Promise<void> {
-  const controllers =
-    'statefulset,serviceaccount,root-ca-cert-publisher,persistentvolume-binder,endpointslice,nodelifecycle';
-  await startControlPlane(sandbox, controllers);
+  const controllers = 'serviceaccount,root-ca-cert-publisher,persistentvolume-binder,endpointslice,nodelifecycle';
+  await startControlPlane(sandbox, `deployment,replicaset,statefulset,${controllers}`);
   sandbox.start(`exec kube-scheduler ${alone}`);
   sandbox.start('exec coredns');
 }

@@ -9,6 +9,7 @@ import { makeArchive, makeDebianPackage, makeImage } from '../../../scripts/rele
 import { must } from '../../../src/base/assert.ts';
 import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
 import { readText, repositoryPaths, root } from '../../kit/project/project.ts';
+import { deployWithDocker, deployWithKubernetes, deployWithSystemd } from './deploy-page.ts';
 import { startEngine } from './docker-engine.ts';
 import { addNode, hasKubernetes, needsKubernetes, startKubernetes } from './kubernetes-cluster.ts';
 import { blocksOf, blockStarting, commandsOf } from '../../kit/support/docs/page-blocks.ts';
@@ -30,13 +31,14 @@ const version = must(
   'a version in install.md',
 );
 const release = new Scratch();
+const executable = release.file('rollcall');
 /** Begins a script on the operator's own computer, which has the executable. */
 const computer = `PATH=${release.path}:$PATH\n`;
 let sandbox: Sandbox;
 
 beforeAll(async () => {
   if (!isPossible) return;
-  const [executable, documents, sources] = [release.file('rollcall'), release.file('documents'), release.file('clone')];
+  const [documents, sources] = [release.file('documents'), release.file('clone')];
   for (const path of repositoryPaths()) cpSync(join(root, path), join(sources, path));
   // This stands for `npm ci`.
   symlinkSync(join(root, 'node_modules'), join(sources, 'node_modules'));
@@ -103,7 +105,7 @@ it('install.md installs the archive, and the recipe of interfaces.md makes nginx
   }
 });
 
-it('cluster.md installs the Debian package on three machines, whose members form a cluster', async (context) => {
+it('cluster.md installs the Debian package on three machines, and deploy.md adds a unit', async (context) => {
   if (!isInstalled('systemd-nspawn')) context.skip('needs systemd-nspawn');
   const page = 'docs/operating/cluster.md';
   const [install = '', ...configure] = commandsOf(blockStarting(page, 'sudo apt install'));
@@ -141,6 +143,8 @@ it('cluster.md installs the Debian package on three machines, whose members form
     systemctl restart rollcall`);
   await expectSoon(status, well);
   await run(write);
+
+  await deployWithSystemd({ sandbox, executable }, run);
 }, 240_000);
 
 const containersPage = 'docs/operating/containers.md';
@@ -184,7 +188,7 @@ it('containers.md runs members with Compose, whose health check tells whether ea
   expect(await sandbox.outputOf(`${shell}docker volume ls --quiet`)).toBe('');
 }, 240_000);
 
-it('containers.md runs a member on each of three machines of a swarm', async (context) => {
+it('containers.md runs a member on each of three machines of a swarm, and deploy.md adds a container', async (context) => {
   if (!hasDocker) context.skip(needsDocker);
   const help = await sandbox.outputOf('docker stack deploy --help');
   if (!help.includes('--detach')) context.skip('needs the command docker, 26 or newer');
@@ -210,10 +214,13 @@ it('containers.md runs a member on each of three machines of a swarm', async (co
     const names = await sandbox.outputOf(`${docker}docker ps --format '{{.Names}}'`);
     expect(names).toMatch(new RegExp(`^rollcall-${members[index]}_member\\S+\\n$`));
   }
-}, 240_000);
 
-it('kubernetes.md runs a member on each of three nodes, and updates them one by one', async (context) => {
+  await deployWithDocker({ sandbox, executable });
+}, 300_000);
+
+it('kubernetes.md runs a member on each of three nodes and updates them, and deploy.md adds pods', async (context) => {
   if (!hasKubernetes) context.skip(needsKubernetes);
+  if (!hasDocker) context.skip(needsDocker);
   const page = 'docs/operating/kubernetes.md';
   await startKubernetes(sandbox);
   const nodes = await Promise.all([1, 2, 3].map((number) => addNode(sandbox, number, [`${release.path}/*-image-*`])));
@@ -248,7 +255,9 @@ it('kubernetes.md runs a member on each of three nodes, and updates them one by 
   await slowOutputOf(useImage('rollcall:new') + update);
   expect(await sandbox.outputOf(pods)).toBe('rollcall:new 0,'.repeat(3));
   expect(await sandbox.outputOf(`${inPod} config get kept`)).toMatch(/^yes\n?$/);
-}, 420_000);
+
+  await deployWithKubernetes({ sandbox, executable }, must(nodes[0], 'a node'));
+}, 480_000);
 
 /** For a script that waits for pods. */
 async function slowOutputOf(script: string): Promise<string> {
