@@ -77,7 +77,7 @@ export function DrainForm({ children, effects, names, selector }: DrainFormProps
             {
               title: 'Remaining',
               cell: ({ otherCallable }) => (
-                <span class={otherCallable === 0 ? 'figure bad' : ''}>{otherCallable} healthy</span>
+                <span class={otherCallable === 0 ? 'number figure bad' : 'number'}>{otherCallable} healthy</span>
               ),
             },
             { title: 'Callers', cell: callersOf },

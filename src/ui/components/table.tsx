@@ -26,7 +26,7 @@ interface TableProps<Row> {
   readonly pageSize?: number;
 }
 
-const collator = new Intl.Collator('en', { numeric: true });
+export const collator = new Intl.Collator('en', { numeric: true });
 
 /** A table with pages. Arrow keys move between the links of its rows. */
 export function Table<Row>({ columns, empty, isMain = false, keyOf, label, pageSize = 50, rows }: TableProps<Row>) {

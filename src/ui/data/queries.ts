@@ -6,11 +6,16 @@ import type { Route, TrafficPolicy } from '../../client/traffic/policy-types.ts'
 import { call, stale } from './api.ts';
 import { type Edge, edgesOf, type MapJson, type StatsJson } from './calls.ts';
 import { type Live, useCall, usePoll, useServices } from './hooks.ts';
-import type { ChangeJson, DrainJson, Names } from './model.ts';
+import type { ChangeJson, DrainJson, Names, ServiceCount } from './model.ts';
 import { healthOf, type ServiceHealth } from './problems.ts';
 
 /** Problems are judged by the calls of this time, so that they disappear soon after a fix. */
 export const presentMs = 60_000;
+
+/** Queries over all services cost a member more in a large registry, so they are repeated less often. */
+export function scanIntervalMs(services: readonly ServiceCount[] = []): number {
+  return services.reduce((sum, { registered }) => sum + registered, 0) > 2_000 ? 15_000 : 5_000;
+}
 
 interface Health extends Live<readonly ServiceHealth[]> {
   readonly stats: Live<StatsJson>;
@@ -20,7 +25,7 @@ interface Health extends Live<readonly ServiceHealth[]> {
 
 export function useHealth(windowMs: number = presentMs): Health {
   const { trouble, value: counts } = useServices();
-  const stats = useCall<StatsJson>('traffic/get-call-stats', { windowMs });
+  const stats = useCall<StatsJson>('traffic/get-call-stats', { windowMs }, { everyMs: scanIntervalMs(counts) });
   const value = useMemo(() => counts && healthOf(counts, stats.value?.versions ?? []), [counts, stats.value]);
   return { value, trouble, stats, revision: counts };
 }
@@ -75,7 +80,10 @@ export function usePolicies(names?: Names): { readonly routes: readonly RoutePol
 const namespacesMax = 8;
 
 /** The latest changes of the first namespaces among these services, the latest first. */
-export function useRecentChanges(services: readonly Names[] | undefined, revision: unknown): readonly ChangeJson[] {
+export function useRecentChanges(
+  services: readonly ServiceCount[] | undefined,
+  revision: unknown,
+): readonly ChangeJson[] {
   const namespaces = [...new Set(services?.map(({ namespace }) => namespace))].slice(0, namespacesMax).sort();
   const load = async (): Promise<ChangeJson[]> => {
     const changes: ChangeJson[] = [];
@@ -89,5 +97,5 @@ export function useRecentChanges(services: readonly Names[] | undefined, revisio
     }
     return changes.sort((a, b) => Number(b.revision) - Number(a.revision));
   };
-  return usePoll(namespaces.join(), load, { revision }).value ?? [];
+  return usePoll(namespaces.join(), load, { revision, everyMs: scanIntervalMs(services) }).value ?? [];
 }

@@ -7,7 +7,7 @@ import { useCall, useDebounced } from '../data/hooks.ts';
 import { linkTo } from '../data/links.ts';
 import { nameOf, type SearchJson, targetOf } from '../data/model.ts';
 import { type Problem, type ServiceHealth, severity } from '../data/problems.ts';
-import { useHealth, usePolicies } from '../data/queries.ts';
+import { scanIntervalMs, useHealth, usePolicies } from '../data/queries.ts';
 import { useParameter } from '../data/route.ts';
 import { counted, listText, numberText } from '../data/text.ts';
 
@@ -47,7 +47,7 @@ export function Services() {
   const search = useCall<SearchJson>(
     'traffic/search-instances',
     settled === '' ? undefined : { text: settled, limit: 1, ...stale },
-    { revision },
+    { revision, everyMs: scanIntervalMs(services) },
   );
   const matches = new Map(
     settled === text ? search.value?.services.map((each) => [targetOf(each), each.instances]) : [],

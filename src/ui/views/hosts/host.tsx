@@ -8,13 +8,13 @@ import { stale } from '../../data/api.ts';
 import { useCall, useServices } from '../../data/hooks.ts';
 import { commandOf, countsOf, instanceOf, type SearchJson, targetOf } from '../../data/model.ts';
 import { useMay } from '../../data/permissions.ts';
-import { useDrains, useRecentChanges } from '../../data/queries.ts';
+import { scanIntervalMs, useDrains, useRecentChanges } from '../../data/queries.ts';
 import { counted, healthText, numberText } from '../../data/text.ts';
 
 /** The instances of all services on one machine. */
 export function Host({ host }: { readonly host: string }) {
   const all = useServices();
-  const options = { everyMs: 2_000, revision: all.value };
+  const options = { everyMs: scanIntervalMs(all.value), revision: all.value };
   const { trouble = all.trouble, value } = useCall<SearchJson>('traffic/search-instances', { host, ...stale }, options);
   const { services = [] } = value ?? {};
   const instances = useMemo(
@@ -52,9 +52,11 @@ export function Host({ host }: { readonly host: string }) {
         </Card>
       )}
       <InstanceTable instances={instances} scope="host" />
-      <Card title="Recent changes">
-        <Changes changes={changes} withService />
-      </Card>
+      {changes.length > 0 && (
+        <Card title="Recent changes">
+          <Changes changes={changes} withService />
+        </Card>
+      )}
     </Page>
   );
 }

@@ -1,12 +1,13 @@
 import { Choice, Search, useSearch } from '../../components/filters.tsx';
 import { Card, Page } from '../../components/page.tsx';
 import { HealthBar, StatusIcon } from '../../components/status.tsx';
-import { type Column, Table } from '../../components/table.tsx';
+import { collator, type Column, Table } from '../../components/table.tsx';
 import { stale } from '../../data/api.ts';
 import { useCall, useServices } from '../../data/hooks.ts';
 import { linkOf, linkWith } from '../../data/links.ts';
 import type { HostJson, HostsJson } from '../../data/model.ts';
 import { toneOf, worstFirst } from '../../data/problems.ts';
+import { scanIntervalMs } from '../../data/queries.ts';
 import { useParameter } from '../../data/route.ts';
 import { counted, healthText, numberText } from '../../data/text.ts';
 import { Tile } from '../overview/totals.tsx';
@@ -49,6 +50,7 @@ const columns: readonly Column<HostJson>[] = [
 export function Hosts() {
   const services = useServices();
   const { trouble = services.trouble, value } = useCall<HostsJson>('traffic/list-hosts', stale, {
+    everyMs: scanIntervalMs(services.value),
     revision: services.value,
   });
   const { hosts = [], total = 0, zones = [] } = value ?? {};
@@ -56,7 +58,9 @@ export function Hosts() {
   const named = zones
     .flatMap((each) => (each.zone === '' ? [] : { tone: toneOf(each), ...each }))
     .sort((a, b) => worstFirst(a, b) || a.zone.localeCompare(b.zone));
-  const rows = hosts.filter((each) => (zone === '' || each.zone === zone) && each.host.toLowerCase().includes(text));
+  const rows = hosts
+    .filter((each) => (zone === '' || each.zone === zone) && each.host.toLowerCase().includes(text))
+    .sort((a, b) => b.failing - a.failing || b.drained - a.drained || collator.compare(a.host, b.host));
   const omitted = total > hosts.length ? `; the first ${numberText(hosts.length)} are listed` : '';
   const summary = `${counted(total, 'host')}${named.length > 0 ? ` in ${counted(named.length, 'zone')}` : ''}${omitted}`;
   return (

@@ -6,6 +6,7 @@ import { type Layout, type LayoutRequest, nodeSize, type Point } from './layout-
 type Shape = Pick<Layout['edges'][number], 'label' | 'path'>;
 
 const lanesMax = 3;
+const arrowWidth = 9;
 const laneWidth = 72;
 const laneHeight = 13;
 
@@ -54,7 +55,7 @@ function layOut(edges: LayoutRequest): Layout {
 /**
  * An edge from side to side, which passes other columns horizontally.
  *
- * @param lane Its straight end with the label, counted from the middle. Undefined: the label is at its start.
+ * @param lane Its straight end with the label, counted from the middle. Undefined: the label is on its last bend.
  */
 function curve([from, ...via]: readonly Point[], to: Point, lane: number | undefined): Shape {
   const { x: fromX, y: fromY } = from ?? to;
@@ -63,19 +64,17 @@ function curve([from, ...via]: readonly Point[], to: Point, lane: number | undef
   const start = { x: fromX + half, y: fromY };
   // An edge that points back must not hide one that points forward.
   const end = { x: to.x - half, y: to.y + (sign < 0 ? laneHeight : (lane ?? 0) * laneHeight) };
-  const along = (part: number): Point =>
-    lane === undefined
-      ? { x: start.x + sign * part * laneWidth, y: start.y }
-      : { x: end.x - sign * part * laneWidth, y: end.y };
   const passes = via.flatMap(({ x, y }) => [-half, half].map((offset) => ({ x: x + offset, y })));
+  const straight = lane === undefined ? [] : [{ x: end.x - sign * laneWidth, y: end.y }];
   let last = start;
   let path = `M${start.x},${start.y}`;
-  for (const next of lane === undefined ? [along(1), ...passes, end] : [...passes, along(1), end]) {
+  for (const next of [...passes, ...straight, end]) {
     const middle = (last.x + next.x) / 2;
     path += `C${middle},${last.y} ${middle},${next.y} ${next.x},${next.y}`;
     last = next;
   }
-  return { label: along(0.62), path };
+  const before = straight[0] ?? passes.at(-1) ?? start;
+  return { label: { x: (before.x + end.x) / 2 - sign * arrowWidth, y: (before.y + end.y) / 2 }, path };
 }
 
 function loopAt({ x, y }: Point): Shape {

@@ -12,7 +12,7 @@ import { useCall } from '../../data/hooks.ts';
 import { linkTo, linkWith } from '../../data/links.ts';
 import { type HostsJson, nameOf, targetOf } from '../../data/model.ts';
 import { expiredHosts, groupedProblems, type Problem, type ServiceHealth, worstFirst } from '../../data/problems.ts';
-import { useDrains, useHealth, usePolicies, useRecentChanges } from '../../data/queries.ts';
+import { scanIntervalMs, useDrains, useHealth, usePolicies, useRecentChanges } from '../../data/queries.ts';
 import { counted } from '../../data/text.ts';
 import { FallbackNote } from '../clusters.tsx';
 import { memberProblems, roleOf, type StatusJson } from '../members.tsx';
@@ -30,7 +30,11 @@ const noHosts: HostsJson = { hosts: [], total: 0, zones: [] };
 export function Overview({ fallbacks, status }: OverviewProps) {
   const { revision, stats, trouble, value } = useHealth();
   const services = value ?? [];
-  const hosts = useCall<HostsJson>('traffic/list-hosts', { limit: 200, ...stale }, { revision });
+  const hosts = useCall<HostsJson>(
+    'traffic/list-hosts',
+    { limit: 200, ...stale },
+    { revision, everyMs: scanIntervalMs(value) },
+  );
   const changes = useRecentChanges(value, revision);
   const drains = useDrains();
   const problems = [
