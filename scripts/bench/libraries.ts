@@ -50,7 +50,8 @@ async function register(backend: Server, servers: string): Promise<string> {
   const { address, port } = backend.address() as AddressInfo;
   const client = new RollcallClient({ servers });
   const endpoints = [{ name: 'main', protocol: 'http', address, port }];
-  await client.register({ service: 'web', id: 'web-1', endpoints, persistent: true }).finally(() => client.close());
+  const instance = { service: 'web', id: 'web-1', endpoints };
+  await client.register({ instance, lifetime: { persistent: true } }).finally(() => client.close());
   return `http://${address}:${port}/`;
 }
 
