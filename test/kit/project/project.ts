@@ -38,6 +38,7 @@ const skippedPaths: ReadonlySet<string> = new Set([
   'clients/java/build',
   'clients/python/build',
   'examples/mesh/go/build',
+  'test/release/sync/go/build',
 ]);
 
 /** Paths, from the root, of all files that belong to the repository, sorted. */
