@@ -102,6 +102,8 @@ export interface Target {
   readonly drainDelayMs?: number;
   /** For a registry whose records expire, or are lost in a restart. */
   readonly renewal?: Renewal;
+  /** `copyOf` depends only on its arguments, so a `read` does not outdate its results. */
+  readonly hasPureCopyOf?: boolean;
   /** For the status. */
   readonly warnings?: readonly string[];
   /** Resolves once somebody else has changed what the last `read` saw. */

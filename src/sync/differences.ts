@@ -47,7 +47,7 @@ interface Mirrored {
 /** Diffs the source against the target incrementally, in time proportional to the changes. */
 export class Differences {
   readonly #names: ServiceNames;
-  readonly #target: Pick<Target, 'copyOf'>;
+  readonly #target: Pick<Target, 'copyOf' | 'hasPureCopyOf'>;
   /** By the name in the target. */
   readonly #services = new Map<string, Mirrored>();
   /** The names of services that may differ. */
@@ -55,7 +55,7 @@ export class Differences {
   #copies = 0;
   #withdrawals = 0;
 
-  constructor(names: ServiceNames, target: Pick<Target, 'copyOf'>) {
+  constructor(names: ServiceNames, target: Pick<Target, 'copyOf' | 'hasPureCopyOf'>) {
     this.#names = names;
     this.#target = target;
   }
@@ -135,8 +135,11 @@ export class Differences {
     }
     for (const copy of copies) this.#service(copy.service).present.set(copy.id, copy);
     this.#copies = copies.length;
-    // Build all copies again: in Kubernetes they depend on the Services that the target has just read.
-    for (const name of this.#services.keys()) this.#translate(name, false);
+    for (const [name, { unusable }] of this.#services) {
+      // Copies in Kubernetes depend on the Services, and the winner of a name collision on the present copies.
+      if (this.#target.hasPureCopyOf === true && unusable.length === 0) this.#open.add(name);
+      else this.#translate(name, false);
+    }
   }
 
   /** The target has lost these copies. */

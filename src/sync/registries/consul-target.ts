@@ -31,6 +31,7 @@ const restMs = 1_000;
 
 /** Writes copies to separate nodes in Consul's catalog. On an agent's node, the agent would remove them. */
 export class ConsulTarget implements Target {
+  readonly hasPureCopyOf = true;
   readonly #remote: Remote;
   readonly #nodePrefix: string;
   /** Selects the nodes of this sync. */

@@ -143,5 +143,5 @@ async function authorizationOf({ user }: KubeContext): Promise<string> {
 
 async function pemOf(data: string | undefined, file: string | undefined, folder: string): Promise<string> {
   if (data) return Buffer.from(data, 'base64').toString();
-  return file ? await secretIn(resolve(folder, file)) : '';
+  return file ? secretIn(resolve(folder, file)) : '';
 }

@@ -30,6 +30,7 @@ interface Registered {
 
 /** Copies in one namespace of Rollcall. Each write names the incarnation, so it never replaces a real registration. */
 export class RollcallTarget implements Target {
+  readonly hasPureCopyOf = true;
   readonly #client: RollcallClient;
   readonly #name: string;
   readonly #namespace: string;

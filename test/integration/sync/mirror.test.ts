@@ -35,6 +35,7 @@ function newsOf(kind: SourceUpdate['kind'], names: readonly string[]): SourceUpd
 }
 
 class MemoryTarget implements Target {
+  readonly hasPureCopyOf = true;
   readonly copies = new Map<string, Copy>();
   readonly log: string[] = [];
   readonly others = new Set<string>();

@@ -56,6 +56,7 @@ it('moves a service to Rollcall and back, and no call fails', async () => {
     moved: httpServer('moved', 8_081),
     registration: '--endpoint main=http://127.0.0.1:8081',
   });
+  await expectEntries(site, consul, 'web', [{ Service: { ID: 'web' } }]);
 });
 
 it("keeps what Consul's clients read, and restores its copies after Consul has lost them", async () => {

@@ -38,6 +38,7 @@ const bundled: ReadonlySet<string> = new Set([
   '@peculiar/x509',
   'commander',
   'diff',
+  '@kubernetes/client-node',
   '@opentelemetry/api',
   '@opentelemetry/core',
   '@opentelemetry/exporter-trace-otlp-proto',
