@@ -50,7 +50,8 @@ function kubeconfigPaths(config: RegistryConfig): readonly string[] {
   const { certificate, context, environment, kubeconfig, tokenFile, url } = config;
   if (kubeconfig !== '') return [kubeconfig];
   const { HOME, KUBECONFIG, KUBERNETES_SERVICE_HOST, USERPROFILE } = environment;
-  const isOwnPod = url === '' && Boolean(KUBERNETES_SERVICE_HOST) && !KUBECONFIG;
+  // In released files, an empty `url` means the pod's cluster. KUBECONFIG must not redirect their copies.
+  const isOwnPod = url === '' && Boolean(KUBERNETES_SERVICE_HOST);
   if (context === '' && (isOwnPod || tokenFile !== '' || certificate !== '' || url.startsWith('http:'))) return [];
   const home = HOME ?? USERPROFILE;
   const paths = KUBECONFIG ? KUBECONFIG.split(delimiter) : home ? [join(home, '.kube', 'config')] : [];

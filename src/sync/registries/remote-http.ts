@@ -84,6 +84,8 @@ export const remoteHttpLimits = {
 } as const;
 
 const detailUnitsMax = 200;
+/** With these codes, the request was not sent. */
+const connectErrors = /^(?:ENOTFOUND|EAI_AGAIN|ECONNREFUSED|E(?:NET|HOST)UNREACH|UND_ERR_CONNECT_TIMEOUT)$/;
 
 interface OpenResponse {
   /** For messages. Without the query, which may have a token. */
@@ -105,6 +107,8 @@ export class RemoteHttp {
   /** The index of the current server. */
   #at = 0;
   #url: string;
+  /** The server that has no direct connection, and is called through the proxy of the environment. */
+  #proxied: string | undefined;
   #connection: { readonly value: Promise<Connection>; readonly untilMs: number } | undefined;
   #agent: { readonly value: Dispatcher; readonly settings: unknown } | undefined;
 
@@ -186,6 +190,7 @@ export class RemoteHttp {
       const moveOn = (): void => {
         if (at === this.#at) this.#at = (at + 1) % servers;
         this.#connection = undefined;
+        this.#proxied = undefined;
       };
       const response = await this.#send(call, connection, at, moveOn);
       const { chunks, headers, status, what } = response;
@@ -195,7 +200,7 @@ export class RemoteHttp {
       const retryAfter = String(headers['retry-after'] ?? '');
       const isLimited = status === 429 || (status === 503 && retryAfter !== '');
       if (isLimited) this.#throttle.rejected(sentMs, retryAfter);
-      if (status >= 500 || [401, 403, 429].includes(status)) moveOn();
+      if (status >= 500 || [401, 403, 407, 429].includes(status)) moveOn();
       if (status === 401 && this.#kubernetes !== undefined && attempt === 1) {
         this.#kubernetes.logOut();
         continue;
@@ -210,7 +215,9 @@ export class RemoteHttp {
     const { body, method = 'GET', path, query = {}, signal, waitMs = 0 } = call;
     const server = connection.servers[at]?.replace(/\/+$/, '') ?? '';
     this.#url = this.#config.url || server;
-    const proxy = proxyFor(server, connection.proxy, this.#config.environment);
+    const available = proxyFor(server, connection.proxy, this.#config.environment);
+    // The proxy of a machine often reaches only the internet, and released versions always connected directly.
+    const proxy = connection.proxy !== '' || this.#proxied === server ? available : '';
     const failed = (error: unknown): never => {
       if (!signal.aborted) onFailed();
       throw unreachable(server, proxy !== '', error as NodeJS.ErrnoException);
@@ -233,12 +240,18 @@ export class RemoteHttp {
       body: body === undefined ? null : isForm ? body.toString() : JSON.stringify(body),
       headersTimeout: waitMs + remoteHttpLimits.silentMsMax,
       bodyTimeout: waitMs + remoteHttpLimits.silentMsMax,
-    }).catch(failed);
-    const { headers, statusCode: status } = response;
+    }).catch((error: NodeJS.ErrnoException) =>
+      proxy !== available && connectErrors.test(String(error.code)) ? undefined : failed(error),
+    );
+    if (response === undefined) {
+      this.#proxied = server;
+      return this.#send(call, connection, at, onFailed);
+    }
+    const { body: received, headers, statusCode: status } = response;
     async function* chunksOf(): AsyncGenerator<Buffer> {
       const isPacked = headers['content-encoding'] === 'gzip' && headers['content-length'] !== '0' && status !== 204;
       try {
-        const stream = isPacked ? pipeline(response.body, createGunzip(), () => undefined) : response.body;
+        const stream = isPacked ? pipeline(received, createGunzip(), () => undefined) : received;
         yield* stream as AsyncIterable<Buffer>;
       } catch (error) {
         failed(error);

@@ -1,10 +1,11 @@
+import dns from 'node:dns';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import { pipeline } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import * as z from 'zod';
 import { proxyFor } from '../../../src/sync/registries/proxy.ts';
 import { RemoteHttp, remoteHttpLimits } from '../../../src/sync/registries/remote-http.ts';
@@ -140,4 +141,18 @@ it.each([
 ])('%s with NO_PROXY=%s uses the proxy "%s"', (url, NO_PROXY, proxy) => {
   const environment = { HTTPS_PROXY: 'http://secure:1', http_proxy: 'plain:1', NO_PROXY };
   expect([proxyFor(url, '', environment), proxyFor(url, 'none', environment)]).toEqual([proxy, '']);
+});
+
+it('uses the proxy of the environment only if it cannot connect directly', async () => {
+  // Loopback addresses never use that proxy, so the server needs a name.
+  const { lookup } = dns;
+  vi.spyOn(dns, 'lookup').mockImplementation((_, ...rest) => void Reflect.apply(lookup, dns, ['127.0.0.1', ...rest]));
+  const environment = { HTTP_PROXY: await serve(() => 'proxy') };
+  const responderOf = (url: string): Promise<string> => {
+    const http = new RemoteHttp({ ...registry({ url: url.replace('127.0.0.1', 'registry.test') }), environment });
+    return http.text(call).finally(() => http.close());
+  };
+  expect(await responderOf(await serve(() => 'server'))).toBe('"server"');
+  expect(await responderOf(`http://${await deadAddress()}`)).toBe('"proxy"');
+  vi.restoreAllMocks();
 });
