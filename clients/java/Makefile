@@ -3,7 +3,9 @@ QUICK_JVM := -XX:TieredStopAtLevel=1 -XX:+UseSerialGC
 # The formatter uses the parser of javac.
 JAVAC_EXPORTS := $(foreach p,api code comp file main parser tree util,--add-exports=jdk.compiler/com.sun.tools.javac.$(p)=ALL-UNNAMED)
 export MAVEN_OPTS += $(QUICK_JVM) -Xms256m $(JAVAC_EXPORTS)
-MVN := mvn --batch-mode --quiet -Drevision=$(VERSION) -Drollcall.version=$(VERSION)
+# Unlike --quiet, this level shows the warnings that fail the build.
+MAVEN_OPTS += -Dorg.slf4j.simpleLogger.defaultLogLevel=warn
+MVN := mvn --batch-mode --no-transfer-progress -Drevision=$(VERSION) -Drollcall.version=$(VERSION) $(MVN_FLAGS)
 JAVA := java $(QUICK_JVM) -Xmx192m
 RELEASED := api client spring-boot-starter
 OUT ?= build
@@ -15,11 +17,12 @@ classpath = -cp '$(CURDIR)/$(1)/target/classes:$$(cat $(1)/target/classpath)'
 .PHONY: check format generate programs package install
 
 check:
-	$(MVN) --non-recursive fmt:check checkstyle:check
+	$(MVN) --projects api fmt:check
+	$(MVN) --non-recursive checkstyle:check
 	$(MVN) -Pprograms package
 
 format:
-	$(MVN) --non-recursive fmt:format
+	$(MVN) --projects api fmt:format
 
 generate:
 	$(MVN) --projects api generate-sources

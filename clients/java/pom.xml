@@ -103,20 +103,22 @@
           </execution>
         </executions>
       </plugin>
+      <!-- It skips parent projects, so the Makefile runs it in `api`, for all modules. -->
       <plugin>
         <groupId>com.spotify.fmt</groupId>
         <artifactId>fmt-maven-plugin</artifactId>
         <version>2.25</version>
-        <inherited>false</inherited>
         <configuration>
           <forkMode>never</forkMode>
+          <skipSourceDirectory>true</skipSourceDirectory>
+          <skipTestSourceDirectory>true</skipTestSourceDirectory>
           <additionalSourceDirectories>
-            <directory>client/src</directory>
-            <directory>programs/src</directory>
-            <directory>spring-boot-starter/src</directory>
-            <directory>spring-driver/src</directory>
-            <directory>../../examples/java/src</directory>
-            <directory>../../examples/spring/src</directory>
+            <directory>${project.basedir}/../client/src</directory>
+            <directory>${project.basedir}/../programs/src</directory>
+            <directory>${project.basedir}/../spring-boot-starter/src</directory>
+            <directory>${project.basedir}/../spring-driver/src</directory>
+            <directory>${project.basedir}/../../../examples/java/src</directory>
+            <directory>${project.basedir}/../../../examples/spring/src</directory>
           </additionalSourceDirectories>
         </configuration>
       </plugin>

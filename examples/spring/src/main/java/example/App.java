@@ -1,5 +1,7 @@
 package example;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import java.net.http.HttpClient;
 import java.time.Duration;
 import org.springframework.boot.SpringApplication;
@@ -11,7 +13,6 @@ import org.springframework.http.client.JdkClientHttpRequestFactory;
 import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.RestController;
 import org.springframework.web.client.RestClient;
-import static java.nio.charset.StandardCharsets.UTF_8;
 
 @SpringBootApplication
 @RestController

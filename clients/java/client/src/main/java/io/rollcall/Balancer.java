@@ -28,11 +28,15 @@ final class Balancer {
   static final class Health {
     private int failures;
     private int errors;
+
     /** Rises with each failure, so that concurrent calls count as one. */
     private int ticket;
+
     private long avoidedAt;
+
     /** Positions in the sequence of all outcomes; 0: none. */
     private long lastSuccess;
+
     private long firstError;
   }
 
@@ -56,8 +60,12 @@ final class Balancer {
       var destination = Destination.of(target);
       String authority = destination.authority();
       Node known = former.get(authority);
-      boolean fresh = known == null || known.health.errors > 0 && known.target.getIncarnation() != target.getIncarnation();
-      nodes.putIfAbsent(authority, new Node(target, destination, authority, fresh ? new Health() : known.health));
+      boolean fresh =
+          known == null
+              || known.health.errors > 0
+                  && known.target.getIncarnation() != target.getIncarnation();
+      nodes.putIfAbsent(
+          authority, new Node(target, destination, authority, fresh ? new Health() : known.health));
     }
     groups = nodes.values().stream().collect(Collectors.groupingBy(node -> node.target.getGroup()));
     called = new Shares(nodes.values());
@@ -70,7 +78,9 @@ final class Balancer {
   /** Returns null if no target is usable. The share of an unusable one stays in its group. */
   synchronized Node pick(Predicate<Node> usable) {
     Node drawn = called.draw(random);
-    if (drawn == null || usable.test(drawn) && (!isFailing(drawn) || !avoided(groupOf(drawn)).contains(drawn.health))) {
+    if (drawn == null
+        || usable.test(drawn)
+            && (!isFailing(drawn) || !avoided(groupOf(drawn)).contains(drawn.health))) {
       return drawn;
     }
     return new Shares(alternatives(drawn, usable)).draw(random);
@@ -78,7 +88,14 @@ final class Balancer {
 
   /** Returns a usable target of the same group and priority that is not failing, or null. */
   synchronized Node peerOf(Node node, Predicate<Node> usable) {
-    return new Shares(groupOf(node).stream().filter(peer -> peer.target.getPriority() == node.target.getPriority() && !isFailing(peer)).filter(usable).toList()).draw(random);
+    return new Shares(
+            groupOf(node).stream()
+                .filter(
+                    peer ->
+                        peer.target.getPriority() == node.target.getPriority() && !isFailing(peer))
+                .filter(usable)
+                .toList())
+        .draw(random);
   }
 
   /** Returns null if no target is left, or the budget is exhausted. */
@@ -88,7 +105,11 @@ final class Balancer {
     }
     Predicate<Node> untried = node -> !tried.contains(node.authority);
     // A restored cluster may list many dead instances, so prefer those that are known to work.
-    List<Node> left = called.nodes.stream().filter(untried).filter(node -> KeptTargets.isKept(node.target)).toList();
+    List<Node> left =
+        called.nodes.stream()
+            .filter(untried)
+            .filter(node -> KeptTargets.isKept(node.target))
+            .toList();
     if (left.isEmpty() || KeptTargets.isKept(failed.target)) {
       left = new Shares(alternatives(failed, untried)).nodes;
     }
@@ -125,7 +146,8 @@ final class Balancer {
       health.firstError = outcomes;
     }
     health.errors = Math.min(MAX_ERRORS, health.errors + 1);
-    if (ticket == health.ticket && (outcome == Outcome.UNAVAILABLE || outcome == Outcome.NO_RESPONSE || isOutlier(node))) {
+    if (ticket == health.ticket
+        && (outcome == Outcome.UNAVAILABLE || outcome == Outcome.NO_RESPONSE || isOutlier(node))) {
       health.ticket++;
       health.failures = Math.min(16, health.failures + 1);
       health.avoidedAt = clock.getAsLong();
@@ -135,7 +157,9 @@ final class Balancer {
 
   /** If no other target succeeds, the requests or a shared dependency are at fault. */
   private boolean isOutlier(Node node) {
-    return node.health.errors >= MAX_ERRORS && groupOf(node).stream().anyMatch(other -> other.health.lastSuccess > node.health.firstError);
+    return node.health.errors >= MAX_ERRORS
+        && groupOf(node).stream()
+            .anyMatch(other -> other.health.lastSuccess > node.health.firstError);
   }
 
   private boolean isFailing(Node node) {
@@ -144,23 +168,34 @@ final class Balancer {
       return false;
     }
     // Trials must not use up the last retries.
-    long avoidMs = budget < INITIAL_BUDGET ? MAX_AVOID_MS : Math.min(MAX_AVOID_MS, MIN_AVOID_MS << (health.failures - 1));
+    long avoidMs =
+        budget < INITIAL_BUDGET
+            ? MAX_AVOID_MS
+            : Math.min(MAX_AVOID_MS, MIN_AVOID_MS << (health.failures - 1));
     return clock.getAsLong() < health.avoidedAt + avoidMs;
   }
 
   /** At most half of a group, or the others would be overloaded. */
   private Set<Health> avoided(List<Node> group) {
-    return group.stream().filter(this::isFailing).map(Node::health).sorted(Comparator.comparingInt(health -> -health.failures)).limit(group.size() / 2).collect(Collectors.toSet());
+    return group.stream()
+        .filter(this::isFailing)
+        .map(Node::health)
+        .sorted(Comparator.comparingInt(health -> -health.failures))
+        .limit(group.size() / 2)
+        .collect(Collectors.toSet());
   }
 
   private List<Node> alternatives(Node node, Predicate<Node> usable) {
     List<Node> own = candidates(groupOf(node), usable);
-    return own.isEmpty() ? groups.values().stream().flatMap(group -> candidates(group, usable).stream()).toList() : own;
+    return own.isEmpty()
+        ? groups.values().stream().flatMap(group -> candidates(group, usable).stream()).toList()
+        : own;
   }
 
   private List<Node> candidates(List<Node> group, Predicate<Node> usable) {
     Set<Health> avoided = avoided(group);
-    return preferring(group.stream().filter(usable).toList(), node -> !avoided.contains(node.health));
+    return preferring(
+        group.stream().filter(usable).toList(), node -> !avoided.contains(node.health));
   }
 
   /** Group numbers can change with each answer. */
@@ -194,7 +229,8 @@ final class Balancer {
       if (sums.length == 0) {
         return null;
       }
-      int index = Arrays.binarySearch(sums, 1 + (long) (random.getAsDouble() * sums[sums.length - 1]));
+      int index =
+          Arrays.binarySearch(sums, 1 + (long) (random.getAsDouble() * sums[sums.length - 1]));
       return nodes.get(index < 0 ? -index - 1 : index);
     }
   }

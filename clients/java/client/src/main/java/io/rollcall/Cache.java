@@ -45,18 +45,21 @@ final class Cache {
       return;
     }
     Path file = fileOf(request);
-    loop.offload(() -> {
-      try {
-        var bytes = ByteBuffer.wrap(Files.readAllBytes(file));
-        if (bytes.remaining() <= Integer.BYTES || bytes.getInt() != checksum(bytes.slice())) {
-          throw new IOException("wrong checksum");
-        }
-        T response = parser.parseFrom(bytes);
-        loop.execute(() -> consumer.accept(response));
-      } catch (IOException e) {
-        Loop.LOG.log(e instanceof NoSuchFileException ? Level.DEBUG : Level.WARNING, "ignoring the cache file " + file + ": " + e);
-      }
-    });
+    loop.offload(
+        () -> {
+          try {
+            var bytes = ByteBuffer.wrap(Files.readAllBytes(file));
+            if (bytes.remaining() <= Integer.BYTES || bytes.getInt() != checksum(bytes.slice())) {
+              throw new IOException("wrong checksum");
+            }
+            T response = parser.parseFrom(bytes);
+            loop.execute(() -> consumer.accept(response));
+          } catch (IOException e) {
+            Loop.LOG.log(
+                e instanceof NoSuchFileException ? Level.DEBUG : Level.WARNING,
+                "ignoring the cache file " + file + ": " + e);
+          }
+        });
   }
 
   /** Replaces the file soon. A null response deletes it. */
@@ -83,7 +86,9 @@ final class Cache {
         }
         warned = false;
       } catch (IOException e) {
-        Loop.LOG.log(warned ? Level.DEBUG : Level.WARNING, "cannot write the cache; check ROLLCALL_CACHE: " + e);
+        Loop.LOG.log(
+            warned ? Level.DEBUG : Level.WARNING,
+            "cannot write the cache; check ROLLCALL_CACHE: " + e);
         warned = true;
       }
     }
@@ -93,7 +98,12 @@ final class Cache {
     // Only the owner can read a temporary file.
     Path temporary = Files.createTempFile(Files.createDirectories(directory), "java-", ".tmp");
     try {
-      Files.write(temporary, ByteBuffer.allocate(Integer.BYTES + content.length).putInt(checksum(ByteBuffer.wrap(content))).put(content).array());
+      Files.write(
+          temporary,
+          ByteBuffer.allocate(Integer.BYTES + content.length)
+              .putInt(checksum(ByteBuffer.wrap(content)))
+              .put(content)
+              .array());
       Files.move(temporary, file, StandardCopyOption.ATOMIC_MOVE);
     } finally {
       Files.deleteIfExists(temporary);
@@ -101,7 +111,9 @@ final class Cache {
   }
 
   private Path fileOf(Message request) {
-    ByteString key = ByteString.copyFromUtf8(scope + request.getClass().getSimpleName()).concat(request.toByteString());
+    ByteString key =
+        ByteString.copyFromUtf8(scope + request.getClass().getSimpleName())
+            .concat(request.toByteString());
     return directory.resolve("java-" + UUID.nameUUIDFromBytes(key.toByteArray()) + ".bin");
   }
 

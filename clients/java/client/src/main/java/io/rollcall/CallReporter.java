@@ -13,6 +13,7 @@ final class CallReporter {
   private static final long MIN_INTERVAL_MS = 5_000;
   private static final long MAX_INTERVAL_MS = 300_000;
   private static final int MAX_DIGESTS = 1_000;
+
   /** Calls to further versions of a service count without a version. */
   private static final int MAX_VERSIONS = 16;
 
@@ -58,16 +59,32 @@ final class CallReporter {
 
   synchronized void count(Service service, String version, boolean isError, long micros) {
     var versions = digests.computeIfAbsent(service, key -> new HashMap<>());
-    var digest = versions.computeIfAbsent(versions.size() < MAX_VERSIONS || versions.containsKey(version) ? version : "", service::digest);
-    digest.setCalls(digest.getCalls() + 1).setErrors(digest.getErrors() + (isError ? 1 : 0)).setTotalUs(digest.getTotalUs() + micros).setSlowestUs(Math.max(digest.getSlowestUs(), micros));
+    var digest =
+        versions.computeIfAbsent(
+            versions.size() < MAX_VERSIONS || versions.containsKey(version) ? version : "",
+            service::digest);
+    digest
+        .setCalls(digest.getCalls() + 1)
+        .setErrors(digest.getErrors() + (isError ? 1 : 0))
+        .setTotalUs(digest.getTotalUs() + micros)
+        .setSlowestUs(Math.max(digest.getSlowestUs(), micros));
   }
 
   private synchronized ReportCallsRequest take() {
     long now = context.loop().now();
-    var report = ReportCallsRequest.newBuilder().setNamespace(context.namespace()).setService(name).setIntervalMs(Math.max(1, now - since));
+    var report =
+        ReportCallsRequest.newBuilder()
+            .setNamespace(context.namespace())
+            .setService(name)
+            .setIntervalMs(Math.max(1, now - since));
     // An empty digest keeps a service without calls on the map.
-    Stream.concat(digests.values().stream().flatMap(versions -> versions.values().stream()),
-        followed.keySet().stream().filter(service -> !digests.containsKey(service)).map(service -> service.digest(""))).limit(MAX_DIGESTS).forEach(report::addDigests);
+    Stream.concat(
+            digests.values().stream().flatMap(versions -> versions.values().stream()),
+            followed.keySet().stream()
+                .filter(service -> !digests.containsKey(service))
+                .map(service -> service.digest("")))
+        .limit(MAX_DIGESTS)
+        .forEach(report::addDigests);
     digests.clear();
     since = now;
     return report.build();
@@ -76,9 +93,19 @@ final class CallReporter {
   /** Makes one attempt: the next report replaces a lost one. */
   private void report() {
     Members members = context.members();
-    members.call(members.current(), TrafficGrpc.getReportCallsMethod(), take(), Members.RESPONSE_TIMEOUT_MS).whenComplete((response, error) -> {
-      long nextMs = error == null ? response.getNextMs() : 0;
-      context.loop().after(Math.max(MIN_INTERVAL_MS, Math.min(MAX_INTERVAL_MS, nextMs)), this::report);
-    });
+    members
+        .call(
+            members.current(),
+            TrafficGrpc.getReportCallsMethod(),
+            take(),
+            Members.RESPONSE_TIMEOUT_MS)
+        .whenComplete(
+            (response, error) -> {
+              long nextMs = error == null ? response.getNextMs() : 0;
+              context
+                  .loop()
+                  .after(
+                      Math.max(MIN_INTERVAL_MS, Math.min(MAX_INTERVAL_MS, nextMs)), this::report);
+            });
   }
 }

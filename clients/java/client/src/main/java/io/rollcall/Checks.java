@@ -10,7 +10,8 @@ final class Checks {
   private static final Pattern SERVICE = Pattern.compile("[a-z0-9._-]{1,128}");
   private static final Pattern NAMESPACE = Pattern.compile("[a-z0-9.-]{1,128}");
   private static final Pattern ID = Pattern.compile("[!-~&&[^/\"]]{1,256}");
-  private static final Pattern ADDRESS = Pattern.compile("(?:\\[[\\p{XDigit}:.]+]|[\\w.-]+):(\\d{1,5})");
+  private static final Pattern ADDRESS =
+      Pattern.compile("(?:\\[[\\p{XDigit}:.]+]|[\\w.-]+):(\\d{1,5})");
 
   private Checks() {}
 
@@ -27,7 +28,8 @@ final class Checks {
   }
 
   static List<String> addresses(String field, String list) {
-    List<String> addresses = Arrays.stream(list.split(",", -1)).map(String::strip).distinct().toList();
+    List<String> addresses =
+        Arrays.stream(list.split(",", -1)).map(String::strip).distinct().toList();
     for (String address : addresses) {
       matching(field, address, ADDRESS, "host:port, such as 127.0.0.1:7400 or [::1]:7400");
       port(field, Integer.parseInt(address.substring(address.lastIndexOf(':') + 1)));
@@ -47,7 +49,9 @@ final class Checks {
   }
 
   static long millis(String field, Duration value, long min, long max) {
-    if (value == null || value.compareTo(Duration.ofMillis(min)) < 0 || value.compareTo(Duration.ofMillis(max)) > 0) {
+    if (value == null
+        || value.compareTo(Duration.ofMillis(min)) < 0
+        || value.compareTo(Duration.ofMillis(max)) > 0) {
       throw RollcallException.invalid(field, "must be from " + min + " to " + max + " ms");
     }
     return value.toMillis();

@@ -1,8 +1,14 @@
 package io.rollcall;
 
-
 /** What the parts of one client share. Zone and id may be empty. */
-record Context(Loop loop, Members members, Cache cache, String namespace, String zone, String id, long timeoutMs) {
+record Context(
+    Loop loop,
+    Members members,
+    Cache cache,
+    String namespace,
+    String zone,
+    String id,
+    long timeoutMs) {
   /** Without a first response by then, a member without a leader may respond. */
   static final long STALE_AFTER_MS = 2_000;
 

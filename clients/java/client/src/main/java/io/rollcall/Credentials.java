@@ -1,5 +1,7 @@
 package io.rollcall;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import io.grpc.ChannelCredentials;
 import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
@@ -13,12 +15,13 @@ import java.lang.System.Logger.Level;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.regex.Pattern;
-import static java.nio.charset.StandardCharsets.UTF_8;
 
 /** TLS and the token. Files are read again on each use; an invalid file keeps its last content. */
 final class Credentials {
-  private static final Metadata.Key<String> AUTHORIZATION = Metadata.Key.of("authorization", Metadata.ASCII_STRING_MARSHALLER);
-  private static final Pattern LOOPBACK = Pattern.compile("(?i)(localhost|127(\\.\\d{1,3}){3}|\\[::1]):\\d+");
+  private static final Metadata.Key<String> AUTHORIZATION =
+      Metadata.Key.of("authorization", Metadata.ASCII_STRING_MARSHALLER);
+  private static final Pattern LOOPBACK =
+      Pattern.compile("(?i)(localhost|127(\\.\\d{1,3}){3}|\\[::1]):\\d+");
 
   private final String ca;
   private final String certificate;
@@ -30,7 +33,9 @@ final class Credentials {
   /** Empty arguments are unset. */
   Credentials(String ca, String certificate, String key, String token, String tokenFile) {
     if (certificate.isEmpty() != key.isEmpty()) {
-      throw RollcallException.invalid(key.isEmpty() ? "key" : "certificate", "is missing; set both ROLLCALL_CERTIFICATE and ROLLCALL_KEY");
+      throw RollcallException.invalid(
+          key.isEmpty() ? "key" : "certificate",
+          "is missing; set both ROLLCALL_CERTIFICATE and ROLLCALL_KEY");
     }
     this.ca = ca;
     this.certificate = certificate;
@@ -45,7 +50,8 @@ final class Credentials {
 
   void checkSafe(String address) {
     if (token != null && isPlaintext() && !LOOPBACK.matcher(address).matches()) {
-      throw RollcallException.invalid("servers", address + " would get the token in plaintext; set ROLLCALL_CA to use TLS");
+      throw RollcallException.invalid(
+          "servers", address + " would get the token in plaintext; set ROLLCALL_CA to use TLS");
     }
   }
 
@@ -58,7 +64,10 @@ final class Credentials {
       return builder;
     } catch (IOException | RuntimeException e) {
       if (accepted == null) {
-        throw e instanceof RollcallException error ? error : RollcallException.invalid("key", "use a PEM certificate with its unencrypted PKCS #8 key", e);
+        throw e instanceof RollcallException error
+            ? error
+            : RollcallException.invalid(
+                "key", "use a PEM certificate with its unencrypted PKCS #8 key", e);
       }
       Loop.LOG.log(Level.WARNING, "keeping the last TLS credentials: " + e.getMessage());
       return Grpc.newChannelBuilder(target, accepted);
@@ -116,7 +125,8 @@ final class Credentials {
     try {
       return Files.readString(Path.of(file)).replace("\uFEFF", "").strip();
     } catch (IOException e) {
-      throw RollcallException.invalid(field, "cannot read " + file + "; check its path and permissions", e);
+      throw RollcallException.invalid(
+          field, "cannot read " + file + "; check its path and permissions", e);
     }
   }
 }

@@ -15,17 +15,24 @@ public final class FencedLock implements AutoCloseable {
     this.fence = fence;
   }
 
-  /** Returns the fencing token. The protected resource should reject all below the highest it has seen. */
+  /**
+   * Returns the fencing token. The protected resource should reject all below the highest it has
+   * seen.
+   */
   public long fence() {
     return fence;
   }
 
-  /** Returns whether work may continue. It reads the clock, so it is right even after a long pause. */
+  /**
+   * Returns whether work may continue. It reads the clock, so it is right even after a long pause.
+   */
   public boolean isHeld() {
     return lease.isSafe();
   }
 
-  /** Completes when the lock is lost. Without renewals, a third of its time to live then remains. */
+  /**
+   * Completes when the lock is lost. Without renewals, a third of its time to live then remains.
+   */
   public CompletableFuture<RollcallException> lost() {
     return lease.lost();
   }
@@ -46,9 +53,21 @@ public final class FencedLock implements AutoCloseable {
     LongSupplier leftMs = () -> Math.max(0, endAt - loop.now());
     while (true) {
       Lease lease = Lease.grant(context, name, ttlMs);
-      var request = LockRequest.newBuilder().setNamespace(context.namespace()).setName(name).setLeaseId(lease.id()).setReason(context.id());
-      var call = new RepeatedCall<>(context, LocksGrpc.getLockMethod(), () -> request.setWaitMs(leftMs.getAsLong()).build())
-          .start("lock " + name, leftMs.getAsLong() + Members.RESPONSE_TIMEOUT_MS, leftMs.getAsLong() + context.timeoutMs());
+      var request =
+          LockRequest.newBuilder()
+              .setNamespace(context.namespace())
+              .setName(name)
+              .setLeaseId(lease.id())
+              .setReason(context.id());
+      var call =
+          new RepeatedCall<>(
+                  context,
+                  LocksGrpc.getLockMethod(),
+                  () -> request.setWaitMs(leftMs.getAsLong()).build())
+              .start(
+                  "lock " + name,
+                  leftMs.getAsLong() + Members.RESPONSE_TIMEOUT_MS,
+                  leftMs.getAsLong() + context.timeoutMs());
       lease.lost().thenAccept(call::completeExceptionally);
       try {
         long fence = Loop.await(call).getFence();

@@ -14,16 +14,20 @@ import java.util.UUID;
 /** All follows of a client, on one stream. Confined to the loop. */
 final class Follows extends MemberStream<FollowRequest, FollowResponse> {
   private static final long SILENCE_MS = 6_000;
+
   /** Lets the other follows get their answers before the stream moves. */
   private static final long MOVE_AFTER_MS = 250;
+
   /** Permissions may be corrected while the program runs. */
   private static final long REJECTED_RETRY_MS = 10_000;
 
   private final Map<Resolver, Long> ids = new LinkedHashMap<>();
   private final Map<Long, Resolver> resolvers = new HashMap<>();
   private final Runnable reconnect = this::connect;
+
   /** Keeps the subset of a very large service stable. */
   private final String caller;
+
   private long lastId;
 
   Follows(Context context) {
@@ -53,7 +57,8 @@ final class Follows extends MemberStream<FollowRequest, FollowResponse> {
     if (isConnected()) {
       cancel(ids.put(resolver, ++lastId));
       resolvers.put(lastId, resolver);
-      send(FollowRequest.newBuilder().setFollowId(lastId).setOpen(resolver.request(caller)).build());
+      send(
+          FollowRequest.newBuilder().setFollowId(lastId).setOpen(resolver.request(caller)).build());
     }
   }
 
@@ -98,19 +103,23 @@ final class Follows extends MemberStream<FollowRequest, FollowResponse> {
   private void rejected(long id, Resolver resolver, RollcallException error) {
     resolvers.remove(id);
     resolver.failed(error, !error.isRetryable());
-    Loop.LOG.log(error.isRetryable() ? Level.DEBUG : Level.WARNING, "a query was rejected: " + error.getMessage());
+    Loop.LOG.log(
+        error.isRetryable() ? Level.DEBUG : Level.WARNING,
+        "a query was rejected: " + error.getMessage());
     boolean moves = error.isRetryable() && hasOtherMembers() && !error.is("REMOTE_UNAVAILABLE");
     long retryMs = error.isRetryable() ? Math.max(1_000, error.retryAfterMs()) : REJECTED_RETRY_MS;
-    later(moves ? MOVE_AFTER_MS : retryMs, () -> {
-      if (ids.getOrDefault(resolver, 0L) != id) {
-        return;
-      }
-      if (moves) {
-        fail(error);
-      } else {
-        reopen(resolver);
-      }
-    });
+    later(
+        moves ? MOVE_AFTER_MS : retryMs,
+        () -> {
+          if (ids.getOrDefault(resolver, 0L) != id) {
+            return;
+          }
+          if (moves) {
+            fail(error);
+          } else {
+            reopen(resolver);
+          }
+        });
   }
 
   private void cancel(long id) {

@@ -28,7 +28,8 @@ final class GrpcBalancer extends LoadBalancer {
   public Status acceptResolvedAddresses(ResolvedAddresses addresses) {
     var source = addresses.getAttributes().get(GrpcResolverProvider.SOURCE);
     if (source == null) {
-      handleNameResolutionError(Status.UNAVAILABLE.withDescription("this balancer needs a rollcall: target"));
+      handleNameResolutionError(
+          Status.UNAVAILABLE.withDescription("this balancer needs a rollcall: target"));
     } else if (resolver == null) {
       try {
         loop = source.loop();
@@ -43,7 +44,8 @@ final class GrpcBalancer extends LoadBalancer {
 
   @Override
   public void handleNameResolutionError(Status error) {
-    helper.updateBalancingState(ConnectivityState.TRANSIENT_FAILURE, new FixedResultPicker(PickResult.withError(error)));
+    helper.updateBalancingState(
+        ConnectivityState.TRANSIENT_FAILURE, new FixedResultPicker(PickResult.withError(error)));
   }
 
   @Override
@@ -60,21 +62,37 @@ final class GrpcBalancer extends LoadBalancer {
       return;
     }
     Map<String, Balancer.Node> former = nodes;
-    nodes = resolver.balancer().nodes().stream().collect(Collectors.toMap(Balancer.Node::authority, node -> node));
-    connections.forEach((authority, connection) -> {
-      Balancer.Node node = nodes.get(authority);
-      // A restarted instance need not wait for the backoff of its predecessor.
-      if (node == null || connection.failure() != null && node.target().getIncarnation() != former.get(authority).target().getIncarnation()) {
-        connections.remove(authority).close();
-      }
-    });
+    nodes =
+        resolver.balancer().nodes().stream()
+            .collect(Collectors.toMap(Balancer.Node::authority, node -> node));
+    connections.forEach(
+        (authority, connection) -> {
+          Balancer.Node node = nodes.get(authority);
+          // A restarted instance need not wait for the backoff of its predecessor.
+          if (node == null
+              || connection.failure() != null
+                  && node.target().getIncarnation()
+                      != former.get(authority).target().getIncarnation()) {
+            connections.remove(authority).close();
+          }
+        });
     publish();
   }
 
   private void connect(String authority) {
     Balancer.Node node = nodes.get(authority);
     if (!closed && node != null) {
-      connections.computeIfAbsent(authority, key -> new GrpcConnection(helper, loop, node.destination(), this::publish, () -> resolver.unreachable(key))).request();
+      connections
+          .computeIfAbsent(
+              authority,
+              key ->
+                  new GrpcConnection(
+                      helper,
+                      loop,
+                      node.destination(),
+                      this::publish,
+                      () -> resolver.unreachable(key)))
+          .request();
     }
   }
 
@@ -87,7 +105,10 @@ final class GrpcBalancer extends LoadBalancer {
         // Programs may wait for READY before their first call.
         connect(next.authority());
       }
-      state = next == null && failure() != null ? ConnectivityState.TRANSIENT_FAILURE : ConnectivityState.CONNECTING;
+      state =
+          next == null && failure() != null
+              ? ConnectivityState.TRANSIENT_FAILURE
+              : ConnectivityState.CONNECTING;
     }
     helper.updateBalancingState(state, new Picker());
   }
@@ -138,7 +159,9 @@ final class GrpcBalancer extends LoadBalancer {
         node = resolver.balancer().peerOf(node, peer -> readyAt(peer) != null);
         subchannel = readyAt(node);
       }
-      return subchannel == null ? PickResult.withNoResult() : PickResult.withSubchannel(subchannel, new Reporting(node));
+      return subchannel == null
+          ? PickResult.withNoResult()
+          : PickResult.withSubchannel(subchannel, new Reporting(node));
     }
   }
 
@@ -150,7 +173,8 @@ final class GrpcBalancer extends LoadBalancer {
     }
 
     @Override
-    public ClientStreamTracer newClientStreamTracer(ClientStreamTracer.StreamInfo info, Metadata headers) {
+    public ClientStreamTracer newClientStreamTracer(
+        ClientStreamTracer.StreamInfo info, Metadata headers) {
       var pick = new Pick(resolver, node, null);
       return new ClientStreamTracer() {
         private volatile boolean responded;
@@ -167,13 +191,14 @@ final class GrpcBalancer extends LoadBalancer {
 
         @Override
         public void streamClosed(Status status) {
-          pick.done(switch (status.getCode()) {
-            case UNAVAILABLE -> responded ? Outcome.UNAVAILABLE : Outcome.NO_RESPONSE;
-            case DEADLINE_EXCEEDED -> responded ? Outcome.ERROR : Outcome.NO_RESPONSE;
-            case CANCELLED -> responded ? Outcome.SUCCESS : Outcome.ABANDONED;
-            case UNKNOWN, INTERNAL, DATA_LOSS, RESOURCE_EXHAUSTED -> Outcome.ERROR;
-            default -> Outcome.SUCCESS;
-          });
+          pick.done(
+              switch (status.getCode()) {
+                case UNAVAILABLE -> responded ? Outcome.UNAVAILABLE : Outcome.NO_RESPONSE;
+                case DEADLINE_EXCEEDED -> responded ? Outcome.ERROR : Outcome.NO_RESPONSE;
+                case CANCELLED -> responded ? Outcome.SUCCESS : Outcome.ABANDONED;
+                case UNKNOWN, INTERNAL, DATA_LOSS, RESOURCE_EXHAUSTED -> Outcome.ERROR;
+                default -> Outcome.SUCCESS;
+              });
         }
       };
     }

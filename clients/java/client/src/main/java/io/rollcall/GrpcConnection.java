@@ -19,6 +19,7 @@ import java.util.concurrent.TimeUnit;
 final class GrpcConnection {
   /** A dead machine does not respond at all, so calls stop waiting for it. */
   private static final long SLOW_MS = 2_000;
+
   private static final long MIN_BACKOFF_MS = 500;
   private static final long MAX_BACKOFF_MS = 10_000;
 
@@ -36,7 +37,12 @@ final class GrpcConnection {
   private boolean requested;
   private boolean closed;
 
-  GrpcConnection(LoadBalancer.Helper helper, Loop loop, Destination destination, Runnable onChange, Runnable onFailure) {
+  GrpcConnection(
+      LoadBalancer.Helper helper,
+      Loop loop,
+      Destination destination,
+      Runnable onChange,
+      Runnable onFailure) {
     this.helper = helper;
     this.loop = loop;
     this.destination = destination;
@@ -65,10 +71,12 @@ final class GrpcConnection {
   void request() {
     if (!requested) {
       requested = true;
-      schedule(SLOW_MS, () -> {
-        slow = true;
-        onChange.run();
-      });
+      schedule(
+          SLOW_MS,
+          () -> {
+            slow = true;
+            onChange.run();
+          });
       lookUp();
     }
   }
@@ -80,32 +88,45 @@ final class GrpcConnection {
 
   /** Each attempt resolves a host name again. */
   private void lookUp() {
-    loop.offload(() -> {
-      try {
-        List<SocketAddress> addresses = Arrays.stream(InetAddress.getAllByName(destination.address())).<SocketAddress>map(address -> new InetSocketAddress(address, destination.port())).toList();
-        unlessClosed(() -> open(addresses));
-      } catch (UnknownHostException e) {
-        unlessClosed(() -> failed(Status.UNAVAILABLE.withCause(e)));
-      }
-    });
+    loop.offload(
+        () -> {
+          try {
+            List<SocketAddress> addresses =
+                Arrays.stream(InetAddress.getAllByName(destination.address()))
+                    .<SocketAddress>map(
+                        address -> new InetSocketAddress(address, destination.port()))
+                    .toList();
+            unlessClosed(() -> open(addresses));
+          } catch (UnknownHostException e) {
+            unlessClosed(() -> failed(Status.UNAVAILABLE.withCause(e)));
+          }
+        });
   }
 
   private void unlessClosed(Runnable task) {
-    helper.getSynchronizationContext().execute(() -> {
-      if (!closed) {
-        task.run();
-      }
-    });
+    helper
+        .getSynchronizationContext()
+        .execute(
+            () -> {
+              if (!closed) {
+                task.run();
+              }
+            });
   }
 
   private void open(List<SocketAddress> addresses) {
-    Subchannel own = helper.createSubchannel(LoadBalancer.CreateSubchannelArgs.newBuilder().setAddresses(new EquivalentAddressGroup(addresses)).build());
+    Subchannel own =
+        helper.createSubchannel(
+            LoadBalancer.CreateSubchannelArgs.newBuilder()
+                .setAddresses(new EquivalentAddressGroup(addresses))
+                .build());
     subchannel = own;
-    own.start(state -> {
-      if (own == subchannel) {
-        changed(state);
-      }
-    });
+    own.start(
+        state -> {
+          if (own == subchannel) {
+            changed(state);
+          }
+        });
     own.requestConnection();
   }
 
@@ -128,7 +149,9 @@ final class GrpcConnection {
 
   private void failed(Status status) {
     release();
-    failure = status.augmentDescription("instance " + destination.id() + " at " + destination.authority());
+    failure =
+        status.augmentDescription(
+            "instance " + destination.id() + " at " + destination.authority());
     schedule(backoffMs, this::lookUp);
     backoffMs = Math.min(MAX_BACKOFF_MS, backoffMs * 2);
     onFailure.run();
@@ -145,6 +168,9 @@ final class GrpcConnection {
   }
 
   private void schedule(long ms, Runnable task) {
-    timer = helper.getSynchronizationContext().schedule(task, ms, TimeUnit.MILLISECONDS, helper.getScheduledExecutorService());
+    timer =
+        helper
+            .getSynchronizationContext()
+            .schedule(task, ms, TimeUnit.MILLISECONDS, helper.getScheduledExecutorService());
   }
 }

@@ -1,5 +1,7 @@
 package io.rollcall;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import io.grpc.Attributes;
 import io.grpc.LoadBalancer;
 import io.grpc.LoadBalancerProvider;
@@ -10,7 +12,6 @@ import java.net.URI;
 import java.net.URLDecoder;
 import java.util.List;
 import java.util.Map;
-import static java.nio.charset.StandardCharsets.UTF_8;
 
 /** Resolves {@code rollcall://[NAMESPACE]/SERVICE[?tag=TAG]} for {@link GrpcBalancer}. */
 final class GrpcResolverProvider extends NameResolverProvider {
@@ -26,6 +27,7 @@ final class GrpcResolverProvider extends NameResolverProvider {
 
   private final Resolvers resolvers;
   private final Loop loop;
+
   /** A service config selects the balancer, but replaces the channel's default config. */
   private final boolean withServiceConfig;
 
@@ -57,9 +59,14 @@ final class GrpcResolverProvider extends NameResolverProvider {
       return null;
     }
     Query query = queryOf(target);
-    var result = NameResolver.ResolutionResult.newBuilder().setAttributes(Attributes.newBuilder().set(SOURCE, new Source(resolvers, query, loop)).build());
+    var result =
+        NameResolver.ResolutionResult.newBuilder()
+            .setAttributes(
+                Attributes.newBuilder().set(SOURCE, new Source(resolvers, query, loop)).build());
     if (withServiceConfig) {
-      result.setServiceConfig(args.getServiceConfigParser().parseServiceConfig(Map.of("loadBalancingConfig", List.of(Map.of(NAME, Map.of())))));
+      result.setServiceConfig(
+          args.getServiceConfigParser()
+              .parseServiceConfig(Map.of("loadBalancingConfig", List.of(Map.of(NAME, Map.of())))));
     }
     return new NameResolver() {
       @Override
@@ -80,12 +87,17 @@ final class GrpcResolverProvider extends NameResolverProvider {
   private static Query queryOf(URI target) {
     String path = target.getPath();
     if (path == null || path.isEmpty()) {
-      throw RollcallException.invalid("target", "write rollcall:///SERVICE or rollcall://NAMESPACE/SERVICE");
+      throw RollcallException.invalid(
+          "target", "write rollcall:///SERVICE or rollcall://NAMESPACE/SERVICE");
     }
-    Query query = Query.of(target.getAuthority() == null ? path.substring(1) : target.getAuthority() + path).prefer("grpc");
-    for (String parameter : target.getRawQuery() == null ? new String[0] : target.getRawQuery().split("&")) {
+    Query query =
+        Query.of(target.getAuthority() == null ? path.substring(1) : target.getAuthority() + path)
+            .prefer("grpc");
+    for (String parameter :
+        target.getRawQuery() == null ? new String[0] : target.getRawQuery().split("&")) {
       if (!parameter.startsWith("tag=")) {
-        throw RollcallException.invalid("target", "has the unknown parameter " + parameter + "; use tag=TAG");
+        throw RollcallException.invalid(
+            "target", "has the unknown parameter " + parameter + "; use tag=TAG");
       }
       query = query.tags(URLDecoder.decode(parameter.substring("tag=".length()), UTF_8));
     }

@@ -58,21 +58,26 @@ final class HttpCall<T> {
     }
   }
 
-  CompletableFuture<HttpResponse<T>> sendAsync(CompletableFuture<Pick> first, PushPromiseHandler<T> pushes) {
+  CompletableFuture<HttpResponse<T>> sendAsync(
+      CompletableFuture<Pick> first, PushPromiseHandler<T> pushes) {
     var result = new CompletableFuture<HttpResponse<T>>();
-    first.whenComplete((pick, error) -> {
-      if (error == null) {
-        new Attempt(pick).sendAsync(pushes, result);
-      } else {
-        result.completeExceptionally(unresolved(unwrapped(error)));
-      }
-    });
+    first.whenComplete(
+        (pick, error) -> {
+          if (error == null) {
+            new Attempt(pick).sendAsync(pushes, result);
+          } else {
+            result.completeExceptionally(unresolved(unwrapped(error)));
+          }
+        });
     return result;
   }
 
   /** Callers of an HttpClient expect an IOException. */
   private IOException unresolved(Throwable cause) {
-    return cause instanceof TimeoutException ? new HttpTimeoutException("no member resolved " + request.uri().getHost() + " in time; check ROLLCALL_SERVER") : new IOException(cause.getMessage(), cause);
+    return cause instanceof TimeoutException
+        ? new HttpTimeoutException(
+            "no member resolved " + request.uri().getHost() + " in time; check ROLLCALL_SERVER")
+        : new IOException(cause.getMessage(), cause);
   }
 
   private static Throwable unwrapped(Throwable error) {
@@ -85,7 +90,8 @@ final class HttpCall<T> {
 
   /** A body of unknown length may be a stream that can be read only once. */
   private boolean isRepeatable() {
-    return Pick.isIdempotent(request.method(), request.headers().map()::containsKey) && request.bodyPublisher().map(body -> body.contentLength() >= 0).orElse(true);
+    return Pick.isIdempotent(request.method(), request.headers().map()::containsKey)
+        && request.bodyPublisher().map(body -> body.contentLength() >= 0).orElse(true);
   }
 
   /** Decides about a retry at the headers, so that the program's handler sees only one response. */
@@ -104,9 +110,14 @@ final class HttpCall<T> {
       String scheme = "https".equals(destination.protocol()) ? "https" : uri.getScheme();
       String query = uri.getRawQuery() == null ? "" : "?" + uri.getRawQuery();
       var copy = HttpRequest.newBuilder(request, (name, value) -> true);
-      timeLeft().ifPresent(left -> copy.timeout(left.isNegative() || left.isZero() ? Duration.ofMillis(1) : left));
+      timeLeft()
+          .ifPresent(
+              left ->
+                  copy.timeout(left.isNegative() || left.isZero() ? Duration.ofMillis(1) : left));
       try {
-        return copy.uri(URI.create(scheme + "://" + destination.authority() + uri.getRawPath() + query)).build();
+        return copy.uri(
+                URI.create(scheme + "://" + destination.authority() + uri.getRawPath() + query))
+            .build();
       } catch (IllegalArgumentException e) {
         throw new ConnectException("Java cannot call the address " + destination.authority());
       }
@@ -129,10 +140,13 @@ final class HttpCall<T> {
         return;
       }
       pick.done(Outcome.NO_RESPONSE);
-      boolean unconnected = error instanceof ConnectException || error instanceof HttpConnectTimeoutException;
+      boolean unconnected =
+          error instanceof ConnectException || error instanceof HttpConnectTimeoutException;
       boolean timedOut = !unconnected && error instanceof HttpTimeoutException;
       // After a redirect, a failed connection does not prove that the request is unsent.
-      if (!timedOut && (isRepeatable() || unconnected && http.followRedirects() == HttpClient.Redirect.NEVER)) {
+      if (!timedOut
+          && (isRepeatable()
+              || unconnected && http.followRedirects() == HttpClient.Redirect.NEVER)) {
         planRetry();
       }
     }
@@ -142,25 +156,27 @@ final class HttpCall<T> {
         return;
       }
       CompletableFuture<HttpResponse<T>> sent = start(pushes);
-      result.exceptionally(error -> {
-        pick.done(Outcome.ABANDONED);
-        if (!sent.isDone()) {
-          sent.cancel(true);
-        }
-        return null;
-      });
-      sent.whenComplete((response, error) -> {
-        if (error != null && !result.isDone()) {
-          failed(unwrapped(error));
-        }
-        if (next != null) {
-          next.sendAsync(pushes, result);
-        } else if (error != null) {
-          result.completeExceptionally(error);
-        } else {
-          result.complete(response);
-        }
-      });
+      result.exceptionally(
+          error -> {
+            pick.done(Outcome.ABANDONED);
+            if (!sent.isDone()) {
+              sent.cancel(true);
+            }
+            return null;
+          });
+      sent.whenComplete(
+          (response, error) -> {
+            if (error != null && !result.isDone()) {
+              failed(unwrapped(error));
+            }
+            if (next != null) {
+              next.sendAsync(pushes, result);
+            } else if (error != null) {
+              result.completeExceptionally(error);
+            } else {
+              result.complete(response);
+            }
+          });
     }
 
     private CompletableFuture<HttpResponse<T>> start(PushPromiseHandler<T> pushes) {

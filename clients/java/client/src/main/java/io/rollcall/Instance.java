@@ -20,7 +20,8 @@ public final class Instance {
 
   /** Returns an instance with one HTTP endpoint, named {@code main}. */
   public static Instance of(String service, int port) {
-    return new Instance(InstanceSpec.newBuilder().setService(Checks.service(service)), 10_000).endpoint("main", "http", port);
+    return new Instance(InstanceSpec.newBuilder().setService(Checks.service(service)), 10_000)
+        .endpoint("main", "http", port);
   }
 
   /** Sets the id. Default: that of the client, or else address:port. */
@@ -37,13 +38,21 @@ public final class Instance {
 
   /** Sets the protocol of the first endpoint, such as {@code https} or {@code grpc}. */
   public Instance protocol(String protocol) {
-    return with(spec.toBuilder().setEndpoints(0, spec.getEndpoints(0).toBuilder().setProtocol(protocol)));
+    return with(
+        spec.toBuilder().setEndpoints(0, spec.getEndpoints(0).toBuilder().setProtocol(protocol)));
   }
 
   /** Adds an endpoint at the same address. */
   public Instance endpoint(String name, String protocol, int port) {
     String address = spec.getEndpointsCount() == 0 ? "" : spec.getEndpoints(0).getAddress();
-    return with(spec.toBuilder().addEndpoints(Endpoint.newBuilder().setName(name).setProtocol(protocol).setAddress(address).setPort(Checks.port("port", port))));
+    return with(
+        spec.toBuilder()
+            .addEndpoints(
+                Endpoint.newBuilder()
+                    .setName(name)
+                    .setProtocol(protocol)
+                    .setAddress(address)
+                    .setPort(Checks.port("port", port))));
   }
 
   /** Sets the version, to which routes refer. */
@@ -71,7 +80,9 @@ public final class Instance {
 
   /** Lets the members check this HTTP path of the first endpoint every 10 s. */
   public Instance healthPath(String path) {
-    return with(spec.toBuilder().setCheck(HealthCheck.newBuilder().setKind(CheckKind.CHECK_KIND_HTTP).setPath(path)));
+    return with(
+        spec.toBuilder()
+            .setCheck(HealthCheck.newBuilder().setKind(CheckKind.CHECK_KIND_HTTP).setPath(path)));
   }
 
   /** Sets how long the instance stays registered after a crash, from 1 s to 24 h. Default: 10 s. */

@@ -11,8 +11,8 @@ import java.util.Map;
 import java.util.concurrent.Future;
 
 /**
- * Keeps the targets that a new cluster does not know: a restored or empty cluster knows less than its callers. Each
- * keeps its share, and the new answer divides the rest. Confined to the loop.
+ * Keeps the targets that a new cluster does not know: a restored or empty cluster knows less than
+ * its callers. Each keeps its share, and the new answer divides the rest. Confined to the loop.
  */
 final class KeptTargets {
   static final long KEEP_MS = 600_000;
@@ -21,8 +21,10 @@ final class KeptTargets {
 
   private final Loop loop;
   private final Runnable onExpiry;
+
   /** A tag may name a role, such as primary, that two instances must not have at once. */
   private final boolean selectsRole;
+
   private final Map<String, Target> kept = new LinkedHashMap<>();
   private FollowResponse last;
   private long total;
@@ -44,7 +46,9 @@ final class KeptTargets {
   }
 
   void update(FollowResponse answer) {
-    if (last != null && failsOpen(last) && !last.getHeader().getClusterId().equals(answer.getHeader().getClusterId())) {
+    if (last != null
+        && failsOpen(last)
+        && !last.getHeader().getClusterId().equals(answer.getHeader().getClusterId())) {
       keep(targets());
     }
     last = answer;
@@ -89,14 +93,19 @@ final class KeptTargets {
       if (expiry != null) {
         expiry.cancel(false);
       }
-      expiry = loop.after(KEEP_MS, () -> {
-        kept.clear();
-        onExpiry.run();
-      });
+      expiry =
+          loop.after(
+              KEEP_MS,
+              () -> {
+                kept.clear();
+                onExpiry.run();
+              });
     }
     total = calledShare(targets);
     for (Target target : targets) {
-      kept.putIfAbsent(Destination.of(target).authority(), target.toBuilder().setGroup(-1 - target.getGroup()).build());
+      kept.putIfAbsent(
+          Destination.of(target).authority(),
+          target.toBuilder().setGroup(-1 - target.getGroup()).build());
     }
   }
 
@@ -105,6 +114,9 @@ final class KeptTargets {
   }
 
   private static long calledShare(Collection<Target> targets) {
-    return targets.stream().filter(target -> target.getPriority() == 0).mapToLong(Target::getShare).sum();
+    return targets.stream()
+        .filter(target -> target.getPriority() == 0)
+        .mapToLong(Target::getShare)
+        .sum();
   }
 }

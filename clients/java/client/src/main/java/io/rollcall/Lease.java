@@ -18,8 +18,10 @@ final class Lease {
   private final String lock;
   private final long ttlMs;
   private final RenewLeaseRequest renewal;
+
   /** Completes on release, and fails on a loss or when the client closes. */
   private final CompletableFuture<Void> ended;
+
   private final CompletableFuture<RollcallException> lost = new CompletableFuture<>();
   private final AtomicBoolean revoked = new AtomicBoolean();
   private volatile long safeUntil;
@@ -30,19 +32,28 @@ final class Lease {
     this.loop = context.loop();
     this.lock = lock;
     this.ttlMs = ttlMs;
-    renewal = RenewLeaseRequest.newBuilder().setLeaseId(granted.getLeaseId()).setClusterId(granted.getHeader().getClusterId()).build();
+    renewal =
+        RenewLeaseRequest.newBuilder()
+            .setLeaseId(granted.getLeaseId())
+            .setClusterId(granted.getHeader().getClusterId())
+            .build();
     ended = loop.promise();
-    ended.whenComplete((value, error) -> {
-      if (error instanceof RollcallException cause) {
-        lost.complete(cause);
-      }
-    });
+    ended.whenComplete(
+        (value, error) -> {
+          if (error instanceof RollcallException cause) {
+            lost.complete(cause);
+          }
+        });
   }
 
   static Lease grant(Context context, String lock, long ttlMs) {
-    var request = GrantLeaseRequest.newBuilder().setTtlMs(ttlMs).setRequestId(UUID.randomUUID().toString());
+    var request =
+        GrantLeaseRequest.newBuilder().setTtlMs(ttlMs).setRequestId(UUID.randomUUID().toString());
     long sentAt = context.loop().now();
-    var granted = Loop.await(new RepeatedCall<>(context, RegistryGrpc.getGrantLeaseMethod(), request::build).write("lock " + lock, context.timeoutMs()));
+    var granted =
+        Loop.await(
+            new RepeatedCall<>(context, RegistryGrpc.getGrantLeaseMethod(), request::build)
+                .write("lock " + lock, context.timeoutMs()));
     var lease = new Lease(context, lock, ttlMs, granted);
     lease.renewed(sentAt);
     return lease;
@@ -70,11 +81,24 @@ final class Lease {
     }
     timer.cancel(false);
     boolean wasHeld = ended.complete(null);
-    var request = RevokeLeaseRequest.newBuilder().setLeaseId(id()).setReason("unlocked").setRequestId(UUID.randomUUID().toString());
+    var request =
+        RevokeLeaseRequest.newBuilder()
+            .setLeaseId(id())
+            .setReason("unlocked")
+            .setRequestId(UUID.randomUUID().toString());
     // Only a renewal checks the cluster id. In a new cluster, the lease id may be another client's.
-    var done = new RepeatedCall<>(context, RegistryGrpc.getRenewLeaseMethod(), () -> renewal).start("unlock " + lock, Members.RESPONSE_TIMEOUT_MS, context.timeoutMs())
-        .thenCompose(alive -> new RepeatedCall<>(context, RegistryGrpc.getRevokeLeaseMethod(), request::build).write("unlock " + lock, context.timeoutMs()))
-        .exceptionallyCompose(error -> error.getCause() instanceof RollcallException cause && cause.is("UNKNOWN_LEASE") ? CompletableFuture.completedFuture(null) : CompletableFuture.failedFuture(error));
+    var done =
+        new RepeatedCall<>(context, RegistryGrpc.getRenewLeaseMethod(), () -> renewal)
+            .start("unlock " + lock, Members.RESPONSE_TIMEOUT_MS, context.timeoutMs())
+            .thenCompose(
+                alive ->
+                    new RepeatedCall<>(context, RegistryGrpc.getRevokeLeaseMethod(), request::build)
+                        .write("unlock " + lock, context.timeoutMs()))
+            .exceptionallyCompose(
+                error ->
+                    error.getCause() instanceof RollcallException cause && cause.is("UNKNOWN_LEASE")
+                        ? CompletableFuture.completedFuture(null)
+                        : CompletableFuture.failedFuture(error));
     return wasHeld ? done : CompletableFuture.completedFuture(null);
   }
 
@@ -89,17 +113,24 @@ final class Lease {
       return;
     }
     long sentAt = loop.now();
-    new RepeatedCall<>(context, RegistryGrpc.getRenewLeaseMethod(), () -> renewal).start("renew its lease", Math.min(Members.RESPONSE_TIMEOUT_MS, ttlMs / 5), safeUntil - sentAt)
-        .whenComplete((response, error) -> {
-          if (error != null) {
-            lose(error.getMessage());
-          } else if (isSafe()) {
-            renewed(sentAt);
-          }
-        });
+    new RepeatedCall<>(context, RegistryGrpc.getRenewLeaseMethod(), () -> renewal)
+        .start(
+            "renew its lease", Math.min(Members.RESPONSE_TIMEOUT_MS, ttlMs / 5), safeUntil - sentAt)
+        .whenComplete(
+            (response, error) -> {
+              if (error != null) {
+                lose(error.getMessage());
+              } else if (isSafe()) {
+                renewed(sentAt);
+              }
+            });
   }
 
   private void lose(String cause) {
-    ended.completeExceptionally(new RollcallException(Status.Code.ABORTED, "UNKNOWN_LEASE", "the lock " + lock + " is lost, so stop its work: " + cause));
+    ended.completeExceptionally(
+        new RollcallException(
+            Status.Code.ABORTED,
+            "UNKNOWN_LEASE",
+            "the lock " + lock + " is lost, so stop its work: " + cause));
   }
 }

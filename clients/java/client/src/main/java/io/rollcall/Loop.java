@@ -19,14 +19,16 @@ import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 
 /**
- * The threads and the clock of a client. One thread owns all protocol state. The program's callbacks and the
- * cache run on workers, so that they cannot delay a lease renewal.
+ * The threads and the clock of a client. One thread owns all protocol state. The program's
+ * callbacks and the cache run on workers, so that they cannot delay a lease renewal.
  */
 class Loop implements Executor {
   static final Logger LOG = System.getLogger("io.rollcall");
 
   private final long originNanos = System.nanoTime();
-  private final ScheduledThreadPoolExecutor thread = new ScheduledThreadPoolExecutor(1, daemons("rollcall-loop"), new ThreadPoolExecutor.DiscardPolicy());
+  private final ScheduledThreadPoolExecutor thread =
+      new ScheduledThreadPoolExecutor(
+          1, daemons("rollcall-loop"), new ThreadPoolExecutor.DiscardPolicy());
   private final ExecutorService workers = Executors.newCachedThreadPool(daemons("rollcall-worker"));
   private final Set<CompletableFuture<?>> promises = ConcurrentHashMap.newKeySet();
 
@@ -51,11 +53,14 @@ class Loop implements Executor {
 
   /** Runs the task unless the future completes first. */
   void unlessDone(CompletableFuture<?> future, long ms, Runnable task) {
-    Future<?> timer = after(ms, () -> {
-      if (!future.isDone()) {
-        task.run();
-      }
-    });
+    Future<?> timer =
+        after(
+            ms,
+            () -> {
+              if (!future.isDone()) {
+                task.run();
+              }
+            });
     future.whenComplete((value, error) -> timer.cancel(false));
   }
 
@@ -93,7 +98,9 @@ class Loop implements Executor {
 
   /** Returns a copy for the program, whose callbacks never run on the loop. */
   <T> CompletableFuture<T> exposed(CompletableFuture<T> future) {
-    return future.isDone() ? future.copy() : future.whenCompleteAsync((value, error) -> {}, this::offload);
+    return future.isDone()
+        ? future.copy()
+        : future.whenCompleteAsync((value, error) -> {}, this::offload);
   }
 
   void close() {
@@ -109,7 +116,9 @@ class Loop implements Executor {
       Thread.currentThread().interrupt();
       throw new RollcallException(Status.Code.CANCELLED, "CANCELLED", "the thread was interrupted");
     } catch (ExecutionException e) {
-      throw e.getCause() instanceof RollcallException error ? error.rethrown() : new CompletionException(e.getCause());
+      throw e.getCause() instanceof RollcallException error
+          ? error.rethrown()
+          : new CompletionException(e.getCause());
     }
   }
 

@@ -19,9 +19,11 @@ abstract class MemberStream<Q, R> {
   private Members.Member member;
   private ClientCall<Q, R> call;
   private CompletableFuture<Void> end;
-private Future<?> deadline;
+  private Future<?> deadline;
+
   /** Invalidates the timers and callbacks of former streams. */
   private long generation;
+
   private long openedAt;
   private int failures;
   private int timeouts;
@@ -50,12 +52,17 @@ private Future<?> deadline;
     disconnect();
     long own = generation;
     var ownEnd = new CompletableFuture<Void>();
-end = ownEnd;
-member = members.current();
-    call = members.start(member, method, message -> ifCurrent(own, () -> onMessage(message)), error -> {
-ownEnd.complete(null);
-ifCurrent(own, () -> fail(error));
-});
+    end = ownEnd;
+    member = members.current();
+    call =
+        members.start(
+            member,
+            method,
+            message -> ifCurrent(own, () -> onMessage(message)),
+            error -> {
+              ownEnd.complete(null);
+              ifCurrent(own, () -> fail(error));
+            });
     openedAt = loop.now();
     expectWithin(Members.RESPONSE_TIMEOUT_MS);
     onOpen();
@@ -71,14 +78,14 @@ ifCurrent(own, () -> fail(error));
   }
 
   /** Half-closes the stream for good. Completes when the member has ended it, or has timed out. */
-final CompletableFuture<Void> finish() {
-generation++;
-call.halfClose();
-loop.unlessDone(end, Members.RESPONSE_TIMEOUT_MS, this::disconnect);
-return end;
-}
+  final CompletableFuture<Void> finish() {
+    generation++;
+    call.halfClose();
+    loop.unlessDone(end, Members.RESPONSE_TIMEOUT_MS, this::disconnect);
+    return end;
+  }
 
-final boolean isConnected() {
+  final boolean isConnected() {
     return call != null;
   }
 
@@ -96,13 +103,18 @@ final boolean isConnected() {
     return loop.after(ms, () -> ifCurrent(own, task));
   }
 
-  /** Replaces the deadline. It grows once all members have timed out, since the link may be slow. */
+  /**
+   * Replaces the deadline. It grows once all members have timed out, since the link may be slow.
+   */
   final void expectWithin(long ms) {
     expectNothing();
-    deadline = later(ms << Math.min(2, timeouts / members.size()), () -> {
-      timeouts++;
-      leave("TIMEOUT", "did not respond");
-    });
+    deadline =
+        later(
+            ms << Math.min(2, timeouts / members.size()),
+            () -> {
+              timeouts++;
+              leave("TIMEOUT", "did not respond");
+            });
   }
 
   final void expectNothing() {
@@ -141,12 +153,16 @@ final boolean isConnected() {
   final void fail(RollcallException error) {
     disconnect();
     boolean isNew = failure == null || !error.isRetryable() && !error.is(failure.reason());
-    Loop.LOG.log(isNew ? Level.WARNING : Level.DEBUG, method.getFullMethodName() + " is interrupted: " + error.getMessage());
+    Loop.LOG.log(
+        isNew ? Level.WARNING : Level.DEBUG,
+        method.getFullMethodName() + " is interrupted: " + error.getMessage());
     failure = error.orClearer(failure);
     if (!error.is("UNKNOWN_SESSION")) {
       members.leave(member);
     }
-    later(Math.max(error.retryAfterMs(), Math.min(maxBackoffMs(), members.backoffMs(failures++))), this::connect);
+    later(
+        Math.max(error.retryAfterMs(), Math.min(maxBackoffMs(), members.backoffMs(failures++))),
+        this::connect);
     onFailure(error);
   }
 

@@ -29,25 +29,29 @@ final class MemberTrust extends X509ExtendedTrustManager {
     try {
       var store = KeyStore.getInstance(KeyStore.getDefaultType());
       store.load(null, null);
-      for (Certificate each : CertificateFactory.getInstance("X.509").generateCertificates(authorities)) {
+      for (Certificate each :
+          CertificateFactory.getInstance("X.509").generateCertificates(authorities)) {
         store.setCertificateEntry("ca" + store.size(), each);
       }
       var factory = TrustManagerFactory.getInstance("PKIX");
       factory.init(store);
       return new MemberTrust((X509ExtendedTrustManager) factory.getTrustManagers()[0]);
     } catch (IOException | GeneralSecurityException e) {
-      throw RollcallException.invalid("ca", "holds no valid certificate; use the cluster's ca.crt", e);
+      throw RollcallException.invalid(
+          "ca", "holds no valid certificate; use the cluster's ca.crt", e);
     }
   }
 
   @Override
-  public void checkServerTrusted(X509Certificate[] chain, String type, SSLEngine engine) throws CertificateException {
+  public void checkServerTrusted(X509Certificate[] chain, String type, SSLEngine engine)
+      throws CertificateException {
     // Without an engine or socket, the standard manager checks everything but the host name.
     standard.checkServerTrusted(chain, type, isMember(chain[0]) ? null : engine);
   }
 
   @Override
-  public void checkServerTrusted(X509Certificate[] chain, String type, Socket socket) throws CertificateException {
+  public void checkServerTrusted(X509Certificate[] chain, String type, Socket socket)
+      throws CertificateException {
     standard.checkServerTrusted(chain, type, isMember(chain[0]) ? null : socket);
   }
 
@@ -57,12 +61,14 @@ final class MemberTrust extends X509ExtendedTrustManager {
   }
 
   @Override
-  public void checkClientTrusted(X509Certificate[] chain, String type, SSLEngine engine) throws CertificateException {
+  public void checkClientTrusted(X509Certificate[] chain, String type, SSLEngine engine)
+      throws CertificateException {
     checkClientTrusted(chain, type);
   }
 
   @Override
-  public void checkClientTrusted(X509Certificate[] chain, String type, Socket socket) throws CertificateException {
+  public void checkClientTrusted(X509Certificate[] chain, String type, Socket socket)
+      throws CertificateException {
     checkClientTrusted(chain, type);
   }
 
@@ -78,6 +84,13 @@ final class MemberTrust extends X509ExtendedTrustManager {
 
   private static boolean isMember(X509Certificate certificate) throws CertificateException {
     Collection<List<?>> names = certificate.getSubjectAlternativeNames();
-    return names != null && names.stream().filter(name -> URI_NAME.equals(name.get(0)) && name.get(1).toString().startsWith("rollcall://member/")).count() == 1;
+    return names != null
+        && names.stream()
+                .filter(
+                    name ->
+                        URI_NAME.equals(name.get(0))
+                            && name.get(1).toString().startsWith("rollcall://member/"))
+                .count()
+            == 1;
   }
 }

@@ -23,12 +23,20 @@ import java.util.stream.Stream;
 /** The shared connection, and the choice of its member. Confined to the loop. */
 final class Members {
   static final long RESPONSE_TIMEOUT_MS = 3_000;
+
   /** Members remember a request id for 60 s. */
   static final long REPEAT_WRITE_MS = 45_000;
+
   static final long RETURN_INTERVAL_MS = 30_000;
+
   /** The standard health check, with messages of the same encoding: this saves a dependency. */
-  static final MethodDescriptor<Empty, Int32Value> HEALTH = MethodDescriptor.newBuilder(ProtoUtils.marshaller(Empty.getDefaultInstance()), ProtoUtils.marshaller(Int32Value.getDefaultInstance()))
-      .setType(MethodDescriptor.MethodType.UNARY).setFullMethodName("grpc.health.v1.Health/Check").build();
+  static final MethodDescriptor<Empty, Int32Value> HEALTH =
+      MethodDescriptor.newBuilder(
+              ProtoUtils.marshaller(Empty.getDefaultInstance()),
+              ProtoUtils.marshaller(Int32Value.getDefaultInstance()))
+          .setType(MethodDescriptor.MethodType.UNARY)
+          .setFullMethodName("grpc.health.v1.Health/Check")
+          .build();
 
   private static final int SERVING = 1;
 
@@ -84,35 +92,48 @@ final class Members {
   }
 
   /** Starts a call, whose callbacks run on the loop. Even a regular end counts as an error. */
-  <Q, R> ClientCall<Q, R> start(Member member, MethodDescriptor<Q, R> method, Consumer<R> onMessage, Consumer<RollcallException> onEnd) {
+  <Q, R> ClientCall<Q, R> start(
+      Member member,
+      MethodDescriptor<Q, R> method,
+      Consumer<R> onMessage,
+      Consumer<RollcallException> onEnd) {
     ClientCall<Q, R> call = member.channel.newCall(method, CallOptions.DEFAULT);
-    call.start(new ClientCall.Listener<>() {
-      @Override
-      public void onMessage(R message) {
-        onMessage.accept(message);
-        call.request(1);
-      }
+    call.start(
+        new ClientCall.Listener<>() {
+          @Override
+          public void onMessage(R message) {
+            onMessage.accept(message);
+            call.request(1);
+          }
 
-      @Override
-      public void onClose(Status status, Metadata trailers) {
-        onEnd.accept(RollcallException.of(member.address, status, trailers));
-      }
-    }, credentials.headers());
+          @Override
+          public void onClose(Status status, Metadata trailers) {
+            onEnd.accept(RollcallException.of(member.address, status, trailers));
+          }
+        },
+        credentials.headers());
     call.request(1);
     return call;
   }
 
   /** Makes one attempt at a unary call. Cancelling the result cancels the call. */
-  <Q, R> CompletableFuture<R> call(Member member, MethodDescriptor<Q, R> method, Q request, long timeoutMs) {
+  <Q, R> CompletableFuture<R> call(
+      Member member, MethodDescriptor<Q, R> method, Q request, long timeoutMs) {
     var result = new CompletableFuture<R>();
     ClientCall<Q, R> call = start(member, method, result::complete, result::completeExceptionally);
     call.sendMessage(request);
     call.halfClose();
-    loop.unlessDone(result, timeoutMs, () -> result.completeExceptionally(RollcallException.unavailable("TIMEOUT", member.address + " did not respond")));
-    result.exceptionally(error -> {
-      loop.execute(() -> call.cancel("abandoned", null));
-      return null;
-    });
+    loop.unlessDone(
+        result,
+        timeoutMs,
+        () ->
+            result.completeExceptionally(
+                RollcallException.unavailable("TIMEOUT", member.address + " did not respond")));
+    result.exceptionally(
+        error -> {
+          loop.execute(() -> call.cancel("abandoned", null));
+          return null;
+        });
     return result;
   }
 
@@ -131,8 +152,16 @@ final class Members {
     if (closed) {
       return current;
     }
-    ManagedChannel channel = credentials.channelBuilder(address).executor(loop).offloadExecutor(loop::offload).disableRetry()
-        .maxInboundMessageSize(8 << 20).keepAliveTime(10, TimeUnit.SECONDS).keepAliveTimeout(5, TimeUnit.SECONDS).build();
+    ManagedChannel channel =
+        credentials
+            .channelBuilder(address)
+            .executor(loop)
+            .offloadExecutor(loop::offload)
+            .disableRetry()
+            .maxInboundMessageSize(8 << 20)
+            .keepAliveTime(10, TimeUnit.SECONDS)
+            .keepAliveTimeout(5, TimeUnit.SECONDS)
+            .build();
     channels.removeIf(ManagedChannel::isTerminated);
     channels.add(channel);
     return new Member(address, channel);
@@ -144,13 +173,15 @@ final class Members {
       return;
     }
     Member member = connect(addresses.get(index));
-    call(member, HEALTH, Empty.getDefaultInstance(), RESPONSE_TIMEOUT_MS).whenComplete((status, error) -> {
-      if (error == null && status.getValue() == SERVING) {
-        use(member);
-        List.copyOf(returnListeners).forEach(Runnable::run);
-      } else {
-        member.channel.shutdownNow();
-      }
-    });
+    call(member, HEALTH, Empty.getDefaultInstance(), RESPONSE_TIMEOUT_MS)
+        .whenComplete(
+            (status, error) -> {
+              if (error == null && status.getValue() == SERVING) {
+                use(member);
+                List.copyOf(returnListeners).forEach(Runnable::run);
+              } else {
+                member.channel.shutdownNow();
+              }
+            });
   }
 }

@@ -1,6 +1,5 @@
 package io.rollcall;
 
-
 /** How an attempt at an instance has ended. */
 public enum Outcome {
   /** The instance responded, perhaps by rejecting the request. */

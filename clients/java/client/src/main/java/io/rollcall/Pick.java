@@ -10,7 +10,8 @@ import java.util.function.Predicate;
 /** The instance for one attempt of a call. Report the end of the attempt with {@link #done}. */
 public final class Pick {
   private static final int MAX_ATTEMPTS = 3;
-  private static final Set<String> IDEMPOTENT_METHODS = Set.of("GET", "HEAD", "OPTIONS", "TRACE", "PUT", "DELETE");
+  private static final Set<String> IDEMPOTENT_METHODS =
+      Set.of("GET", "HEAD", "OPTIONS", "TRACE", "PUT", "DELETE");
 
   private final Resolver resolver;
   private final Balancer.Node node;
@@ -47,13 +48,17 @@ public final class Pick {
   /**
    * Picks another instance for a call that is unsent or idempotent.
    *
-   * @return empty after three attempts, without another instance, or if over a fifth of all calls are retried
+   * @return empty after three attempts, without another instance, or if over a fifth of all calls
+   *     are retried
    */
   public Optional<Pick> retry() {
     Set<String> tried = new HashSet<>();
     for (Pick pick = this; pick != null; pick = pick.previous) {
       tried.add(pick.node.authority());
     }
-    return tried.size() >= MAX_ATTEMPTS ? Optional.empty() : Optional.ofNullable(resolver.balancer().retry(node, tried)).map(next -> new Pick(resolver, next, this));
+    return tried.size() >= MAX_ATTEMPTS
+        ? Optional.empty()
+        : Optional.ofNullable(resolver.balancer().retry(node, tried))
+            .map(next -> new Pick(resolver, next, this));
   }
 }

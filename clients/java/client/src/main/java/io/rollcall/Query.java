@@ -67,7 +67,11 @@ public final class Query {
 
   FollowOpen toRequest(Context context) {
     String namespace = open.getQuery().getNamespace();
-    return with(query -> query.setZone(context.zone()).setNamespace(namespace.isEmpty() ? context.namespace() : namespace)).open;
+    return with(query ->
+            query
+                .setZone(context.zone())
+                .setNamespace(namespace.isEmpty() ? context.namespace() : namespace))
+        .open;
   }
 
   private Query with(Consumer<ResolveRequest.Builder> change) {

@@ -17,11 +17,11 @@ public final class Registration implements AutoCloseable {
   }
 
   /** Returns the address. A default address is empty until the instance is registered. */
-public String address() {
-return session.address();
-}
+  public String address() {
+    return session.address();
+  }
 
-/** Returns the revision of the latest registration, or 0 before the first one. */
+  /** Returns the revision of the latest registration, or 0 before the first one. */
   public long incarnation() {
     return session.incarnation();
   }

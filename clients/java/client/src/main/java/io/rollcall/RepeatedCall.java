@@ -26,7 +26,8 @@ final class RepeatedCall<Q, R> {
     return start(attemptMs, totalMs, () -> RollcallException.timeout(action, failure));
   }
 
-  private CompletableFuture<R> start(long attemptMs, long totalMs, Supplier<RollcallException> timeout) {
+  private CompletableFuture<R> start(
+      long attemptMs, long totalMs, Supplier<RollcallException> timeout) {
     loop.unlessDone(result, totalMs, () -> result.completeExceptionally(timeout.get()));
     loop.execute(() -> attempt(attemptMs, 0));
     return result;
@@ -34,10 +35,13 @@ final class RepeatedCall<Q, R> {
 
   /** For a request with a request id. */
   CompletableFuture<R> write(String action, long totalMs) {
-    return start(Members.RESPONSE_TIMEOUT_MS, Math.min(totalMs, Members.REPEAT_WRITE_MS), () -> {
-      var error = RollcallException.timeout(action, failure);
-      return error.is("UNREACHABLE") ? error : error.withUnknownOutcome();
-    });
+    return start(
+        Members.RESPONSE_TIMEOUT_MS,
+        Math.min(totalMs, Members.REPEAT_WRITE_MS),
+        () -> {
+          var error = RollcallException.timeout(action, failure);
+          return error.is("UNREACHABLE") ? error : error.withUnknownOutcome();
+        });
   }
 
   private void attempt(long attemptMs, int failures) {
@@ -45,19 +49,24 @@ final class RepeatedCall<Q, R> {
       return;
     }
     Members.Member member = members.current();
-    CompletableFuture<R> attempt = members.call(member, method, request.get(), attemptMs << Math.min(2, failures / members.size()));
+    CompletableFuture<R> attempt =
+        members.call(
+            member, method, request.get(), attemptMs << Math.min(2, failures / members.size()));
     result.whenComplete((value, error) -> attempt.cancel(false));
-    attempt.whenComplete((response, thrown) -> {
-      if (thrown == null) {
-        result.complete(response);
-      } else if (thrown instanceof RollcallException error && error.isRetryable()) {
-        // A request that may have arrived outweighs those that were not sent.
-        failure = failure != null && error.is("UNREACHABLE") ? failure : error;
-        members.leave(member);
-        loop.after(Math.max(error.retryAfterMs(), members.backoffMs(failures)), () -> attempt(attemptMs, failures + 1));
-      } else {
-        result.completeExceptionally(thrown);
-      }
-    });
+    attempt.whenComplete(
+        (response, thrown) -> {
+          if (thrown == null) {
+            result.complete(response);
+          } else if (thrown instanceof RollcallException error && error.isRetryable()) {
+            // A request that may have arrived outweighs those that were not sent.
+            failure = failure != null && error.is("UNREACHABLE") ? failure : error;
+            members.leave(member);
+            loop.after(
+                Math.max(error.retryAfterMs(), members.backoffMs(failures)),
+                () -> attempt(attemptMs, failures + 1));
+          } else {
+            result.completeExceptionally(thrown);
+          }
+        });
   }
 }

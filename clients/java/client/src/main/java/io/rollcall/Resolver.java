@@ -22,14 +22,15 @@ final class Resolver {
   private final KeptTargets kept;
   private final List<Runnable> listeners = new CopyOnWriteArrayList<>();
   private volatile FollowResponse answer;
+
   /** Fails at once after a rejection, and is replaced after a timeout. */
   private volatile CompletableFuture<Void> ready;
+
   private volatile RollcallException startFailure;
   private RollcallException interruption;
-  
+
   private boolean allowStale;
   private boolean rereading;
-  
 
   Resolver(Context context, Follows follows, CallReporter reporter, Query query) {
     this.context = context;
@@ -39,23 +40,31 @@ final class Resolver {
     request = query.toRequest(context);
     service = new CallReporter.Service(request.getQuery().getNamespace(), query.service());
     balancer = new Balancer(loop::now, () -> ThreadLocalRandom.current().nextDouble());
-    kept = new KeptTargets(loop, request.getQuery().getFilter().getTagsCount() > 0, () -> publish(answer));
+    kept =
+        new KeptTargets(
+            loop, request.getQuery().getFilter().getTagsCount() > 0, () -> publish(answer));
     ready = loop.promise();
   }
 
   void start() {
     reporter.add(service);
     follows.add(this);
-    loop.unlessDone(ready, Context.STALE_AFTER_MS, () -> {
-      allowStale = true;
-      follows.reopen(this);
-    });
-    loop.unlessDone(ready, Math.min(Context.CACHE_AFTER_MS, context.timeoutMs() / 2), () -> context.cache().read(request, FollowResponse.parser(), this::cached));
+    loop.unlessDone(
+        ready,
+        Context.STALE_AFTER_MS,
+        () -> {
+          allowStale = true;
+          follows.reopen(this);
+        });
+    loop.unlessDone(
+        ready,
+        Math.min(Context.CACHE_AFTER_MS, context.timeoutMs() / 2),
+        () -> context.cache().read(request, FollowResponse.parser(), this::cached));
     limitWait();
   }
 
   void stop(RollcallException reason) {
-    
+
     follows.remove(this);
     reporter.remove(service);
     failStart(ready, reason);
@@ -90,7 +99,11 @@ final class Resolver {
     if (last == null) {
       return startFailure;
     }
-    return RollcallException.unavailable("NOT_CALLABLE", last.getWhyEmpty().isEmpty() ? "no instance is callable; run `rollcall explain " + service.name() + "`" : last.getWhyEmpty());
+    return RollcallException.unavailable(
+        "NOT_CALLABLE",
+        last.getWhyEmpty().isEmpty()
+            ? "no instance is callable; run `rollcall explain " + service.name() + "`"
+            : last.getWhyEmpty());
   }
 
   void countMiss() {
@@ -99,24 +112,32 @@ final class Resolver {
 
   void ended(Balancer.Node node, int ticket, Outcome outcome, long micros) {
     balancer.ended(node, ticket, outcome);
-    reporter.count(service, node.destination().version(), outcome != Outcome.SUCCESS && outcome != Outcome.ABANDONED, micros);
+    reporter.count(
+        service,
+        node.destination().version(),
+        outcome != Outcome.SUCCESS && outcome != Outcome.ABANDONED,
+        micros);
     if (outcome == Outcome.NO_RESPONSE) {
       unreachable(node.authority());
     }
   }
 
   void unreachable(String authority) {
-    loop.execute(() -> {
-      if (kept.drop(authority)) {
-        publish(answer);
-      }
-    });
+    loop.execute(
+        () -> {
+          if (kept.drop(authority)) {
+            publish(answer);
+          }
+        });
   }
 
   /** Has no cluster id, so that a new cluster withholds nothing: see {@link KeptTargets}. */
   FollowOpen request(String caller) {
     var open = request.toBuilder().setCallerService(reporter.caller());
-    open.getQueryBuilder().setCaller(caller).setConsistency(allowStale ? Consistency.CONSISTENCY_STALE : Consistency.CONSISTENCY_LINEARIZABLE);
+    open.getQueryBuilder()
+        .setCaller(caller)
+        .setConsistency(
+            allowStale ? Consistency.CONSISTENCY_STALE : Consistency.CONSISTENCY_LINEARIZABLE);
     return open.build();
   }
 
@@ -125,7 +146,11 @@ final class Resolver {
     ResponseHeader header = next.getHeader();
     allowStale = false;
     // The second read is linearizable, and counts even if the cluster has lost revisions.
-    rereading = !rereading && answer != null && header.getClusterId().equals(answer.getHeader().getClusterId()) && header.getRevision() < answer.getHeader().getRevision();
+    rereading =
+        !rereading
+            && answer != null
+            && header.getClusterId().equals(answer.getHeader().getClusterId())
+            && header.getRevision() < answer.getHeader().getRevision();
     if (rereading) {
       return false;
     }
@@ -147,13 +172,14 @@ final class Resolver {
 
   private void cached(FollowResponse cached) {
     if (!ready.isDone()) {
-      Loop.LOG.log(Level.WARNING, "no member responds; using the cached instances of " + service.name());
+      Loop.LOG.log(
+          Level.WARNING, "no member responds; using the cached instances of " + service.name());
       accept(cached);
     }
   }
 
   private void accept(FollowResponse next) {
-    
+
     kept.update(next);
     publish(next);
     CompletableFuture<Void> waiting = ready;
@@ -168,12 +194,15 @@ final class Resolver {
   }
 
   private void limitWait() {
-    loop.unlessDone(ready, context.timeoutMs(), () -> {
-      CompletableFuture<Void> waiting = ready;
-      ready = loop.promise();
-      limitWait();
-      failStart(waiting, RollcallException.timeout("resolve " + service.name(), interruption));
-    });
+    loop.unlessDone(
+        ready,
+        context.timeoutMs(),
+        () -> {
+          CompletableFuture<Void> waiting = ready;
+          ready = loop.promise();
+          limitWait();
+          failStart(waiting, RollcallException.timeout("resolve " + service.name(), interruption));
+        });
   }
 
   private void failStart(CompletableFuture<Void> waiting, RollcallException error) {

@@ -12,8 +12,10 @@ final class Resolvers {
   private final Context context;
   private final CallReporter reporter;
   private final Follows follows;
+
   /** The least recently used comes first. */
   private final Map<Query, Resolver> byQuery = new LinkedHashMap<>(16, 0.75f, true);
+
   private boolean closed;
 
   Resolvers(Context context, CallReporter reporter) {
@@ -56,12 +58,23 @@ final class Resolvers {
 
   synchronized void close() {
     closed = true;
-    byQuery.values().forEach(resolver -> context.loop().execute(() -> resolver.stop(RollcallException.closed())));
+    byQuery
+        .values()
+        .forEach(
+            resolver -> context.loop().execute(() -> resolver.stop(RollcallException.closed())));
   }
 
   private void evict() {
-    var error = new RollcallException(Status.Code.RESOURCE_EXHAUSTED, "TOO_MANY", MAX_QUERIES + " queries are in use; shut down unused channels, or use another client");
-    Resolver oldest = byQuery.values().stream().filter(resolver -> resolver.listeners().isEmpty()).findFirst().orElseThrow(() -> error);
+    var error =
+        new RollcallException(
+            Status.Code.RESOURCE_EXHAUSTED,
+            "TOO_MANY",
+            MAX_QUERIES + " queries are in use; shut down unused channels, or use another client");
+    Resolver oldest =
+        byQuery.values().stream()
+            .filter(resolver -> resolver.listeners().isEmpty())
+            .findFirst()
+            .orElseThrow(() -> error);
     byQuery.values().remove(oldest);
     context.loop().execute(() -> oldest.stop(error));
   }

@@ -26,9 +26,9 @@ import java.util.concurrent.Semaphore;
 import java.util.function.Function;
 
 /**
- * Registers instances, calls services, follows settings and takes locks. A program needs one client, which is
- * thread-safe and connects on first use. Methods throw {@link RollcallException}; an interrupted wait has the reason
- * {@code CANCELLED}, and leaves the thread's interrupt flag set.
+ * Registers instances, calls services, follows settings and takes locks. A program needs one
+ * client, which is thread-safe and connects on first use. Methods throw {@link RollcallException};
+ * an interrupted wait has the reason {@code CANCELLED}, and leaves the thread's interrupt flag set.
  */
 public final class RollcallClient implements AutoCloseable {
   /** A member accepts 128 streams on a connection, and short calls need some of them. */
@@ -73,15 +73,28 @@ public final class RollcallClient implements AutoCloseable {
     return new Registration(session);
   }
 
-  /** Registers an instance as soon as a member responds, so that a program can start during an outage. */
+  /**
+   * Registers an instance as soon as a member responds, so that a program can start during an
+   * outage.
+   */
   public Registration registerInBackground(Instance instance) {
     return new Registration(open(instance));
   }
 
-  /** Returns a shared client for {@code http://SERVICE/PATH}, with HTTP/1.1 and a connect timeout of 1 s. */
+  /**
+   * Returns a shared client for {@code http://SERVICE/PATH}, with HTTP/1.1 and a connect timeout of
+   * 1 s.
+   */
   public synchronized HttpClient httpClient() {
     if (http == null) {
-      http = httpClient(HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).connectTimeout(Duration.ofSeconds(1)).executor(context.loop()::offload).build(), Query::of);
+      http =
+          httpClient(
+              HttpClient.newBuilder()
+                  .version(HttpClient.Version.HTTP_1_1)
+                  .connectTimeout(Duration.ofSeconds(1))
+                  .executor(context.loop()::offload)
+                  .build(),
+              Query::of);
     }
     return http;
   }
@@ -89,7 +102,8 @@ public final class RollcallClient implements AutoCloseable {
   /**
    * Returns a client for {@code http://SERVICE/PATH}.
    *
-   * @param delegate sends the requests; give it a connect timeout, so that calls leave a dead machine
+   * @param delegate sends the requests; give it a connect timeout, so that calls leave a dead
+   *     machine
    * @param queryOfHost such as {@code Query::of}; its results are cached
    */
   public HttpClient httpClient(HttpClient delegate, Function<String, Query> queryOfHost) {
@@ -100,12 +114,13 @@ public final class RollcallClient implements AutoCloseable {
   public ManagedChannelBuilder<?> channelBuilder(String target, ChannelCredentials credentials) {
     var registry = new NameResolverRegistry();
     registry.register(new GrpcResolverProvider(resolvers, context.loop(), false));
-    return Grpc.newChannelBuilder(target, credentials, registry).defaultLoadBalancingPolicy(GrpcResolverProvider.NAME);
+    return Grpc.newChannelBuilder(target, credentials, registry)
+        .defaultLoadBalancingPolicy(GrpcResolverProvider.NAME);
   }
 
   /**
-   * Returns a provider for gRPC's default registry, for channels that a framework builds. Unlike {@link #channelBuilder}, it
-   * replaces their default service config.
+   * Returns a provider for gRPC's default registry, for channels that a framework builds. Unlike
+   * {@link #channelBuilder}, it replaces their default service config.
    */
   public NameResolverProvider nameResolverProvider() {
     return new GrpcResolverProvider(resolvers, context.loop(), true);
@@ -136,9 +151,15 @@ public final class RollcallClient implements AutoCloseable {
   /** Lists the services of the client's namespace. It needs a member, but no leader. */
   public List<String> services() {
     List<String> names = new ArrayList<>();
-    var request = ListServicesRequest.newBuilder().setNamespace(context.namespace()).setConsistency(Consistency.CONSISTENCY_STALE);
+    var request =
+        ListServicesRequest.newBuilder()
+            .setNamespace(context.namespace())
+            .setConsistency(Consistency.CONSISTENCY_STALE);
     do {
-      var page = Loop.await(new RepeatedCall<>(context, RegistryGrpc.getListServicesMethod(), request::build).start("list services", Members.RESPONSE_TIMEOUT_MS, context.timeoutMs()));
+      var page =
+          Loop.await(
+              new RepeatedCall<>(context, RegistryGrpc.getListServicesMethod(), request::build)
+                  .start("list services", Members.RESPONSE_TIMEOUT_MS, context.timeoutMs()));
       page.getServicesList().forEach(service -> names.add(service.getService()));
       request.setPageToken(page.getNextPageToken());
     } while (!request.getPageToken().isEmpty());
@@ -150,7 +171,9 @@ public final class RollcallClient implements AutoCloseable {
     return settings(prefix, Function.identity());
   }
 
-  /** Like {@link #settings(String)}. If the parser throws at a later change, the last value stays. */
+  /**
+   * Like {@link #settings(String)}. If the parser throws at a later change, the last value stays.
+   */
   public <T> Settings<T> settings(String prefix, Function<Map<String, String>, T> parser) {
     Objects.requireNonNull(prefix, "prefix");
     Objects.requireNonNull(parser, "parser");
@@ -168,7 +191,8 @@ public final class RollcallClient implements AutoCloseable {
   /**
    * Takes a lock.
    *
-   * @param wait how long to queue behind other holders, up to 7 days; then it fails with {@code LOCKED}
+   * @param wait how long to queue behind other holders, up to 7 days; then it fails with {@code
+   *     LOCKED}
    * @param ttl how long the lock outlives a crash, from 1 s to 24 h
    */
   public FencedLock lock(String name, Duration wait, Duration ttl) {
@@ -177,7 +201,8 @@ public final class RollcallClient implements AutoCloseable {
     }
     reserveStream();
     try {
-      return FencedLock.acquire(context, name, Checks.millis("wait", wait, 0, 604_800_000), Checks.ttl(ttl));
+      return FencedLock.acquire(
+          context, name, Checks.millis("wait", wait, 0, 604_800_000), Checks.ttl(ttl));
     } finally {
       streams.release();
     }
@@ -223,21 +248,26 @@ public final class RollcallClient implements AutoCloseable {
       throw RollcallException.closed();
     }
     if (!streams.tryAcquire()) {
-      throw new RollcallException(Status.Code.RESOURCE_EXHAUSTED, "TOO_MANY", MAX_STREAMS + " registrations, settings and lock requests are open; close some");
+      throw new RollcallException(
+          Status.Code.RESOURCE_EXHAUSTED,
+          "TOO_MANY",
+          MAX_STREAMS + " registrations, settings and lock requests are open; close some");
     }
   }
 
   private <T> void track(Set<T> open, T stream, CompletableFuture<?> ended) {
     open.add(stream);
-    ended.whenComplete((value, error) -> {
-      open.remove(stream);
-      streams.release();
-    });
+    ended.whenComplete(
+        (value, error) -> {
+          open.remove(stream);
+          streams.release();
+        });
   }
 
   /** The options of a client. Each replaces an environment variable; an empty string unsets it. */
   public static final class Builder {
-    private static final String LOCAL_SERVERS = "127.0.0.1:7400,127.0.0.1:7410,127.0.0.1:7420,127.0.0.1:7430";
+    private static final String LOCAL_SERVERS =
+        "127.0.0.1:7400,127.0.0.1:7410,127.0.0.1:7420,127.0.0.1:7430";
 
     private final Map<String, String> environment;
     private final Map<String, String> options = new HashMap<>();
@@ -255,7 +285,10 @@ public final class RollcallClient implements AutoCloseable {
       return set("SERVER", list);
     }
 
-    /** Sets the members to use while they work. Default, without {@link #servers}: ROLLCALL_PREFERRED_SERVER. */
+    /**
+     * Sets the members to use while they work. Default, without {@link #servers}:
+     * ROLLCALL_PREFERRED_SERVER.
+     */
     public Builder preferredServers(String... addresses) {
       return set("PREFERRED_SERVER", String.join(",", addresses));
     }
@@ -280,7 +313,10 @@ public final class RollcallClient implements AutoCloseable {
       return set("ID", id);
     }
 
-    /** Sets where to save instances and settings for a start during an outage. Default: ROLLCALL_CACHE. */
+    /**
+     * Sets where to save instances and settings for a start during an outage. Default:
+     * ROLLCALL_CACHE.
+     */
     public Builder cacheDirectory(Path directory) {
       return set("CACHE", directory.toString());
     }
@@ -323,14 +359,20 @@ public final class RollcallClient implements AutoCloseable {
 
     RollcallClient build(Loop loop) {
       List<String> servers = Checks.addresses("servers", option("SERVER").orElse(LOCAL_SERVERS));
-      List<String> preferred = option("PREFERRED_SERVER").map(list -> Checks.addresses("preferredServers", list)).orElse(List.of());
+      List<String> preferred =
+          option("PREFERRED_SERVER")
+              .map(list -> Checks.addresses("preferredServers", list))
+              .orElse(List.of());
       String namespace = option("NAMESPACE").map(Checks::namespace).orElse("default");
       String service = option("SERVICE").map(Checks::service).orElse("");
       String id = option("ID").map(Checks::id).orElse("");
-      var credentials = new Credentials(text("CA"), text("CERTIFICATE"), text("KEY"), text("TOKEN"), text("TOKEN_FILE"));
+      var credentials =
+          new Credentials(
+              text("CA"), text("CERTIFICATE"), text("KEY"), text("TOKEN"), text("TOKEN_FILE"));
       var cache = new Cache(loop, text("CACHE"), servers);
       var members = new Members(loop, credentials, servers, preferred);
-      return new RollcallClient(new Context(loop, members, cache, namespace, text("ZONE"), id, timeoutMs), service);
+      return new RollcallClient(
+          new Context(loop, members, cache, namespace, text("ZONE"), id, timeoutMs), service);
     }
 
     private Builder set(String name, String value) {

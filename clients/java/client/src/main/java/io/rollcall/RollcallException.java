@@ -17,6 +17,7 @@ public final class RollcallException extends RuntimeException {
 
   private final Status.Code code;
   private final String reason;
+
   /** Negative if the member sent no RetryInfo. */
   private final long retryAfterMs;
 
@@ -24,7 +25,8 @@ public final class RollcallException extends RuntimeException {
     this(code, reason, message, -1, null);
   }
 
-  private RollcallException(Status.Code code, String reason, String message, long retryAfterMs, Throwable cause) {
+  private RollcallException(
+      Status.Code code, String reason, String message, long retryAfterMs, Throwable cause) {
     super(message, cause);
     this.code = code;
     this.reason = reason;
@@ -43,7 +45,9 @@ public final class RollcallException extends RuntimeException {
 
   /** Returns whether the same request may succeed later. */
   public boolean isRetryable() {
-    return code == Status.Code.UNAVAILABLE || code == Status.Code.DEADLINE_EXCEEDED || retryAfterMs >= 0;
+    return code == Status.Code.UNAVAILABLE
+        || code == Status.Code.DEADLINE_EXCEEDED
+        || retryAfterMs >= 0;
   }
 
   long retryAfterMs() {
@@ -61,7 +65,9 @@ public final class RollcallException extends RuntimeException {
 
   /** Prefers the response of one member to the failed connection of another. */
   RollcallException orClearer(RollcallException earlier) {
-    return earlier != null && (is("UNREACHABLE") && !earlier.is("TIMEOUT") || is("TIMEOUT")) ? earlier : this;
+    return earlier != null && (is("UNREACHABLE") && !earlier.is("TIMEOUT") || is("TIMEOUT"))
+        ? earlier
+        : this;
   }
 
   static RollcallException invalid(String field, String problem) {
@@ -69,11 +75,13 @@ public final class RollcallException extends RuntimeException {
   }
 
   static RollcallException invalid(String field, String problem, Throwable cause) {
-    return new RollcallException(Status.Code.INVALID_ARGUMENT, "INVALID_FIELD", field + ": " + problem, -1, cause);
+    return new RollcallException(
+        Status.Code.INVALID_ARGUMENT, "INVALID_FIELD", field + ": " + problem, -1, cause);
   }
 
   static RollcallException closed() {
-    return new RollcallException(Status.Code.CANCELLED, "CLOSED", "the client is closed; create a new one");
+    return new RollcallException(
+        Status.Code.CANCELLED, "CLOSED", "the client is closed; create a new one");
   }
 
   static RollcallException unavailable(String reason, String message) {
@@ -81,8 +89,10 @@ public final class RollcallException extends RuntimeException {
   }
 
   static RollcallException timeout(String action, RollcallException last) {
-    return unavailable(last == null ? "TIMEOUT" : last.reason,
-        "could not %s in time (%s); check ROLLCALL_SERVER and `rollcall cluster status`".formatted(action, last == null ? "no response" : last.getMessage()));
+    return unavailable(
+        last == null ? "TIMEOUT" : last.reason,
+        "could not %s in time (%s); check ROLLCALL_SERVER and `rollcall cluster status`"
+            .formatted(action, last == null ? "no response" : last.getMessage()));
   }
 
   RollcallException withUnknownOutcome() {
@@ -91,17 +101,35 @@ public final class RollcallException extends RuntimeException {
 
   static RollcallException of(String address, Status status, Metadata trailers) {
     if (status.getCode() == Status.Code.UNIMPLEMENTED) {
-      return new RollcallException(status.getCode(), "UNKNOWN_METHOD", address + " lacks a method; use the client port of a member of version 0.2 or later");
+      return new RollcallException(
+          status.getCode(),
+          "UNKNOWN_METHOD",
+          address + " lacks a method; use the client port of a member of version 0.2 or later");
     }
-    byte[] details = trailers.get(Metadata.Key.of("grpc-status-details-bin", Metadata.BINARY_BYTE_MARSHALLER));
+    byte[] details =
+        trailers.get(Metadata.Key.of("grpc-status-details-bin", Metadata.BINARY_BYTE_MARSHALLER));
     if (details != null) {
       return of(ByteString.copyFrom(details));
     }
     Throwable cause = status.getCause();
-    String message = address + ": " + (cause != null ? cause.getMessage() : Objects.toString(status.getDescription(), "the stream ended"));
+    String message =
+        address
+            + ": "
+            + (cause != null
+                ? cause.getMessage()
+                : Objects.toString(status.getDescription(), "the stream ended"));
     return switch (status.getCode()) {
-      case UNAUTHENTICATED, PERMISSION_DENIED -> new RollcallException(status.getCode(), status.getCode().name(), message);
-      default -> new RollcallException(Status.Code.UNAVAILABLE, cause instanceof ConnectException || cause instanceof UnknownHostException ? "UNREACHABLE" : "BROKEN", message, -1, cause);
+      case UNAUTHENTICATED, PERMISSION_DENIED ->
+          new RollcallException(status.getCode(), status.getCode().name(), message);
+      default ->
+          new RollcallException(
+              Status.Code.UNAVAILABLE,
+              cause instanceof ConnectException || cause instanceof UnknownHostException
+                  ? "UNREACHABLE"
+                  : "BROKEN",
+              message,
+              -1,
+              cause);
     };
   }
 
@@ -119,7 +147,12 @@ public final class RollcallException extends RuntimeException {
           retryAfterMs = delay.getSeconds() * 1_000 + delay.getNanos() / 1_000_000;
         }
       }
-      return new RollcallException(Status.fromCodeValue(status.getCode()).getCode(), reason, status.getMessage(), retryAfterMs, null);
+      return new RollcallException(
+          Status.fromCodeValue(status.getCode()).getCode(),
+          reason,
+          status.getMessage(),
+          retryAfterMs,
+          null);
     } catch (InvalidProtocolBufferException e) {
       return unavailable("BAD_ANSWER", "a member sent a corrupt error: " + e.getMessage());
     }

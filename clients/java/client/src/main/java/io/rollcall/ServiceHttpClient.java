@@ -31,33 +31,42 @@ final class ServiceHttpClient extends HttpClient {
   ServiceHttpClient(HttpClient delegate, Resolvers resolvers, Function<String, Query> queryOfHost) {
     this.delegate = delegate;
     this.resolvers = resolvers;
-    this.queryOfHost = host -> queryOfHost.apply(host.toLowerCase(Locale.ROOT)).prefer("http", "https");
+    this.queryOfHost =
+        host -> queryOfHost.apply(host.toLowerCase(Locale.ROOT)).prefer("http", "https");
   }
 
   @Override
-  public <T> HttpResponse<T> send(HttpRequest request, BodyHandler<T> handler) throws IOException, InterruptedException {
+  public <T> HttpResponse<T> send(HttpRequest request, BodyHandler<T> handler)
+      throws IOException, InterruptedException {
     return new HttpCall<>(delegate, request, handler).send(pick(request));
   }
 
   @Override
-  public <T> CompletableFuture<HttpResponse<T>> sendAsync(HttpRequest request, BodyHandler<T> handler) {
+  public <T> CompletableFuture<HttpResponse<T>> sendAsync(
+      HttpRequest request, BodyHandler<T> handler) {
     return sendAsync(request, handler, null);
   }
 
   @Override
-  public <T> CompletableFuture<HttpResponse<T>> sendAsync(HttpRequest request, BodyHandler<T> handler, PushPromiseHandler<T> pushes) {
+  public <T> CompletableFuture<HttpResponse<T>> sendAsync(
+      HttpRequest request, BodyHandler<T> handler, PushPromiseHandler<T> pushes) {
     return new HttpCall<>(delegate, request, handler).sendAsync(pick(request), pushes);
   }
 
   private CompletableFuture<Pick> pick(HttpRequest request) {
     if (request.uri().getPort() >= 0) {
-      throw RollcallException.invalid("uri", "has a port; write http://SERVICE/PATH, or use a plain HttpClient");
+      throw RollcallException.invalid(
+          "uri", "has a port; write http://SERVICE/PATH, or use a plain HttpClient");
     }
     if (queries.size() > Resolvers.MAX_QUERIES) {
       queries.clear();
     }
-    CompletableFuture<Pick> pick = resolvers.pick(queries.computeIfAbsent(request.uri().getHost(), queryOfHost));
-    request.timeout().ifPresent(timeout -> pick.orTimeout(TimeUnit.NANOSECONDS.convert(timeout), TimeUnit.NANOSECONDS));
+    CompletableFuture<Pick> pick =
+        resolvers.pick(queries.computeIfAbsent(request.uri().getHost(), queryOfHost));
+    request
+        .timeout()
+        .ifPresent(
+            timeout -> pick.orTimeout(TimeUnit.NANOSECONDS.convert(timeout), TimeUnit.NANOSECONDS));
     return pick;
   }
 
@@ -105,5 +114,4 @@ final class ServiceHttpClient extends HttpClient {
   public Optional<Executor> executor() {
     return delegate.executor();
   }
-
 }

@@ -36,17 +36,23 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
   private final long ttlMs;
   private volatile InstanceSpec spec;
   private volatile long incarnation;
+
   /** When the last confirmed renewal was sent. */
   private volatile long renewedAt;
+
   /** The current session holds the instance. */
   private volatile boolean holding;
+
   /** The first message of the last stream; null before the first stream of a session. */
   private SessionOpen opening;
+
   private long requestedAt;
   private long sequence;
   private SessionWrite pending;
+
   /** Notices can overtake the result of the registration, whose incarnation decides about them. */
   private final Set<SessionLost> earlyNotices = new HashSet<>();
+
   private boolean open;
   private boolean up = true;
   private boolean retiring;
@@ -63,10 +69,10 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
   }
 
   String address() {
-return spec.getEndpoints(0).getAddress();
-}
+    return spec.getEndpoints(0).getAddress();
+  }
 
-long incarnation() {
+  long incarnation() {
     return incarnation;
   }
 
@@ -75,10 +81,13 @@ long incarnation() {
   }
 
   void limitFirstWait() {
-    loop.unlessDone(registered, Math.min(context.timeoutMs(), Members.REPEAT_WRITE_MS), () -> {
-      var error = RollcallException.timeout("register " + spec.getService(), failure());
-      reject(pending == null ? error : error.withUnknownOutcome());
-    });
+    loop.unlessDone(
+        registered,
+        Math.min(context.timeoutMs(), Members.REPEAT_WRITE_MS),
+        () -> {
+          var error = RollcallException.timeout("register " + spec.getService(), failure());
+          reject(pending == null ? error : error.withUnknownOutcome());
+        });
   }
 
   void setUp(boolean value) {
@@ -87,14 +96,20 @@ long incarnation() {
   }
 
   CompletableFuture<Void> retire() {
-    loop.execute(() -> {
-      retiring = true;
-      loop.unlessDone(ended, DRAIN_MS + Math.min(context.timeoutMs(), Members.REPEAT_WRITE_MS - DRAIN_MS), () -> {
-        ended.completeExceptionally(RollcallException.timeout("retire " + spec.getService(), failure()).withUnknownOutcome());
-        end();
-      });
-      writeNext();
-    });
+    loop.execute(
+        () -> {
+          retiring = true;
+          loop.unlessDone(
+              ended,
+              DRAIN_MS + Math.min(context.timeoutMs(), Members.REPEAT_WRITE_MS - DRAIN_MS),
+              () -> {
+                ended.completeExceptionally(
+                    RollcallException.timeout("retire " + spec.getService(), failure())
+                        .withUnknownOutcome());
+                end();
+              });
+          writeNext();
+        });
     return ended;
   }
 
@@ -109,7 +124,11 @@ long incarnation() {
       opening = opening.toBuilder().setAttachment(opening.getAttachment() + 1).build();
       expectWithin(Math.max(1_000, pongTimeoutMs()));
     } else if (opening == null || loop.now() - requestedAt > Members.REPEAT_WRITE_MS) {
-      opening = SessionOpen.newBuilder().setTtlMs(ttlMs).setRequestId(UUID.randomUUID().toString()).build();
+      opening =
+          SessionOpen.newBuilder()
+              .setTtlMs(ttlMs)
+              .setRequestId(UUID.randomUUID().toString())
+              .build();
       requestedAt = loop.now();
     }
     send(SessionRequest.newBuilder().setOpen(opening).build());
@@ -147,7 +166,12 @@ long incarnation() {
 
   private void opened(SessionOpened opened) {
     if (opening.getSessionId() == 0) {
-      opening = SessionOpen.newBuilder().setSessionId(opened.getSessionId()).setClusterId(opened.getHeader().getClusterId()).setAttachment(1).build();
+      opening =
+          SessionOpen.newBuilder()
+              .setSessionId(opened.getSessionId())
+              .setClusterId(opened.getHeader().getClusterId())
+              .setAttachment(1)
+              .build();
       renewedAt = requestedAt;
     }
     open = true;
@@ -167,17 +191,22 @@ long incarnation() {
   private void pingRegularly() {
     long sentAt = loop.now();
     ping();
-    later(pongTimeoutMs(), () -> {
-      if (renewedAt < sentAt) {
-        leave("NO_LEADER", "did not renew the session");
-      }
-    });
+    later(
+        pongTimeoutMs(),
+        () -> {
+          if (renewedAt < sentAt) {
+            leave("NO_LEADER", "did not renew the session");
+          }
+        });
     later(ttlMs / 3, this::pingRegularly);
   }
 
   /** The id of a ping is its time, from which the lease counts. */
   private void ping() {
-    send(SessionRequest.newBuilder().setPing(SessionPing.newBuilder().setPingId(loop.now())).build());
+    send(
+        SessionRequest.newBuilder()
+            .setPing(SessionPing.newBuilder().setPingId(loop.now()))
+            .build());
   }
 
   private void pong(SessionPong pong) {
@@ -204,15 +233,30 @@ long incarnation() {
     if (!open || holding && !retiring && !statusChanged) {
       return;
     }
-    var wanted = spec.toBuilder().setStatus(up ? InstanceStatus.INSTANCE_STATUS_UP : InstanceStatus.INSTANCE_STATUS_DOWN);
+    var wanted =
+        spec.toBuilder()
+            .setStatus(
+                up ? InstanceStatus.INSTANCE_STATUS_UP : InstanceStatus.INSTANCE_STATUS_DOWN);
     var operation = SessionOperation.newBuilder();
     if (retiring) {
-      operation.getRetireBuilder().setTimeoutMs(DRAIN_MS).getKeyBuilder().setNamespace(spec.getNamespace()).setService(spec.getService()).setId(spec.getId());
+      operation
+          .getRetireBuilder()
+          .setTimeoutMs(DRAIN_MS)
+          .getKeyBuilder()
+          .setNamespace(spec.getNamespace())
+          .setService(spec.getService())
+          .setId(spec.getId());
     } else if (holding) {
       operation.getUpdateBuilder().setInstance(wanted);
     } else {
-      operation.getRegisterBuilder().setInstance(wanted).setOwnIncarnation(incarnation)
-          .setMode(incarnation == 0 ? SessionRegisterMode.SESSION_REGISTER_MODE_START : SessionRegisterMode.SESSION_REGISTER_MODE_RESTORE);
+      operation
+          .getRegisterBuilder()
+          .setInstance(wanted)
+          .setOwnIncarnation(incarnation)
+          .setMode(
+              incarnation == 0
+                  ? SessionRegisterMode.SESSION_REGISTER_MODE_START
+                  : SessionRegisterMode.SESSION_REGISTER_MODE_RESTORE);
     }
     pending = SessionWrite.newBuilder().setSequence(++sequence).addOperations(operation).build();
     sendPending();
@@ -263,20 +307,30 @@ long incarnation() {
     if (!holding) {
       earlyNotices.add(notice);
     } else if (notice.getIncarnation() == 0) {
-      lose(new RollcallException(Status.Code.NOT_FOUND, "UNKNOWN_INSTANCE", "another client deregistered it; see `rollcall history " + spec.getService() + "`"));
+      lose(
+          new RollcallException(
+              Status.Code.NOT_FOUND,
+              "UNKNOWN_INSTANCE",
+              "another client deregistered it; see `rollcall history " + spec.getService() + "`"));
     } else if (notice.getIncarnation() > incarnation) {
-      lose(new RollcallException(Status.Code.FAILED_PRECONDITION, "SUPERSEDED", "another process took over its id; give each process its own id"));
+      lose(
+          new RollcallException(
+              Status.Code.FAILED_PRECONDITION,
+              "SUPERSEDED",
+              "another process took over its id; give each process its own id"));
     }
   }
 
   private void lose(RollcallException error) {
-    Loop.LOG.log(Level.WARNING, spec.getService() + "/" + id() + " is no longer registered: " + error.getMessage());
+    Loop.LOG.log(
+        Level.WARNING,
+        spec.getService() + "/" + id() + " is no longer registered: " + error.getMessage());
     end();
     lost.complete(error);
   }
 
   private void reject(RollcallException error) {
-Loop.LOG.log(Level.ERROR, spec.getService() + " is not registered: " + error.getMessage());
+    Loop.LOG.log(Level.ERROR, spec.getService() + " is not registered: " + error.getMessage());
     registered.completeExceptionally(error);
     end();
   }
@@ -287,7 +341,8 @@ Loop.LOG.log(Level.ERROR, spec.getService() + " is not registered: " + error.get
     }
     ending = true;
     holding = false;
-    registered.completeExceptionally(new RollcallException(Status.Code.CANCELLED, "CLOSED", "the registration is closed"));
+    registered.completeExceptionally(
+        new RollcallException(Status.Code.CANCELLED, "CLOSED", "the registration is closed"));
     if (open) {
       finish().thenRun(() -> ended.complete(null));
     } else {

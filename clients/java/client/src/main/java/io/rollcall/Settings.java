@@ -12,8 +12,8 @@ import java.util.function.Function;
 import java.util.function.Supplier;
 
 /**
- * The parsed settings under a prefix, which stay available during an outage. Thread-safe. Listeners run in order
- * on a thread of the client.
+ * The parsed settings under a prefix, which stay available during an outage. Thread-safe. Listeners
+ * run in order on a thread of the client.
  *
  * @param <T> the result of the parser
  */
@@ -25,7 +25,8 @@ public final class Settings<T> implements Supplier<T>, AutoCloseable {
   private final CompletableFuture<Void> ready;
   private final CompletableFuture<Void> closed;
   private final List<Consumer<? super T>> changeListeners = new CopyOnWriteArrayList<>();
-  private final List<Consumer<? super RollcallException>> errorListeners = new CopyOnWriteArrayList<>();
+  private final List<Consumer<? super RollcallException>> errorListeners =
+      new CopyOnWriteArrayList<>();
   private volatile T value;
   private Map<String, String> lastInput;
 
@@ -68,7 +69,12 @@ public final class Settings<T> implements Supplier<T>, AutoCloseable {
   }
 
   Settings<T> start() {
-    watch.loop.unlessDone(ready, watch.context.timeoutMs(), () -> ready.completeExceptionally(RollcallException.timeout("read the settings " + prefix, watch.failure())));
+    watch.loop.unlessDone(
+        ready,
+        watch.context.timeoutMs(),
+        () ->
+            ready.completeExceptionally(
+                RollcallException.timeout("read the settings " + prefix, watch.failure())));
     watch.loop.execute(watch::start);
     try {
       Loop.await(ready);
@@ -80,12 +86,13 @@ public final class Settings<T> implements Supplier<T>, AutoCloseable {
   }
 
   void received(Map<String, String> values, boolean provisional) {
-    callbacks.execute(() -> {
-      if (!closed.isDone() && !values.equals(lastInput)) {
-        lastInput = provisional ? null : values;
-        parse(values, provisional);
-      }
-    });
+    callbacks.execute(
+        () -> {
+          if (!closed.isDone() && !values.equals(lastInput)) {
+            lastInput = provisional ? null : values;
+            parse(values, provisional);
+          }
+        });
   }
 
   void failed(RollcallException error) {
@@ -99,7 +106,13 @@ public final class Settings<T> implements Supplier<T>, AutoCloseable {
     } catch (RuntimeException e) {
       // Provisional values may lack a secret or a new key, so wait for the real ones.
       if (!provisional) {
-        report(RollcallException.invalid("settings " + prefix, "the parser threw " + e.getClass().getSimpleName() + "; correct them with `rollcall config`", e));
+        report(
+            RollcallException.invalid(
+                "settings " + prefix,
+                "the parser threw "
+                    + e.getClass().getSimpleName()
+                    + "; correct them with `rollcall config`",
+                e));
       }
       return;
     }

@@ -1,6 +1,7 @@
 package io.rollcall;
 
-import com.google.protobuf.Message;
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import io.rollcall.v1.ConfigEntry;
 import io.rollcall.v1.ConfigGrpc;
 import io.rollcall.v1.Consistency;
@@ -21,9 +22,10 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
-import static java.nio.charset.StandardCharsets.UTF_8;
 
-/** Follows the keys under a prefix. If the first batch is late, it uses a stale list or the cache. */
+/**
+ * Follows the keys under a prefix. If the first batch is late, it uses a stale list or the cache.
+ */
 final class SettingsWatch extends MemberStream<WatchConfigRequest, WatchConfigResponse> {
   private static final long SILENCE_MS = 15_000;
   private static final String NEXT = "/.next";
@@ -33,8 +35,10 @@ final class SettingsWatch extends MemberStream<WatchConfigRequest, WatchConfigRe
   private final Runnable reconnect = this::connect;
   private final Map<String, ConfigEntry> entries = new HashMap<>();
   private final List<ConfigEntry> batch = new ArrayList<>();
+
   /** Completes when provisional values are no longer wanted. */
   private final CompletableFuture<Void> started = new CompletableFuture<>();
+
   private ResponseHeader position = ResponseHeader.getDefaultInstance();
   private ResponseHeader provisional;
   private boolean rejected;
@@ -42,14 +46,23 @@ final class SettingsWatch extends MemberStream<WatchConfigRequest, WatchConfigRe
   SettingsWatch(Context context, String prefix, Settings<?> settings) {
     super(context, ConfigGrpc.getWatchMethod());
     this.settings = settings;
-    request = WatchConfigRequest.newBuilder().setNamespace(context.namespace()).setPrefix(prefix).setInstance(context.id()).build();
+    request =
+        WatchConfigRequest.newBuilder()
+            .setNamespace(context.namespace())
+            .setPrefix(prefix)
+            .setInstance(context.id())
+            .build();
   }
 
   void start() {
     context.members().returnListeners().add(reconnect);
     connect();
-    loop.unlessDone(started, Context.STALE_AFTER_MS, () -> listStale(ListConfigResponse.newBuilder(), ""));
-    loop.unlessDone(started, Math.min(Context.CACHE_AFTER_MS, context.timeoutMs() / 2), () -> context.cache().read(request, ListConfigResponse.parser(), this::cached));
+    loop.unlessDone(
+        started, Context.STALE_AFTER_MS, () -> listStale(ListConfigResponse.newBuilder(), ""));
+    loop.unlessDone(
+        started,
+        Math.min(Context.CACHE_AFTER_MS, context.timeoutMs() / 2),
+        () -> context.cache().read(request, ListConfigResponse.parser(), this::cached));
   }
 
   void stop() {
@@ -65,7 +78,11 @@ final class SettingsWatch extends MemberStream<WatchConfigRequest, WatchConfigRe
       // A resumed watch without changes may begin with silence.
       expectWithin(SILENCE_MS);
     }
-    send(request.toBuilder().setResumeRevision(position.getRevision()).setClusterId(position.getClusterId()).build());
+    send(
+        request.toBuilder()
+            .setResumeRevision(position.getRevision())
+            .setClusterId(position.getClusterId())
+            .build());
     halfClose();
   }
 
@@ -108,7 +125,9 @@ final class SettingsWatch extends MemberStream<WatchConfigRequest, WatchConfigRe
   }
 
   private void apply(ResponseHeader reached) {
-    batch.forEach(entry -> entries.compute(entry.getKey(), (key, former) -> entry.getDeleted() ? null : entry));
+    batch.forEach(
+        entry ->
+            entries.compute(entry.getKey(), (key, former) -> entry.getDeleted() ? null : entry));
     batch.clear();
     position = reached;
     started.complete(null);
@@ -118,26 +137,37 @@ final class SettingsWatch extends MemberStream<WatchConfigRequest, WatchConfigRe
     settings.received(valuesOf(entries.values()), false);
   }
 
-  
-
   private void listStale(ListConfigResponse.Builder listed, String afterKey) {
-    var query = ListConfigRequest.newBuilder().setNamespace(request.getNamespace()).setPrefix(request.getPrefix()).setConsistency(Consistency.CONSISTENCY_STALE).setMinRevision(listed.getHeader().getRevision()).setAfterKey(afterKey);
-    var call = new RepeatedCall<>(context, ConfigGrpc.getListMethod(), query::build).start("list settings", Members.RESPONSE_TIMEOUT_MS, context.timeoutMs());
+    var query =
+        ListConfigRequest.newBuilder()
+            .setNamespace(request.getNamespace())
+            .setPrefix(request.getPrefix())
+            .setConsistency(Consistency.CONSISTENCY_STALE)
+            .setMinRevision(listed.getHeader().getRevision())
+            .setAfterKey(afterKey);
+    var call =
+        new RepeatedCall<>(context, ConfigGrpc.getListMethod(), query::build)
+            .start("list settings", Members.RESPONSE_TIMEOUT_MS, context.timeoutMs());
     started.thenRun(() -> call.cancel(false));
     // Errors are left to the watch, which gets them too.
-    call.thenAccept(page -> {
-      listed.setHeader(page.getHeader()).addAllEntries(page.getEntriesList());
-      if (page.getMore()) {
-        listStale(listed, page.getEntries(page.getEntriesCount() - 1).getKey());
-      } else if (provisional == null || !provisional.getClusterId().equals(page.getHeader().getClusterId()) || provisional.getRevision() <= page.getHeader().getRevision()) {
-        offer(listed.build());
-      }
-    });
+    call.thenAccept(
+        page -> {
+          listed.setHeader(page.getHeader()).addAllEntries(page.getEntriesList());
+          if (page.getMore()) {
+            listStale(listed, page.getEntries(page.getEntriesCount() - 1).getKey());
+          } else if (provisional == null
+              || !provisional.getClusterId().equals(page.getHeader().getClusterId())
+              || provisional.getRevision() <= page.getHeader().getRevision()) {
+            offer(listed.build());
+          }
+        });
   }
 
   private void cached(ListConfigResponse cached) {
     if (provisional == null && !started.isDone()) {
-      Loop.LOG.log(Level.WARNING, "no member responds; using the cached settings, without secrets: " + request.getPrefix());
+      Loop.LOG.log(
+          Level.WARNING,
+          "no member responds; using the cached settings, without secrets: " + request.getPrefix());
       offer(cached);
     }
   }
@@ -153,9 +183,15 @@ final class SettingsWatch extends MemberStream<WatchConfigRequest, WatchConfigRe
     Map<String, String> values = new TreeMap<>();
     for (ConfigEntry entry : all) {
       boolean isNext = entry.getKey().endsWith(NEXT);
-      String key = entry.getKey().substring(0, entry.getKey().length() - (isNext ? NEXT.length() : 0));
-      if (key.startsWith(prefix) && !("/" + key).endsWith("/.schema") && (!isNext || isInRelease(entry.getFlags()))) {
-        values.merge(key.substring(prefix.length()), entry.getValue().toStringUtf8(), (other, own) -> isNext ? own : other);
+      String key =
+          entry.getKey().substring(0, entry.getKey().length() - (isNext ? NEXT.length() : 0));
+      if (key.startsWith(prefix)
+          && !("/" + key).endsWith("/.schema")
+          && (!isNext || isInRelease(entry.getFlags()))) {
+        values.merge(
+            key.substring(prefix.length()),
+            entry.getValue().toStringUtf8(),
+            (other, own) -> isNext ? own : other);
       }
     }
     return Collections.unmodifiableMap(values);
@@ -164,7 +200,8 @@ final class SettingsWatch extends MemberStream<WatchConfigRequest, WatchConfigRe
   private boolean isInRelease(long percent) {
     try {
       byte[] hash = MessageDigest.getInstance("SHA-256").digest(context.id().getBytes(UTF_8));
-      return !context.id().isEmpty() && Integer.toUnsignedLong(ByteBuffer.wrap(hash).getInt()) * 100 < percent << 32;
+      return !context.id().isEmpty()
+          && Integer.toUnsignedLong(ByteBuffer.wrap(hash).getInt()) * 100 < percent << 32;
     } catch (NoSuchAlgorithmException e) {
       throw new IllegalStateException("every Java platform has SHA-256", e);
     }

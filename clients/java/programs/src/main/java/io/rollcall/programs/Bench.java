@@ -29,13 +29,15 @@ public final class Bench {
         double libraryMs = measure(library, "http://" + args[0] + "/", calls);
         double fixedMs = measure(fixed, args[1], calls);
         if (round >= 0) {
-          System.out.printf(Locale.ROOT, "{\"libraryMs\":%.3f,\"fixedMs\":%.3f}%n", libraryMs, fixedMs);
+          System.out.printf(
+              Locale.ROOT, "{\"libraryMs\":%.3f,\"fixedMs\":%.3f}%n", libraryMs, fixedMs);
         }
       }
     }
   }
 
-  private static double measure(HttpClient http, String url, int calls) throws IOException, InterruptedException {
+  private static double measure(HttpClient http, String url, int calls)
+      throws IOException, InterruptedException {
     var request = HttpRequest.newBuilder(URI.create(url)).timeout(Duration.ofSeconds(30)).build();
     long start = System.nanoTime();
     for (int i = 0; i < calls; i++) {

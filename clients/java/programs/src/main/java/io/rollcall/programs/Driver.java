@@ -1,5 +1,7 @@
 package io.rollcall.programs;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import com.google.gson.Gson;
 import com.google.protobuf.Empty;
 import io.grpc.CallOptions;
@@ -37,17 +39,36 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
-import static java.nio.charset.StandardCharsets.UTF_8;
 
 /** Connects the public API to the scenario runner, by JSON lines on standard input and output. */
 public class Driver {
   private static final Gson JSON = new Gson();
   private static final PrintStream OUTPUT = new PrintStream(System.out, true, UTF_8);
-  private static final MethodDescriptor.Marshaller<Empty> EMPTY = ProtoUtils.marshaller(Empty.getDefaultInstance());
-  private static final MethodDescriptor<Empty, Empty> CHECK = MethodDescriptor.newBuilder(EMPTY, EMPTY).setType(MethodDescriptor.MethodType.UNARY).setFullMethodName("grpc.health.v1.Health/Check").build();
+  private static final MethodDescriptor.Marshaller<Empty> EMPTY =
+      ProtoUtils.marshaller(Empty.getDefaultInstance());
+  private static final MethodDescriptor<Empty, Empty> CHECK =
+      MethodDescriptor.newBuilder(EMPTY, EMPTY)
+          .setType(MethodDescriptor.MethodType.UNARY)
+          .setFullMethodName("grpc.health.v1.Health/Check")
+          .build();
 
   /** The arguments of all operations. Absent ones are null. */
-  public record Args(String service, String id, String address, Integer port, String version, Long ttlMs, String protocol, String tag, String method, Map<String, String> headers, Long timeoutMs, boolean failed, String prefix, String name, Long waitMs) {
+  public record Args(
+      String service,
+      String id,
+      String address,
+      Integer port,
+      String version,
+      Long ttlMs,
+      String protocol,
+      String tag,
+      String method,
+      Map<String, String> headers,
+      Long timeoutMs,
+      boolean failed,
+      String prefix,
+      String name,
+      Long waitMs) {
     public Query query() {
       return tag == null ? Query.of(service) : Query.of(service).tags(tag);
     }
@@ -74,7 +95,9 @@ public class Driver {
   protected final void serve() {
     System.setOut(System.err);
     ExecutorService threads = Executors.newCachedThreadPool();
-    new BufferedReader(new InputStreamReader(System.in, UTF_8)).lines().forEach(line -> threads.execute(() -> respond(JSON.fromJson(line, Request.class))));
+    new BufferedReader(new InputStreamReader(System.in, UTF_8))
+        .lines()
+        .forEach(line -> threads.execute(() -> respond(JSON.fromJson(line, Request.class))));
     threads.shutdown();
   }
 
@@ -94,8 +117,14 @@ public class Driver {
   }
 
   protected Registration register(Args args) {
-    var instance = Instance.of(args.service, args.port).id(args.id).address(args.address).version(Objects.toString(args.version, ""));
-    var registration = client.register(args.ttlMs == null ? instance : instance.ttl(Duration.ofMillis(args.ttlMs)));
+    var instance =
+        Instance.of(args.service, args.port)
+            .id(args.id)
+            .address(args.address)
+            .version(Objects.toString(args.version, ""));
+    var registration =
+        client.register(
+            args.ttlMs == null ? instance : instance.ttl(Duration.ofMillis(args.ttlMs)));
     registrations.put(args.key(), registration);
     return registration;
   }
@@ -105,17 +134,36 @@ public class Driver {
   }
 
   protected Map<String, ?> callHttp(Args args) throws IOException, InterruptedException {
-    HttpClient http = args.tag == null ? client.httpClient() : taggedClients.computeIfAbsent(args.query(), query -> client.httpClient(HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build(), host -> query));
-    var request = HttpRequest.newBuilder(URI.create("http://" + args.service + "/")).method(args.method, BodyPublishers.noBody()).timeout(Duration.ofMillis(args.timeoutMs));
+    HttpClient http =
+        args.tag == null
+            ? client.httpClient()
+            : taggedClients.computeIfAbsent(
+                args.query(),
+                query ->
+                    client.httpClient(
+                        HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build(),
+                        host -> query));
+    var request =
+        HttpRequest.newBuilder(URI.create("http://" + args.service + "/"))
+            .method(args.method, BodyPublishers.noBody())
+            .timeout(Duration.ofMillis(args.timeoutMs));
     args.headers.forEach(request::header);
     var response = http.send(request.build(), BodyHandlers.ofString());
     return Map.of("status", response.statusCode(), "body", response.body());
   }
 
   protected Map<String, String> settings(String prefix) {
-    return settings.computeIfAbsent(prefix, key -> client.settings(prefix, Driver::parse)
-        .onChange(values -> print(Map.of("event", "settings", "prefix", prefix, "values", values)))
-        .onError(error -> print(Map.of("event", "settings-failed", "prefix", prefix)))).get();
+    return settings
+        .computeIfAbsent(
+            prefix,
+            key ->
+                client
+                    .settings(prefix, Driver::parse)
+                    .onChange(
+                        values ->
+                            print(Map.of("event", "settings", "prefix", prefix, "values", values)))
+                    .onError(error -> print(Map.of("event", "settings-failed", "prefix", prefix))))
+        .get();
   }
 
   protected void close() {
@@ -143,7 +191,9 @@ public class Driver {
       case "connect" -> client = connect();
       case "register" -> {
         Registration registration = register(args);
-        registration.lost().thenRun(() -> print(Map.of("event", "lost", "service", args.service, "id", args.id)));
+        registration
+            .lost()
+            .thenRun(() -> print(Map.of("event", "lost", "service", args.service, "id", args.id)));
         result = Map.of("incarnation", registration.incarnation());
       }
       case "retire" -> retire(args);
@@ -159,11 +209,18 @@ public class Driver {
   }
 
   private Map<String, ?> callGrpc(Args args) {
-    var channel = channels.computeIfAbsent("rollcall:///" + args.service + (args.tag == null ? "" : "?tag=" + args.tag), target -> client.channelBuilder(target, InsecureChannelCredentials.create()).build());
+    var channel =
+        channels.computeIfAbsent(
+            "rollcall:///" + args.service + (args.tag == null ? "" : "?tag=" + args.tag),
+            target -> client.channelBuilder(target, InsecureChannelCredentials.create()).build());
     var headers = new Metadata();
-    args.headers.forEach((name, value) -> headers.put(Metadata.Key.of(name, Metadata.ASCII_STRING_MARSHALLER), value));
+    args.headers.forEach(
+        (name, value) ->
+            headers.put(Metadata.Key.of(name, Metadata.ASCII_STRING_MARSHALLER), value));
     var options = CallOptions.DEFAULT.withDeadlineAfter(args.timeoutMs, TimeUnit.MILLISECONDS);
-    ClientCalls.blockingUnaryCall(MetadataUtils.newAttachHeadersInterceptor(headers).interceptCall(CHECK, options, channel), Empty.getDefaultInstance());
+    ClientCalls.blockingUnaryCall(
+        MetadataUtils.newAttachHeadersInterceptor(headers).interceptCall(CHECK, options, channel),
+        Empty.getDefaultInstance());
     return Map.of();
   }
 
@@ -176,7 +233,10 @@ public class Driver {
 
   private Map<String, ?> lock(Args args) {
     Duration wait = args.waitMs == null ? Duration.ofDays(1) : Duration.ofMillis(args.waitMs);
-    FencedLock lock = args.ttlMs == null ? client.lock(args.name, wait) : client.lock(args.name, wait, Duration.ofMillis(args.ttlMs));
+    FencedLock lock =
+        args.ttlMs == null
+            ? client.lock(args.name, wait)
+            : client.lock(args.name, wait, Duration.ofMillis(args.ttlMs));
     locks.put(args.name, lock);
     lock.lost().thenRun(() -> print(Map.of("event", "lock-lost", "name", args.name)));
     return Map.of("fence", lock.fence());

@@ -31,14 +31,19 @@ final class RetryingLoadBalancerClient extends BlockingLoadBalancerClient {
       return super.execute(serviceId, request);
     }
     var original = http.getHttpRequest();
-    boolean idempotent = Pick.isIdempotent(original.getMethod().name(), original.getHeaders()::containsHeader);
+    boolean idempotent =
+        Pick.isIdempotent(original.getMethod().name(), original.getHeaders()::containsHeader);
     Pick pick = firstPick(serviceId);
     while (true) {
       try {
         T result = request.apply(new RollcallInstance(serviceId, pick.destination(), pick));
-        Outcome outcome = result instanceof ClientHttpResponse response ? Outcome.ofHttpStatus(response.getStatusCode().value()) : Outcome.SUCCESS;
+        Outcome outcome =
+            result instanceof ClientHttpResponse response
+                ? Outcome.ofHttpStatus(response.getStatusCode().value())
+                : Outcome.SUCCESS;
         pick.done(outcome);
-        Optional<Pick> next = idempotent && outcome == Outcome.UNAVAILABLE ? pick.retry() : Optional.empty();
+        Optional<Pick> next =
+            idempotent && outcome == Outcome.UNAVAILABLE ? pick.retry() : Optional.empty();
         if (next.isEmpty()) {
           return result;
         }
@@ -65,7 +70,8 @@ final class RetryingLoadBalancerClient extends BlockingLoadBalancerClient {
     boolean interrupted = Thread.currentThread().isInterrupted();
     failed.done(interrupted ? Outcome.ABANDONED : Outcome.NO_RESPONSE);
     // A retry after a read timeout would multiply the caller's timeout.
-    boolean timedOut = error instanceof HttpTimeoutException || error instanceof SocketTimeoutException;
+    boolean timedOut =
+        error instanceof HttpTimeoutException || error instanceof SocketTimeoutException;
     if (!interrupted && (isUnsent(error) || idempotent && !timedOut)) {
       return failed.retry().orElseThrow(() -> error);
     }
@@ -74,7 +80,10 @@ final class RetryingLoadBalancerClient extends BlockingLoadBalancerClient {
 
   /** Each HTTP library has its own class for a connect timeout, or only a message. */
   private static boolean isUnsent(IOException error) {
-    return error instanceof ConnectException || error instanceof NoRouteToHostException || error instanceof UnknownHostException
-        || error.getClass().getSimpleName().endsWith("ConnectTimeoutException") || "connect timed out".equalsIgnoreCase(error.getMessage());
+    return error instanceof ConnectException
+        || error instanceof NoRouteToHostException
+        || error instanceof UnknownHostException
+        || error.getClass().getSimpleName().endsWith("ConnectTimeoutException")
+        || "connect timed out".equalsIgnoreCase(error.getMessage());
   }
 }

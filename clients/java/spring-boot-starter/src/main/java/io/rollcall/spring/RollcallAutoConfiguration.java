@@ -21,20 +21,31 @@ import org.springframework.context.annotation.Configuration;
 import org.springframework.core.env.Environment;
 
 /** Connects Spring Cloud's registration, discovery, load balancing and refresh to Rollcall. */
-@AutoConfiguration(after = LoadBalancerAutoConfiguration.class, before = {BlockingLoadBalancerClientAutoConfiguration.class, ServiceRegistryAutoConfiguration.class})
+@AutoConfiguration(
+    after = LoadBalancerAutoConfiguration.class,
+    before = {
+      BlockingLoadBalancerClientAutoConfiguration.class,
+      ServiceRegistryAutoConfiguration.class
+    })
 @ConditionalOnBooleanProperty(name = "rollcall.enabled", matchIfMissing = true)
 @EnableConfigurationProperties(RollcallProperties.class)
 public class RollcallAutoConfiguration {
   @Bean
   @ConditionalOnMissingBean
-  RollcallClient rollcallClient(RollcallProperties properties, Environment environment, ObjectProvider<SettingsImports> imports) {
+  RollcallClient rollcallClient(
+      RollcallProperties properties,
+      Environment environment,
+      ObjectProvider<SettingsImports> imports) {
     SettingsImports imported = imports.getIfAvailable();
-    return imported == null ? properties.newClient(properties.serviceName(Binder.get(environment))) : imported.sharedClient(properties);
+    return imported == null
+        ? properties.newClient(properties.serviceName(Binder.get(environment)))
+        : imported.sharedClient(properties);
   }
 
   @Bean
   @ConditionalOnBean(SettingsImports.class)
-  SettingsRefresher rollcallSettingsRefresher(SettingsImports imports, ConfigurableApplicationContext context) {
+  SettingsRefresher rollcallSettingsRefresher(
+      SettingsImports imports, ConfigurableApplicationContext context) {
     return new SettingsRefresher(imports, context);
   }
 
@@ -60,21 +71,30 @@ public class RollcallAutoConfiguration {
 
     @Bean
     @ConditionalOnMissingBean
-    RollcallRegistration rollcallRegistration(RollcallProperties properties, Environment environment) {
+    RollcallRegistration rollcallRegistration(
+        RollcallProperties properties, Environment environment) {
       return RollcallRegistration.ofApplication(properties, environment);
     }
 
     @Bean
-    AutoRegistration rollcallAutoRegistration(RollcallServiceRegistry registry, RollcallRegistration registration, RollcallProperties properties, Environment environment) {
-      boolean enabled = properties.register() && environment.getProperty("ROLLCALL_RUN", "").isEmpty()
-          && environment.getProperty("spring.cloud.service-registry.auto-registration.enabled", Boolean.class, true);
+    AutoRegistration rollcallAutoRegistration(
+        RollcallServiceRegistry registry,
+        RollcallRegistration registration,
+        RollcallProperties properties,
+        Environment environment) {
+      boolean enabled =
+          properties.register()
+              && environment.getProperty("ROLLCALL_RUN", "").isEmpty()
+              && environment.getProperty(
+                  "spring.cloud.service-registry.auto-registration.enabled", Boolean.class, true);
       return new AutoRegistration(registry, registration, enabled);
     }
 
     @Bean
     @ConditionalOnMissingBean
     @ConditionalOnBean(LoadBalancerClientFactory.class)
-    LoadBalancerClient rollcallLoadBalancerClient(LoadBalancerClientFactory factory, RollcallDiscoveryClient discovery) {
+    LoadBalancerClient rollcallLoadBalancerClient(
+        LoadBalancerClientFactory factory, RollcallDiscoveryClient discovery) {
       return new RetryingLoadBalancerClient(factory, discovery);
     }
   }

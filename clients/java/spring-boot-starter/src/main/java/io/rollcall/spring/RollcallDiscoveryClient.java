@@ -25,7 +25,9 @@ final class RollcallDiscoveryClient implements DiscoveryClient {
 
   @Override
   public List<ServiceInstance> getInstances(String serviceId) {
-    return client.destinations(queryOf(serviceId).withMetadata()).stream().<ServiceInstance>map(destination -> new RollcallInstance(serviceId, destination, null)).toList();
+    return client.destinations(queryOf(serviceId).withMetadata()).stream()
+        .<ServiceInstance>map(destination -> new RollcallInstance(serviceId, destination, null))
+        .toList();
   }
 
   @Override

@@ -12,7 +12,13 @@ final class RollcallInstance extends DefaultServiceInstance {
   private final Pick pick;
 
   RollcallInstance(String service, Destination destination, Pick pick) {
-    super(destination.id(), service, hostOf(destination), destination.port(), "https".equals(destination.protocol()), metadataOf(destination));
+    super(
+        destination.id(),
+        service,
+        hostOf(destination),
+        destination.port(),
+        "https".equals(destination.protocol()),
+        metadataOf(destination));
     this.pick = pick;
   }
 
@@ -29,7 +35,8 @@ final class RollcallInstance extends DefaultServiceInstance {
   }
 
   private static Map<String, String> metadataOf(Destination destination) {
-    var metadata = new HashMap<>(Map.of("version", destination.version(), "zone", destination.zone()));
+    var metadata =
+        new HashMap<>(Map.of("version", destination.version(), "zone", destination.zone()));
     metadata.values().removeIf(String::isEmpty);
     metadata.putAll(destination.metadata());
     return metadata;

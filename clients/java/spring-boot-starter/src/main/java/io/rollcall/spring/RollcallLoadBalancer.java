@@ -19,8 +19,13 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.core.env.Environment;
 import reactor.core.publisher.Mono;
 
-/** Picks for each call of WebClient and other clients. Spring's cached lists would miss routes and drains. */
-final class RollcallLoadBalancer implements ReactorServiceInstanceLoadBalancer, LoadBalancerLifecycle<Object, Object, ServiceInstance> {
+/**
+ * Picks for each call of WebClient and other clients. Spring's cached lists would miss routes and
+ * drains.
+ */
+final class RollcallLoadBalancer
+    implements ReactorServiceInstanceLoadBalancer,
+        LoadBalancerLifecycle<Object, Object, ServiceInstance> {
   private final RollcallDiscoveryClient discovery;
   private final String service;
 
@@ -33,12 +38,15 @@ final class RollcallLoadBalancer implements ReactorServiceInstanceLoadBalancer, 
   @SuppressWarnings("rawtypes") // As in the interface.
   public Mono<Response<ServiceInstance>> choose(Request request) {
     return Mono.fromFuture(() -> discovery.pickAsync(service))
-        .<Response<ServiceInstance>>map(pick -> new DefaultResponse(new RollcallInstance(service, pick.destination(), pick)))
-        .onErrorResume(RollcallException.class, error -> {
-          // Spring's clients turn an empty response into a 503.
-          System.getLogger("io.rollcall").log(Level.WARNING, error.getMessage());
-          return Mono.just(new EmptyResponse());
-        });
+        .<Response<ServiceInstance>>map(
+            pick -> new DefaultResponse(new RollcallInstance(service, pick.destination(), pick)))
+        .onErrorResume(
+            RollcallException.class,
+            error -> {
+              // Spring's clients turn an empty response into a 503.
+              System.getLogger("io.rollcall").log(Level.WARNING, error.getMessage());
+              return Mono.just(new EmptyResponse());
+            });
   }
 
   @Override
@@ -56,7 +64,8 @@ final class RollcallLoadBalancer implements ReactorServiceInstanceLoadBalancer, 
   }
 
   private static Outcome outcomeOf(CompletionContext<?, ?, ?> completion) {
-    if (completion.getClientResponse() instanceof ResponseData response && response.getHttpStatus() != null) {
+    if (completion.getClientResponse() instanceof ResponseData response
+        && response.getHttpStatus() != null) {
       return Outcome.ofHttpStatus(response.getHttpStatus().value());
     }
     return switch (completion.status()) {
@@ -70,8 +79,10 @@ final class RollcallLoadBalancer implements ReactorServiceInstanceLoadBalancer, 
   static class PerService {
     @Bean
     @ConditionalOnMissingBean(ReactorLoadBalancer.class)
-    RollcallLoadBalancer rollcallLoadBalancer(RollcallDiscoveryClient discovery, Environment environment) {
-      return new RollcallLoadBalancer(discovery, environment.getRequiredProperty(LoadBalancerClientFactory.PROPERTY_NAME));
+    RollcallLoadBalancer rollcallLoadBalancer(
+        RollcallDiscoveryClient discovery, Environment environment) {
+      return new RollcallLoadBalancer(
+          discovery, environment.getRequiredProperty(LoadBalancerClientFactory.PROPERTY_NAME));
     }
   }
 }

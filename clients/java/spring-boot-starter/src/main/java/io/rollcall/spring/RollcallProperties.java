@@ -14,7 +14,8 @@ import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.boot.context.properties.bind.DefaultValue;
 
 /**
- * The properties {@code rollcall.*}. Most are options of {@link RollcallClient.Builder}, and null if unset.
+ * The properties {@code rollcall.*}. Most are options of {@link RollcallClient.Builder}, and null
+ * if unset.
  *
  * @param enabled false disables the starter, for example in tests
  * @param register false leaves the application unregistered
@@ -22,17 +23,43 @@ import org.springframework.boot.context.properties.bind.DefaultValue;
  * @param services narrows the instances to call, by service name
  */
 @ConfigurationProperties(prefix = "rollcall", ignoreUnknownFields = false)
-public record RollcallProperties(@DefaultValue("true") boolean enabled, @DefaultValue("true") boolean register,
-    List<String> servers, List<String> preferredServers, String namespace, String zone, String service, String id, String cache,
-    String ca, String certificate, String key, String token, String tokenFile, Duration timeout,
-    @DefaultValue OwnInstance instance, @DefaultValue Map<String, Selection> services) {
+public record RollcallProperties(
+    @DefaultValue("true") boolean enabled,
+    @DefaultValue("true") boolean register,
+    List<String> servers,
+    List<String> preferredServers,
+    String namespace,
+    String zone,
+    String service,
+    String id,
+    String cache,
+    String ca,
+    String certificate,
+    String key,
+    String token,
+    String tokenFile,
+    Duration timeout,
+    @DefaultValue OwnInstance instance,
+    @DefaultValue Map<String, Selection> services) {
 
   /** The options of {@link Instance}. Address and port default to those of the web server. */
-  public record OwnInstance(String address, Integer port, String protocol, @DefaultValue("") String version, @DefaultValue("100") int weight,
-      @DefaultValue List<String> tags, @DefaultValue Map<String, String> metadata, String healthPath, @DefaultValue("10s") Duration ttl) {}
+  public record OwnInstance(
+      String address,
+      Integer port,
+      String protocol,
+      @DefaultValue("") String version,
+      @DefaultValue("100") int weight,
+      @DefaultValue List<String> tags,
+      @DefaultValue Map<String, String> metadata,
+      String healthPath,
+      @DefaultValue("10s") Duration ttl) {}
 
   /** The options of {@link Query}. */
-  public record Selection(String namespace, @DefaultValue List<String> tags, @DefaultValue("") String versions, @DefaultValue("") String endpoint) {}
+  public record Selection(
+      String namespace,
+      @DefaultValue List<String> tags,
+      @DefaultValue("") String versions,
+      @DefaultValue("") String endpoint) {}
 
   /** Leaves out the credentials. */
   @Override
@@ -42,12 +69,25 @@ public record RollcallProperties(@DefaultValue("true") boolean enabled, @Default
 
   /** Returns an empty name if the application has none. */
   String serviceName(Binder binder) {
-    return service != null ? service : binder.bind("spring.application.name", String.class).orElse("").toLowerCase(Locale.ROOT);
+    return service != null
+        ? service
+        : binder.bind("spring.application.name", String.class).orElse("").toLowerCase(Locale.ROOT);
   }
 
   /** The options that decide which cluster and data a client uses. */
   List<Object> connection() {
-    return Arrays.asList(servers, preferredServers, namespace, zone, cache, ca, certificate, key, token, tokenFile, timeout);
+    return Arrays.asList(
+        servers,
+        preferredServers,
+        namespace,
+        zone,
+        cache,
+        ca,
+        certificate,
+        key,
+        token,
+        tokenFile,
+        timeout);
   }
 
   RollcallClient newClient(String serviceName) {
@@ -74,7 +114,10 @@ public record RollcallProperties(@DefaultValue("true") boolean enabled, @Default
     if (selection == null) {
       return Query.of(name);
     }
-    return Query.of(selection.namespace == null ? name : selection.namespace + "/" + name).tags(selection.tags.toArray(String[]::new)).versions(selection.versions).endpoint(selection.endpoint);
+    return Query.of(selection.namespace == null ? name : selection.namespace + "/" + name)
+        .tags(selection.tags.toArray(String[]::new))
+        .versions(selection.versions)
+        .endpoint(selection.endpoint);
   }
 
   private static <T> void ifSet(T value, Consumer<T> setter) {

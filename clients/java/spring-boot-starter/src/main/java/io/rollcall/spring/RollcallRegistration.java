@@ -16,14 +16,19 @@ import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.cloud.client.ServiceInstance;
 import org.springframework.core.env.Environment;
 
-/** An instance for {@link RollcallServiceRegistry}. The starter provides that of the application. */
-public final class RollcallRegistration implements org.springframework.cloud.client.serviceregistry.Registration {
+/**
+ * An instance for {@link RollcallServiceRegistry}. The starter provides that of the application.
+ */
+public final class RollcallRegistration
+    implements org.springframework.cloud.client.serviceregistry.Registration {
   private static final Set<String> WILDCARDS = Set.of("0.0.0.0", "::", "[::]");
 
   private final String service;
   private final String address;
+
   /** The web server's port is known only after it has started. */
   private final IntSupplier port;
+
   private final boolean secure;
   private final UnaryOperator<Instance> options;
   private final Map<String, String> metadata = new ConcurrentHashMap<>();
@@ -31,11 +36,17 @@ public final class RollcallRegistration implements org.springframework.cloud.cli
   private volatile boolean up = true;
 
   /** Describes an HTTP instance. An empty address stands for the one that the member sees. */
-  public RollcallRegistration(String service, String address, int port, UnaryOperator<Instance> options) {
+  public RollcallRegistration(
+      String service, String address, int port, UnaryOperator<Instance> options) {
     this(service, address, () -> port, false, options);
   }
 
-  private RollcallRegistration(String service, String address, IntSupplier port, boolean secure, UnaryOperator<Instance> options) {
+  private RollcallRegistration(
+      String service,
+      String address,
+      IntSupplier port,
+      boolean secure,
+      UnaryOperator<Instance> options) {
     this.service = service;
     this.address = address;
     this.port = port;
@@ -43,14 +54,33 @@ public final class RollcallRegistration implements org.springframework.cloud.cli
     this.options = options;
   }
 
-  static RollcallRegistration ofApplication(RollcallProperties properties, Environment environment) {
+  static RollcallRegistration ofApplication(
+      RollcallProperties properties, Environment environment) {
     var own = properties.instance();
     String bound = environment.getProperty("server.address", "");
-    boolean tls = environment.getProperty("server.ssl.enabled", Boolean.class, Stream.of("bundle", "key-store", "certificate").anyMatch(name -> environment.containsProperty("server.ssl." + name)));
+    boolean tls =
+        environment.getProperty(
+            "server.ssl.enabled",
+            Boolean.class,
+            Stream.of("bundle", "key-store", "certificate")
+                .anyMatch(name -> environment.containsProperty("server.ssl." + name)));
     String protocol = Objects.toString(own.protocol(), tls ? "https" : "http");
-    var registration = new RollcallRegistration(properties.serviceName(Binder.get(environment)), Objects.toString(own.address(), WILDCARDS.contains(bound) ? "" : bound),
-        () -> own.port() != null ? own.port() : Math.max(0, environment.getProperty("local.server.port", Integer.class, 0)), "https".equals(protocol),
-        instance -> (own.healthPath() == null ? instance : instance.healthPath(own.healthPath())).protocol(protocol).version(own.version()).weight(own.weight()).tags(own.tags().toArray(String[]::new)).ttl(own.ttl()));
+    var registration =
+        new RollcallRegistration(
+            properties.serviceName(Binder.get(environment)),
+            Objects.toString(own.address(), WILDCARDS.contains(bound) ? "" : bound),
+            () ->
+                own.port() != null
+                    ? own.port()
+                    : Math.max(0, environment.getProperty("local.server.port", Integer.class, 0)),
+            "https".equals(protocol),
+            instance ->
+                (own.healthPath() == null ? instance : instance.healthPath(own.healthPath()))
+                    .protocol(protocol)
+                    .version(own.version())
+                    .weight(own.weight())
+                    .tags(own.tags().toArray(String[]::new))
+                    .ttl(own.ttl()));
     registration.metadata.putAll(own.metadata());
     return registration;
   }
@@ -98,10 +128,13 @@ public final class RollcallRegistration implements org.springframework.cloud.cli
 
   synchronized Registration open(RollcallClient client) {
     if (service.isEmpty()) {
-      throw new IllegalStateException("The service has no name; set spring.application.name, or rollcall.register=false");
+      throw new IllegalStateException(
+          "The service has no name; set spring.application.name, or rollcall.register=false");
     }
     if (active == null || active.lost().isDone()) {
-      active = client.registerInBackground(options.apply(Instance.of(service, getPort()).address(address).metadata(metadata)));
+      active =
+          client.registerInBackground(
+              options.apply(Instance.of(service, getPort()).address(address).metadata(metadata)));
       active.setUp(up);
     }
     return active;

@@ -21,12 +21,18 @@ public final class RollcallServiceRegistry implements ServiceRegistry<RollcallRe
     this.client = client;
   }
 
-  /** Throws if the members reject the instance. During an outage, it continues in the background. */
+  /**
+   * Throws if the members reject the instance. During an outage, it continues in the background.
+   */
   @Override
   public void register(RollcallRegistration registration) {
     registrations.add(registration);
     try {
-      registration.open(client).registered().completeOnTimeout(null, CONFIRMATION_MS, TimeUnit.MILLISECONDS).join();
+      registration
+          .open(client)
+          .registered()
+          .completeOnTimeout(null, CONFIRMATION_MS, TimeUnit.MILLISECONDS)
+          .join();
     } catch (CompletionException e) {
       deregister(registration);
       throw e.getCause() instanceof RollcallException cause ? cause : e;
@@ -50,7 +56,9 @@ public final class RollcallServiceRegistry implements ServiceRegistry<RollcallRe
     switch (status.toUpperCase(Locale.ROOT)) {
       case "UP" -> registration.setUp(true);
       case "DOWN", "OUT_OF_SERVICE" -> registration.setUp(false);
-      default -> throw new IllegalArgumentException("Unknown status " + status + "; use UP or OUT_OF_SERVICE");
+      default ->
+          throw new IllegalArgumentException(
+              "Unknown status " + status + "; use UP or OUT_OF_SERVICE");
     }
   }
 
@@ -58,6 +66,7 @@ public final class RollcallServiceRegistry implements ServiceRegistry<RollcallRe
   @SuppressWarnings("unchecked") // The interface lets the caller choose the type.
   public <T> T getStatus(RollcallRegistration registration) {
     String status = registration.isUp() ? "UP" : "OUT_OF_SERVICE";
-    return (T) (registration.active().filter(Registration::isRegistered).isPresent() ? status : "UNKNOWN");
+    return (T)
+        (registration.active().filter(Registration::isRegistered).isPresent() ? status : "UNKNOWN");
   }
 }

@@ -18,13 +18,19 @@ final class SettingsLoader implements ConfigDataLoader<SettingsResource> {
     SettingsImports imports = context.getBootstrapContext().getOrElse(SettingsImports.class, null);
     try {
       var values = imports == null ? readOnce(resource) : imports.follow(resource);
-      return new ConfigData(List.of(resource.toSource(values)), ConfigData.Option.IGNORE_IMPORTS, ConfigData.Option.IGNORE_PROFILES, ConfigData.Option.PROFILE_SPECIFIC);
+      return new ConfigData(
+          List.of(resource.toSource(values)),
+          ConfigData.Option.IGNORE_IMPORTS,
+          ConfigData.Option.IGNORE_PROFILES,
+          ConfigData.Option.PROFILE_SPECIFIC);
     } catch (RollcallException e) {
-      throw resource.optional && e.isRetryable() ? new ConfigDataResourceNotFoundException(resource, e) : e;
+      throw resource.optional && e.isRetryable()
+          ? new ConfigDataResourceNotFoundException(resource, e)
+          : e;
     }
   }
 
-  /** A manual refresh has its own bootstrap context, which would never close a client. */
+  /** Without a SpringApplication, as in some test contexts, nothing would close a client. */
   private static Map<String, String> readOnce(SettingsResource resource) {
     try (var client = resource.properties.newClient(resource.serviceName)) {
       return client.settings(resource.prefix).get();

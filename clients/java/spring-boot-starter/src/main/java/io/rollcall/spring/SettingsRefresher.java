@@ -14,7 +14,10 @@ import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.event.ContextRefreshedEvent;
 import org.springframework.core.env.MapPropertySource;
 
-/** Applies changed settings to the environment and its beans, or rolls them back if a bean rejects them. */
+/**
+ * Applies changed settings to the environment and its beans, or rolls them back if a bean rejects
+ * them.
+ */
 final class SettingsRefresher implements ApplicationListener<ContextRefreshedEvent>, AutoCloseable {
   private final SettingsImports imports;
   private final ConfigurableApplicationContext context;
@@ -28,11 +31,14 @@ final class SettingsRefresher implements ApplicationListener<ContextRefreshedEve
   @Override
   public void onApplicationEvent(ContextRefreshedEvent event) {
     if (event.getApplicationContext() == context && !started.getAndSet(true)) {
-      imports.followed().forEach((resource, settings) -> {
-        settings.onChange(values -> refresh(resource, settings));
-        // They may have changed during the start.
-        refresh(resource, settings);
-      });
+      imports
+          .followed()
+          .forEach(
+              (resource, settings) -> {
+                settings.onChange(values -> refresh(resource, settings));
+                // They may have changed during the start.
+                refresh(resource, settings);
+              });
     }
   }
 
@@ -43,9 +49,13 @@ final class SettingsRefresher implements ApplicationListener<ContextRefreshedEve
     imports.closeUnlessShared();
   }
 
-  private synchronized void refresh(SettingsResource resource, Settings<Map<String, String>> settings) {
-    MapPropertySource next = resource.toSource(settings.get());
-    if (context.isClosed() || !(context.getEnvironment().getPropertySources().get(next.getName()) instanceof MapPropertySource former)) {
+  private synchronized void refresh(
+      SettingsResource resource, Settings<Map<String, String>> settings) {
+    Map<String, String> values = settings.get();
+    MapPropertySource next = resource.toSource(values);
+    if (context.isClosed()
+        || !(context.getEnvironment().getPropertySources().get(next.getName())
+            instanceof MapPropertySource former)) {
       return;
     }
     Set<String> changed = new TreeSet<>(former.getSource().keySet());
@@ -56,9 +66,14 @@ final class SettingsRefresher implements ApplicationListener<ContextRefreshedEve
     }
     try {
       apply(next, changed);
+      imports.accept(resource, values);
     } catch (RuntimeException e) {
       // The message stays out of the log, since it may quote a secret.
-      System.getLogger("io.rollcall").log(Level.WARNING, "keeping the last values of %s: the change of %s caused %s".formatted(resource, changed, e.getClass().getSimpleName()));
+      System.getLogger("io.rollcall")
+          .log(
+              Level.WARNING,
+              "keeping the last values of %s: the change of %s caused %s"
+                  .formatted(resource, changed, e.getClass().getSimpleName()));
       apply(former, changed);
     }
   }
@@ -66,15 +81,18 @@ final class SettingsRefresher implements ApplicationListener<ContextRefreshedEve
   private void apply(MapPropertySource source, Set<String> changed) {
     context.getEnvironment().getPropertySources().replace(source.getName(), source);
     context.publishEvent(new EnvironmentChangeEvent(context, changed));
-    context.getBeanProvider(RefreshScope.class).ifAvailable(scope -> {
-      scope.refreshAll();
-      // Otherwise an invalid value would fail only at the next use of its bean.
-      for (String name : context.getBeanDefinitionNames()) {
-        var definition = context.getBeanFactory().getBeanDefinition(name);
-        if ("refresh".equals(definition.getScope()) && !definition.isLazyInit()) {
-          context.getBean(name);
-        }
-      }
-    });
+    context
+        .getBeanProvider(RefreshScope.class)
+        .ifAvailable(
+            scope -> {
+              scope.refreshAll();
+              // Otherwise an invalid value would fail only at the next use of its bean.
+              for (String name : context.getBeanDefinitionNames()) {
+                var definition = context.getBeanFactory().getBeanDefinition(name);
+                if ("refresh".equals(definition.getScope()) && !definition.isLazyInit()) {
+                  context.getBean(name);
+                }
+              }
+            });
   }
 }

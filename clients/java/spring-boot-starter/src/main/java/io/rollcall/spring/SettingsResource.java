@@ -14,7 +14,8 @@ final class SettingsResource extends ConfigDataResource {
   final String serviceName;
   final boolean optional;
 
-  SettingsResource(String prefix, RollcallProperties properties, String serviceName, boolean optional) {
+  SettingsResource(
+      String prefix, RollcallProperties properties, String serviceName, boolean optional) {
     super(optional);
     this.prefix = prefix;
     this.properties = properties;

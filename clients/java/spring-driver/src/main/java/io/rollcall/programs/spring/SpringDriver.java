@@ -1,5 +1,7 @@
 package io.rollcall.programs.spring;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import io.rollcall.Registration;
 import io.rollcall.RollcallClient;
 import io.rollcall.programs.Driver;
@@ -26,7 +28,6 @@ import org.springframework.core.env.MapPropertySource;
 import org.springframework.http.HttpMethod;
 import org.springframework.http.client.JdkClientHttpRequestFactory;
 import org.springframework.web.client.RestClient;
-import static java.nio.charset.StandardCharsets.UTF_8;
 
 /** The scenario driver that registers, calls and reads settings through the starter. */
 public final class SpringDriver extends Driver {
@@ -51,7 +52,13 @@ public final class SpringDriver extends Driver {
   @Override
   protected Registration register(Args args) {
     var ttl = Duration.ofMillis(Objects.requireNonNullElse(args.ttlMs(), 10_000L));
-    var registration = new RollcallRegistration(args.service(), args.address(), args.port(), instance -> instance.id(args.id()).version(Objects.toString(args.version(), "")).ttl(ttl));
+    var registration =
+        new RollcallRegistration(
+            args.service(),
+            args.address(),
+            args.port(),
+            instance ->
+                instance.id(args.id()).version(Objects.toString(args.version(), "")).ttl(ttl));
     context.getBean(RollcallServiceRegistry.class).register(registration);
     registrations.put(args.key(), registration);
     Registration active = registration.active().orElseThrow();
@@ -67,22 +74,41 @@ public final class SpringDriver extends Driver {
   @Override
   protected Map<String, ?> callHttp(Args args) {
     CALL.set(args);
-    return context.getBean(RestClient.class).method(HttpMethod.valueOf(args.method())).uri("http://" + args.service() + "/").headers(headers -> headers.setAll(args.headers()))
-        .exchange((request, response) -> Map.of("status", response.getStatusCode().value(), "body", new String(response.getBody().readAllBytes(), UTF_8)));
+    return context
+        .getBean(RestClient.class)
+        .method(HttpMethod.valueOf(args.method()))
+        .uri("http://" + args.service() + "/")
+        .headers(headers -> headers.setAll(args.headers()))
+        .exchange(
+            (request, response) ->
+                Map.of(
+                    "status",
+                    response.getStatusCode().value(),
+                    "body",
+                    new String(response.getBody().readAllBytes(), UTF_8)));
   }
 
   /** Imports are fixed at the start, so each prefix gets its own small application. */
   @Override
   protected Map<String, String> settings(String prefix) {
-    importers.computeIfAbsent(prefix, key -> application(Importer.class).properties("spring.config.import=rollcall:" + prefix, "spring.cloud.discovery.enabled=false")
-        .initializers(importer -> {
-          accepted.put(prefix, read(importer, prefix));
-          importer.addApplicationListener(event -> {
-            if (event instanceof EnvironmentChangeEvent) {
-              changed(importer, prefix);
-            }
-          });
-        }).run());
+    importers.computeIfAbsent(
+        prefix,
+        key ->
+            application(Importer.class)
+                .properties(
+                    "spring.config.import=rollcall:" + prefix,
+                    "spring.cloud.discovery.enabled=false")
+                .initializers(
+                    importer -> {
+                      accepted.put(prefix, read(importer, prefix));
+                      importer.addApplicationListener(
+                          event -> {
+                            if (event instanceof EnvironmentChangeEvent) {
+                              changed(importer, prefix);
+                            }
+                          });
+                    })
+                .run());
     return accepted.get(prefix);
   }
 
@@ -106,12 +132,17 @@ public final class SpringDriver extends Driver {
 
   private static Map<String, String> read(ConfigurableApplicationContext importer, String prefix) {
     var environment = importer.getEnvironment();
+    // In the whole environment, variables such as npm's COLOR would take precedence.
     var source = (MapPropertySource) environment.getPropertySources().get("rollcall:" + prefix);
-    return parse(source.getSource().keySet().stream().collect(Collectors.toMap(key -> key, environment::getProperty)));
+    return parse(
+        source.getSource().keySet().stream()
+            .collect(Collectors.toMap(key -> key, key -> (String) source.getProperty(key))));
   }
 
   private static SpringApplicationBuilder application(Class<?> configuration) {
-    return new SpringApplicationBuilder(configuration).web(WebApplicationType.NONE).properties("spring.main.banner-mode=off", "logging.level.root=warn");
+    return new SpringApplicationBuilder(configuration)
+        .web(WebApplicationType.NONE)
+        .properties("spring.main.banner-mode=off", "logging.level.root=warn");
   }
 
   @ImportAutoConfiguration(RollcallAutoConfiguration.class)
@@ -127,12 +158,18 @@ public final class SpringDriver extends Driver {
     @Bean
     @LoadBalanced
     RestClient.Builder builder() {
-      var http = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).connectTimeout(Duration.ofSeconds(1)).build();
-      return RestClient.builder().requestFactory((uri, method) -> {
-        var factory = new JdkClientHttpRequestFactory(http);
-        factory.setReadTimeout(Duration.ofMillis(CALL.get().timeoutMs()));
-        return factory.createRequest(uri, method);
-      });
+      var http =
+          HttpClient.newBuilder()
+              .version(HttpClient.Version.HTTP_1_1)
+              .connectTimeout(Duration.ofSeconds(1))
+              .build();
+      return RestClient.builder()
+          .requestFactory(
+              (uri, method) -> {
+                var factory = new JdkClientHttpRequestFactory(http);
+                factory.setReadTimeout(Duration.ofMillis(CALL.get().timeoutMs()));
+                return factory.createRequest(uri, method);
+              });
     }
 
     @Bean

@@ -1,0 +1,91 @@
+package io.rollcall;
+
+import static io.rollcall.ScriptedMember.target;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import io.rollcall.v1.Target;
+import java.util.Map;
+import java.util.Random;
+import java.util.Set;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+
+class BalancerTest {
+  private final AtomicLong now = new AtomicLong();
+  private final Balancer balancer = new Balancer(now::get, new Random(1)::nextDouble);
+
+  @Test
+  void keepsTheShareOfAFailedTargetInItsGroup() {
+    update(target(1).setShare(9_000), target(2).setPriority(1), target(3).setGroup(1));
+    assertEquals(Set.of(1, 3), sample().keySet());
+    end(1, Outcome.NO_RESPONSE);
+    end(3, Outcome.NO_RESPONSE);
+    assertEquals(Set.of(2, 3), sample().keySet());
+    assertEquals(100, sample().get(3), 40);
+  }
+
+  @Test
+  void doublesAvoidanceAndAllowsOneTrial() {
+    update(target(1), target(2));
+    for (long ms : new long[] {1_000, 2_000, 4_000, 8_000, 16_000, 30_000, 30_000}) {
+      end(1, Outcome.UNAVAILABLE);
+      now.addAndGet(ms - 1);
+      assertEquals(Set.of(2), sample().keySet());
+      now.incrementAndGet();
+      assertEquals(Set.of(1, 2), sample().keySet());
+    }
+    balancer.started(balancer.nodes().get(0), true);
+    assertEquals(Set.of(2), sample().keySet());
+    end(1, Outcome.SUCCESS);
+    assertEquals(Set.of(1, 2), sample().keySet());
+  }
+
+  @Test
+  void avoidsAtMostHalf() {
+    update(target(1), target(2), target(3), target(4), target(5));
+    IntStream.rangeClosed(1, 5).forEach(port -> end(port, Outcome.NO_RESPONSE));
+    assertEquals(3, sample().size());
+  }
+
+  @Test
+  void avoidsErrorsOnlyIfOthersSucceedAndUntilARestart() {
+    update(target(1), target(2));
+    IntStream.range(0, 5).forEach(i -> end(1, Outcome.ERROR));
+    assertEquals(2, sample().size());
+    end(2, Outcome.SUCCESS);
+    end(1, Outcome.ERROR);
+    assertEquals(Set.of(2), sample().keySet());
+    update(target(1).setIncarnation(2), target(2));
+    assertEquals(2, sample().size());
+  }
+
+  @Test
+  void retriesOneCallInFiveAfterTheFirstTen() {
+    update(target(1), target(2));
+    var failed = balancer.nodes().get(0);
+    int retries = 0;
+    for (int i = 0; i < 500; i++) {
+      balancer.started(failed, true);
+      retries += balancer.retry(failed, Set.of(failed.authority())) == null ? 0 : 1;
+    }
+    assertEquals(110, retries);
+  }
+
+  private void update(Target.Builder... targets) {
+    balancer.update(Stream.of(targets).map(Target.Builder::build).toList());
+  }
+
+  private void end(int port, Outcome outcome) {
+    var node = balancer.nodes().get(port - 1);
+    balancer.ended(node, balancer.started(node, true), outcome);
+  }
+
+  private Map<Integer, Integer> sample() {
+    return Stream.generate(() -> balancer.pick(node -> true))
+        .limit(1_000)
+        .collect(Collectors.toMap(node -> node.destination().port(), node -> 1, Integer::sum));
+  }
+}

@@ -1,0 +1,107 @@
+package io.rollcall;
+
+import static io.rollcall.ScriptedMember.background;
+import static io.rollcall.ScriptedMember.entry;
+import static io.rollcall.ScriptedMember.eventually;
+import static io.rollcall.ScriptedMember.result;
+import static io.rollcall.ScriptedMember.snapshot;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+
+import io.rollcall.v1.ConfigBatchKind;
+import io.rollcall.v1.ConfigEntry;
+import io.rollcall.v1.ConfigGrpc;
+import io.rollcall.v1.ListConfigResponse;
+import io.rollcall.v1.WatchConfigRequest;
+import io.rollcall.v1.WatchConfigResponse;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import org.junit.jupiter.api.Test;
+
+class SettingsTest extends ClientFixture {
+  private static final ConfigBatchKind DELTA = ConfigBatchKind.CONFIG_BATCH_KIND_DELTA;
+
+  private ScriptedCall<WatchConfigRequest, WatchConfigResponse> stream;
+
+  @Test
+  void dropsHalfABatchAndResumes() {
+    var changed = new CompletableFuture<Map<String, String>>();
+    open(Function.identity(), entry("a", "1")).onChange(changed::complete);
+    stream.send(snapshot(6, entry("half", "2")).setKind(DELTA).setMore(true).build());
+    stream.fail(NO_LEADER);
+    var request = accept();
+    assertEquals(
+        List.of(5L, "a", "me"),
+        List.of(request.getResumeRevision(), request.getClusterId(), request.getInstance()));
+    stream.send(snapshot(7, entry("a", "").setDeleted(true)).setKind(DELTA).setMore(true).build());
+    stream.send(snapshot(7, entry("b", "3")).setKind(DELTA).build());
+    assertEquals(Map.of("b", "3"), result(changed));
+  }
+
+  @Test
+  void reopensAfterSilenceAndAfterAnUnknownBatch() {
+    open(Function.identity());
+    clock.advance(15_000);
+    assertEquals(5, accept().getResumeRevision());
+    stream.send(snapshot(6).setKindValue(99).build());
+    assertEquals(0, accept().getResumeRevision());
+  }
+
+  @Test
+  void keepsTheLastValidValue() {
+    var failed = new CompletableFuture<RollcallException>();
+    var settings =
+        open(values -> Integer.parseInt(values.get("a")), entry("a", "1"))
+            .onError(failed::complete);
+    stream.send(snapshot(6, entry("a", "x")).build());
+    assertInstanceOf(NumberFormatException.class, result(failed).getCause());
+    assertEquals(1, settings.get());
+    stream.send(snapshot(7, entry("a", "2")).build());
+    eventually(() -> settings.get() == 2);
+    assertReason("INVALID_FIELD", () -> open(values -> Integer.parseInt("x")));
+  }
+
+  @Test
+  void startsFromAStaleListWithReleases() {
+    var settings = background(() -> client.settings("shop/"));
+    accept();
+    clock.advance(2_000);
+    var all =
+        snapshot(
+            1,
+            entry(".schema", "{}"),
+            entry("a", "1"),
+            entry("a/.next", "2").setFlags(100),
+            entry("b/.next", "3"));
+    member
+        .next(ConfigGrpc.getListMethod())
+        .send(ListConfigResponse.newBuilder().addAllEntries(all.getEntriesList()).build());
+    assertEquals(Map.of("a", "2"), result(settings).get());
+  }
+
+  @Test
+  void startsFromTheCacheWithoutSecrets() {
+    restart(builder.cacheDirectory(directory));
+    open(Function.identity(), entry("a", "1"), entry("password", "x").setSecret(true));
+    restart(builder);
+    var settings = background(() -> client.settings("shop/"));
+    accept();
+    clock.advance(3_000);
+    assertEquals(Map.of("a", "1"), result(settings).get());
+  }
+
+  private <T> Settings<T> open(
+      Function<Map<String, String>, T> parser, ConfigEntry.Builder... entries) {
+    var settings = background(() -> client.settings("shop/", parser));
+    accept();
+    stream.send(snapshot(5, entries).build());
+    return result(settings);
+  }
+
+  private WatchConfigRequest accept() {
+    stream = member.next(ConfigGrpc.getWatchMethod());
+    return stream.take();
+  }
+}
