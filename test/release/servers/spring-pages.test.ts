@@ -1,4 +1,4 @@
-// Builds the program of docs/guides/spring-boot.md with Maven, and runs it against a member.
+// Builds the Consul program of docs/guides/spring-boot.md with Maven, and runs it against a member.
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { expect, it, onTestFinished, type TestContext, vi } from 'vitest';
@@ -57,14 +57,12 @@ async function startMember() {
   return { rollcall, env };
 }
 
-it('docs/guides/spring-boot.md works as written', async (context) => {
+it('the Consul recipe of docs/guides/spring-boot.md works as written', async (context) => {
   const scratch = new Scratch();
   onTestFinished(() => scratch.remove());
   const [first, second] = await freePorts(2);
-  const page = readText('docs/guides/spring-boot.md').replace(
-    /\b808[12]\b/g,
-    (port) => `${port === '8081' ? first : second}`,
-  );
+  const [, recipe = ''] = readText('docs/guides/spring-boot.md').split('## Keep Spring Cloud Consul');
+  const page = recipe.replace(/\b808[12]\b/g, (port) => `${port === '8081' ? first : second}`);
   const [start = [], calls = [], ...further] = saveFiles(page, scratch).map(stepsOf);
   expect([start.length, calls.length, further]).toEqual([4, 2, []]);
   const [enter = '', make = '', ...programs] = start.map(({ command }) => command);
