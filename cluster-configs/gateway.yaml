@@ -1,5 +1,6 @@
 # A gateway on this machine: rollcall gateway --config cluster-configs/gateway.yaml
-# Required keys are marked; every other key may be left out and then has its default. Unknown keys are refused.
+# Required keys are marked; every other key may be left out and then has its default. Unknown keys are rejected.
+# docs/reference/configuration.md adds the type and range of each key.
 
 # Where callers reach the gateway, host:port. Default: 127.0.0.1:7404
 listen: 127.0.0.1:7404
@@ -7,9 +8,11 @@ listen: 127.0.0.1:7404
 # Metrics of the gateway (/metrics) and its health (/healthz), host:port. Empty: this port is off. Default: ""
 metrics: ""
 
-# TLS for callers. PEM files, relative to this file. Default: no TLS
+# TLS for callers, off by default. The files are PEM, and relative to this one.
 tls:
+  # The certificate that the gateway shows to callers. Default: ""
   certificate: ""
+  # The private key of that certificate. Default: ""
   key: ""
 
 # Proxies in front of the gateway, as IP addresses or networks such as 10.0.0.0/8. What they say in X-Forwarded-Host,
@@ -25,22 +28,24 @@ registry:
   servers: ["127.0.0.1:7400"]
   # Members to use while they work, such as the read replicas of this zone. Default: []
   preferredServers: []
-  # With TLS: the authority of the members, and the certificate of this gateway with its key. Default: ""
+  # For TLS: the certificate authority of the members. Default: ""
   ca: ""
+  # The gateway's client certificate. Default: ""
   certificate: ""
+  # The private key of that certificate. Default: ""
   key: ""
   # A file with the token of this gateway. Default: ""
   tokenFile: ""
-  # A directory for the last known instances, so that the gateway can start while no member responds. Default: "",
-  # which means that of ROLLCALL_CACHE, or none
+  # A directory for the last known instances, so that the gateway can start while no member responds. Empty: that of
+  # ROLLCALL_CACHE, or none. Default: ""
   cacheDirectory: ""
 
-# Who may call, by name. Each sends its token in the header Rollcall-Token. Required without `anonymous`.
+# Who may call, by name. Each sends its token in the header Rollcall-Token. Required without `anonymous`. Default: {}
 callers: {}
 #  shop:
 #    # Required. A file with the token.
 #    tokenFile: shop.token
-#    # 0: no limit. Default: 0
+#    # The rate limit of this caller. 0: no limit. Default: 0
 #    callsPerSecond: 500
 
 # The gateways of other clusters, by the name of `rollcall remote add --gateway`. Default: {}
@@ -48,33 +53,34 @@ remotes: {}
 #  us:
 #    # Required. A file with the token that this gateway has there.
 #    tokenFile: us-gateway.token
-#    # The authority of its certificate. "": those of Node. Default: ""
+#    # The authority of its certificate. Empty: the public authorities. Default: ""
 #    ca: us-gateway-ca.crt
 
 # Sends the spans of traced calls to a collector of OpenTelemetry. See docs/guides/tracing.md.
 tracing:
-  # Where the collector takes OTLP over HTTP, such as "http://127.0.0.1:4318". "": no tracing. Default: ""
+  # The collector's URL for OTLP over HTTP, such as http://127.0.0.1:4318. Empty: no tracing. Default: ""
   endpoint: ""
-  # The share of calls that is recorded, unless a caller with a token has decided. 0 to 100. Default: 100
+  # The percentage of calls that is recorded, unless a caller with a token has decided. Default: 100
   samplePercent: 100
-  # Calls that are recorded in a second, of callers with a credential, and as many of others. 1 to 100000. Default: 100
+  # The most calls that are recorded in a second. Callers with and without credentials each have this limit.
+  # Default: 100
   callsPerSecondMax: 100
 
-# true: callers need no token. true or false. Default: false
+# Accept callers without a token. Default: false
 anonymous: true
 
 # Required. The services that callers may reach, by name. No other can be called through this gateway.
 services:
   web:
-    # Default: default
+    # The namespace of the service. Default: default
     namespace: default
-    # How to choose among instances: round-robin, weighted-round-robin, random, least-loaded. Default: least-loaded
+    # How the gateway chooses an instance for each call. Default: least-loaded
     policy: least-loaded
     # The zone whose instances get the calls first. Default: ""
     zone: ""
-    # How long an instance may take to begin its answer, 1 to 3600000 ms. Default: 30000
+    # How long an instance may take to begin its response. Default: 30000
     timeoutMs: 30000
-    # 0: no limit. Default: 0
+    # The rate limit of this service, over all callers. 0: no limit. Default: 0
     callsPerSecond: 0
     # What instances get as `Host`. With https, their certificate must name it. Empty: their address. Default: ""
     host: ""

@@ -4,16 +4,17 @@
 # host:port for metrics (/metrics) and health (/healthz). Empty: this port is off. Default: ""
 metrics: ""
 
-# Required. The other registries, by names of your choice. A name marks the copies, such as web-1@consul: keep it.
+# Required. 1 to 100 other registries, by names of your choice: 1 to 40 of a-z, 0-9 and "-". The name marks the copies,
+# as in web-1@consul, so do not change it later.
 registries:
   consul:
-    # Required. consul, kubernetes, eureka, nacos, zookeeper, dubbo or etcd.
+    # Required. The type of the registry.
     kind: consul
-    # Where it is. Several servers have commas between them. For Kubernetes, empty means that of the kubeconfig
-    # or of this pod.
+    # The registry's URL, or host:port for ZooKeeper and Dubbo. Separate several servers by commas. Only Kubernetes
+    # needs none: it uses the kubeconfig, or the cluster of this pod. Default: ""
     url: http://127.0.0.1:8500
     # The part of the registry: a datacenter of Consul, a namespace of Kubernetes, NAMESPACE/GROUP of Nacos, the path
-    # above the services in ZooKeeper, the prefix of the keys in etcd. Default: "", the usual one
+    # above the services in ZooKeeper, the prefix of the keys in etcd. Empty: the registry's usual one. Default: ""
     scope: ""
     # The namespace of the services in Rollcall. Default: default
     namespace: default
@@ -29,37 +30,42 @@ registries:
 
     # How long a copy stays if a fault of the source may be the reason why its original is missing. Default: 85s
     removalWait: 85s
-    # How often Eureka and Nacos are asked. Default: 2s
+    # How often Eureka and Nacos are polled. Default: 2s
     pollEvery: 2s
     # How long `rollcall drain --wait` waits after an exported copy was withdrawn, for callers that poll or cache.
-    # Default: depends on the kind
-    # drainDelay: 30s
+    # See docs/guides/sync-registries.md. Default: depends on the kind
+#    drainDelay: 30s
 
-    # Files are relative to this one. A token for Consul, Kubernetes or Eureka. Default: ""
+    # A file with a token for Consul, Kubernetes or Eureka. All files are relative to this one. Default: ""
     tokenFile: ""
-    # A user and the file with the password, for all but Kubernetes. Default: ""
+    # The user name, for all kinds but Kubernetes. Default: ""
     user: ""
+    # A file with the password of `user`. Default: ""
     passwordFile: ""
-    # For https: the authority of the registry, and the certificate and key of the sync. Default: ""
+    # For https: the certificate authority of the registry. Default: ""
     ca: ""
+    # For https: the sync's client certificate. Default: ""
     certificate: ""
+    # The private key of that certificate. Default: ""
     key: ""
-    # The name in the registry's certificate, such as server.dc1.consul. Default: "", the host of `url`
+    # The name in the registry's certificate, such as server.dc1.consul. Empty: the host of `url`. Default: ""
     serverName: ""
-    # The URL of an HTTP proxy, or "none". Default: "", as HTTPS_PROXY, HTTP_PROXY and NO_PROXY say
+    # The URL of an HTTP proxy, or "none". Empty: use HTTPS_PROXY, HTTP_PROXY and NO_PROXY. Default: ""
     proxy: ""
 
-    # Only for Consul Enterprise: the namespace and the admin partition. Default: "", those of the token
+    # Only for Consul Enterprise: the namespace. Empty: that of the token. Default: ""
     consulNamespace: ""
+    # Only for Consul Enterprise: the admin partition. Empty: that of the token. Default: ""
     partition: ""
 
-    # Only for Kubernetes: the kubeconfig file and its context. Default: "", as for kubectl
+    # Only for Kubernetes: the kubeconfig file. Empty: as for kubectl. Default: ""
     kubeconfig: ""
+    # Only for Kubernetes: the context in the kubeconfig. Empty: the current one. Default: ""
     context: ""
-    # The addresses to import: IPv4, IPv6, or both, which makes two instances of a dual-stack pod. Default: both
+    # Only for Kubernetes: the addresses to import. With both, a dual-stack pod becomes two instances. Default: both
     ipFamily: both
-    # The first port of each Service that the sync creates, such as `web: 80`, or `"*": 80` for all others.
-    # Default: {}, the port of the first instance
+    # Only for Kubernetes: the first port of each Service that the sync creates, such as `web: 80`, or `"*": 80` for all
+    # others. Without an entry, it is the port of the first instance. Default: {}
     ports: {}
 
     # What the callers read; required for an export to etcd (grpc, kratos or go-zero) and to zookeeper (spring,

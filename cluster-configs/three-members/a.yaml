@@ -1,21 +1,22 @@
 # Member a of three on this machine: rollcall serve --config cluster-configs/three-members/a.yaml
-# Required keys are marked; every other key may be left out and then has its default. Unknown keys are refused.
+# Required keys are marked; every other key may be left out and then has its default. Unknown keys are rejected.
+# docs/reference/configuration.md adds the type and range of each key.
 
-# Required. This member's name: 1 to 64 of a-z, 0-9 and "-". Never reused for another machine or an emptied directory.
+# Required. This member's name: 1 to 64 of a-z, 0-9 and "-". Never reuse it for another machine or an emptied directory.
 memberId: a
 
-# Required. Log, state and identity of this member, and of no other. Relative to the working directory. "~" and
-# variables of the environment such as ${HOME} are replaced.
+# Required. Where this member keeps its log, state and identity. Relative to the working directory. "~" and environment
+# variables such as ${HOME} are expanded.
 dataDirectory: .rollcall/a
 
-# Required. The members that form the cluster, 1 to 9, the same list in every member's file. It counts until the cluster
-# is formed; afterwards the cluster itself knows its members. Use an odd number: 3 survive the loss of one, 5 of two.
+# Required. The members that form the cluster, the same in every member's file. Once formed, the cluster keeps its own
+# list. Use an odd number: 3 survive the loss of one, 5 of two.
 initialMembers:
   # Required. The member's memberId.
   - id: a
-    # Required. host:port under which the other members reach it.
+    # Required. The address at which the other members reach it.
     peer: 127.0.0.1:7411
-    # Required. host:port under which clients reach it.
+    # Required. The address at which clients reach it.
     client: 127.0.0.1:7410
   - id: b
     peer: 127.0.0.1:7421
@@ -26,13 +27,14 @@ initialMembers:
 
 # Addresses that this member listens on, host:port; an IPv6 address in quotes: "[::1]:7400".
 listen:
-  # Required. gRPC for clients.
+  # Required. gRPC for the libraries, the command line and xDS.
   client: 127.0.0.1:7410
-  # Required. The other members.
+  # Required. Connections from the other members.
   peer: 127.0.0.1:7411
   # Required. Metrics of this member (/metrics) and its health (/healthz).
   http: 127.0.0.1:7412
-  # Metrics of services (/metrics/services), for callers that may read them. Empty: this port is off. Default: ""
+  # The web UI, the HTTP API, Consul's API (also for agents) and the metrics of services (/metrics/services), usually on
+  # port 7403. Empty: this port is off. Default: ""
   web: 127.0.0.1:7413
   # Further host names by which clients call listen.web, such as ["registry.example.com"]. The member knows those in
   # initialMembers and in its certificate. Default: []
@@ -40,53 +42,53 @@ listen:
   # Load balancers in front of listen.web, such as ["10.0.0.10"]. Consul's API takes the caller's node from their
   # X-Forwarded-For. Default: []
   trustedProxies: []
-  # DNS over UDP and TCP, such as 127.0.0.1:7453: see dns below. Empty: none. Default: ""
+  # DNS over UDP and TCP, such as 127.0.0.1:7453. Empty: this port is off. Default: ""
   dns: ""
-  # What speaks HTTP/2 on listen.client: rollcall, or grpc-js, the slower server of version 0.1. Write grpc-js only if a
-  # client has trouble, and report that. Default: rollcall
+  # The HTTP/2 server on listen.client. Use grpc-js, the slower server of version 0.1, only if a client has trouble, and
+  # report that. Default: rollcall
   wire: rollcall
 
-# The name of the cluster, the same in every member's file. Consul's clients see it as their datacenter. Default: dc1
+# The name of the cluster, the same in every member's file: 1 to 64 of a-z, 0-9, "_" and "-". Consul's clients see it as
+# their datacenter. Default: dc1
 clusterName: dc1
 
 # The directory with a file NAME.token for each other cluster that wants a token, relative to this file: see
 # docs/operating/several-clusters.md. Default: remote-tokens
 remoteTokens: remote-tokens
 
-# Instead of forming a cluster, join one that runs: addresses under which clients reach members of it, such as
-# ["127.0.0.1:7410"]. They take this member in when its directory is empty; afterwards the list changes nothing. Of
-# initialMembers only this member's own addresses count then. The command line says the same by --join. Default: []
+# Client addresses of a running cluster, such as ["127.0.0.1:7410"]. A member with an empty directory then joins that
+# cluster instead of forming one, and takes only its own addresses from initialMembers. The same as --join. Default: []
 join: []
 
-# With join: stay a learner, which is fed with the log and counts in no majority, until an operator makes it a voter.
-# Otherwise it becomes one by itself once it has caught up. true or false. Default: false
+# With join: stay a learner (a read replica), which receives the log but does not vote, until an operator promotes it.
+# Otherwise the member becomes a voter once it has caught up. Default: false
 learner: false
 
-# For machines that may lose their disks, such as pods in Kubernetes. A member whose directory is empty although its
-# cluster knows it joins that cluster again, under a new id such as a.4f09c2d1, and takes the place of the old one. false:
-# it ends, so that an operator sees the loss. true or false. Default: false
+# For machines that may lose their disks, such as pods in Kubernetes. A known member whose directory is empty joins
+# again under a new id, such as a.4f09c2d1, and replaces the old one. Otherwise it exits, so that an operator sees the
+# loss. Default: false
 rejoin: false
 
-# TLS on all ports. `rollcall init` makes the files. They are PEM, relative to this file, and may be renewed while the
-# member runs. Default: no TLS
+# TLS on all ports, off by default: see docs/operating/tls.md. `rollcall init` creates the files. They are PEM, relative
+# to this file, and may be renewed while the member runs.
 tls:
   # The certificate of this member. It names rollcall://member/ID and the addresses in initialMembers. Default: ""
   certificate: ""
-  # Its key. Default: ""
+  # The private key of that certificate. Default: ""
   key: ""
   # The authority that signs the certificates of members, and of nobody else. Default: ""
   memberCa: ""
   # The authority that signs the certificates of clients. Default: ""
   clientCa: ""
-  # Clients need no certificate. true or false. Default: false
+  # Accept clients that have neither a certificate nor a token. Default: false
   anonymousClients: false
-  # Programs on this machine may use plaintext, without a certificate. Write false if a proxy or a sidecar passes
-  # connections on to this member: these come from this machine too. true or false. Default: true
+  # Programs on this machine may use plaintext, without a certificate. Turn it off if a proxy or a sidecar forwards
+  # connections to this member: these come from this machine too. Default: true
   localPlaintext: true
 
-# true: a member without TLS also listens on other addresses than loopback. Anyone who reaches its ports can then read
-# and change everything. A member with TLS also accepts plaintext, which a cluster needs while it moves to TLS. true or
-# false. Default: false
+# Lets a member without TLS listen on addresses other than loopback. Anyone who reaches its ports can then read and
+# change everything. A member with TLS also accepts plaintext, which a cluster needs while it moves to TLS.
+# Default: false
 insecure: false
 
 # Who may do what. The rules themselves are in the cluster: see docs/operating/access.md.
@@ -94,13 +96,24 @@ auth:
   # Identities that may do everything, whatever the rules are: cert:NAME, token:NAME, jwt:ISSUER:SUBJECT or anonymous.
   # Default: []
   administrators: []
-  # Others whose tokens (JWT) name a caller, such as Kubernetes. Each has issuer, audience, algorithms and keys (an https
-  # address, or a file); ca and tokenFile are for the request to that address. Default: []
+  # Issuers whose tokens (JWT) identify callers, such as Kubernetes. Default: []
   jwt: []
+#    # Required. The claim `iss` of its tokens.
+#    - issuer: https://issuer.example
+#      # Required. The claim `aud` that a token for this cluster has.
+#      audience: rollcall
+#      # Required. The algorithms that may sign its tokens.
+#      algorithms: [RS256]
+#      # Required. The https URL or the file of its public keys, as a JWK set.
+#      keys: https://issuer.example/keys
+#      # The certificate authority of that URL. Empty: the public authorities. Default: ""
+#      ca: ""
+#      # A file with a token for the request to that URL. Default: ""
+#      tokenFile: ""
 
 # Health checks of instances: see docs/guides/health-checks.md.
 checks:
-  # This member checks its share of the instances. true or false. Default: true
+  # This member checks its share of the instances. Default: true
   enabled: true
   # The networks in which it connects to instances, such as ["10.0.0.0/8", "fd00::/8"]. An instance elsewhere counts as
   # working. Empty: any. Default: []
@@ -110,109 +123,109 @@ checks:
 dns:
   # The domains of the services, as in web.service.consul. Default: [rollcall, consul, cluster.local]
   domains: [rollcall, consul, cluster.local]
-  # They resolve registered host names for DNS and xDS, such as ["10.0.0.2:53"]. Empty: as /etc/hosts and
-  # /etc/resolv.conf say. Default: []
+  # The name servers that resolve registered host names for DNS and xDS, by IP address, such as ["10.0.0.2:53"]. Empty:
+  # use /etc/hosts and /etc/resolv.conf. Default: []
   nameServers: []
   # Only these networks get answers. Default: [127.0.0.0/8, "::1"]
   networks: [127.0.0.0/8, "::1"]
-  # Of each of these networks. A query for a large service counts as several. 1 to 1000000. Default: 2000
+  # The rate limit for each of these networks. A query for a large service counts as several. Default: 2000
   queriesPerSecondMax: 2000
-  # How long resolvers may keep an answer. A drain waits for so long. 0 to 3600. Default: 5
+  # How long resolvers may cache a response. A drain waits for this time. Default: 5
   ttlSeconds: 5
 
 # A log of changes and refused calls, as JSON lines.
 audit:
-  # Relative to this file, or to dataDirectory if this member cannot write here. Empty: no audit log. Default: ""
+  # The log file. Relative to this file, or to dataDirectory if this member cannot write here. Empty: no audit log.
+  # Default: ""
   file: ""
-  # At this size the file becomes FILE.previous, in place of the last one. Bytes, 64 KiB to 16 GiB. Default: 64 MiB
+  # At this size the file is renamed to FILE.previous, which replaces the last one. Default: 64 MiB
   maxBytes: 64 MiB
 
 # Backups that this member writes by itself: see docs/operating/backup.md.
 backup:
-  # Where to; preferably on another disk. Relative to this file, or to dataDirectory if this member cannot write here.
-  # Empty: it writes none. Default: ""
+  # The directory for backups, preferably on another disk. Relative to this file, or to dataDirectory if this member
+  # cannot write here. Empty: no backups. Default: ""
   directory: ""
-  # From one backup to the next, such as 6h. 1m to 7d. Default: 1d
+  # The time between two backups, such as 6h. Default: 1d
   every: 1d
-  # How many to keep; older ones are deleted. 1 to 1000. Default: 7
+  # How many backups to keep. Older ones are deleted. Default: 7
   keep: 7
 
 # Sends the spans of traced calls to a collector of OpenTelemetry. See docs/guides/tracing.md.
 tracing:
-  # Where the collector takes OTLP over HTTP, such as "http://127.0.0.1:4318". "": no tracing. Default: ""
+  # The collector's URL for OTLP over HTTP, such as http://127.0.0.1:4318. Empty: no tracing. Default: ""
   endpoint: ""
-  # The share of traced calls that is recorded if their callers have no credential. 0 to 100. Default: 100
+  # The percentage of traced calls that is recorded if their callers have no credentials. Default: 100
   samplePercent: 100
-  # Calls that are recorded in a second, of callers with a credential, and as many of others. 1 to 100000. Default: 100
+  # The most calls that are recorded in a second. Callers with and without credentials each have this limit.
+  # Default: 100
   callsPerSecondMax: 100
 
 # Times are whole milliseconds (keys that end in Ms) or ticks; bytes are a number, or one with a unit such as "64 MiB".
 
-# How long calls and watches may take to end when the member is stopped, before they are cut. Milliseconds, 0 to
-# 3600000. Default: 5000
+# How long a stopping member lets calls and watches finish before it closes them. Default: 5000
 stopGraceMs: 5000
 
-# Raft, its log and the connections to the other members run on a thread of their own, so that many calls at once, or a
-# pause for garbage collection, do not hold up heartbeats. false: everything runs on one thread, which needs a little
-# less processor time where there is little to do. true or false. Default: true
+# Run Raft, its log and the connections to other members on their own thread, so that load or garbage collection does
+# not delay heartbeats. Without it, a quiet member needs slightly less processor time. Default: true
 consensusThread: true
 
-# The Raft core. The same on every member of a cluster.
+# The timing of heartbeats and elections. Use the same values on every member.
 raft:
-  # One step of the core's clock. Milliseconds, 5 to 1000. Default: 50
+  # The length of a tick, which is the unit of the other keys. Default: 50
   tickMs: 50
-  # A leader shows that it lives this often. Ticks, 1 to 100. Default: 2
+  # The interval between the leader's heartbeats. Default: 2
   heartbeatTicks: 2
-  # A member that hears no leader for a random time between these two asks for votes. Ticks, 2 to 1000, at least two
-  # heartbeats. Default: 10
+  # The shortest election timeout, at least two heartbeats. A member starts an election after a random time between this
+  # and electionTicksMax without a leader. Default: 10
   electionTicksMin: 10
-  # Ticks, above electionTicksMin. Calls that need a leader fail after twice this time without one. Default: 20
+  # The longest election timeout, above electionTicksMin. Calls that need a leader fail after twice this time without
+  # one. Default: 20
   electionTicksMax: 20
 
-# What clients may make this member hold. Beyond, they are refused with RESOURCE_EXHAUSTED, or not accepted.
+# Limits on the clients of this member. Beyond them, calls fail with RESOURCE_EXHAUSTED and connections are not
+# accepted. See docs/operating/limits.md.
 limits:
-  # The memory budget. It sizes caches and heaps; near it, new data is rejected. Bytes, at least 256 MiB; auto for the
-  # limit of the container, if there is one; or off. See docs/operating/capacity.md. Default: auto
+  # The memory budget. It sizes caches and heaps; near it, new data is rejected. auto takes the limit of the container,
+  # if there is one. See docs/operating/capacity.md. Default: auto
   memoryBytes: auto
-  # Calls in progress. Writes may exceed it by 10 %, renewals by 25 %. 1 to 1000000. Default: 2048
+  # Calls in progress. Writes may exceed it by 10 %, renewals by 25 %. Default: 2048
   callsInFlightMax: 2048
-  # Those of one identity, such as cert:web. 1 to 1000000. Default: 1024
+  # Calls in progress of one identity, such as cert:web. Default: 1024
   callsPerIdentityMax: 1024
-  # Connections of clients in all. 1 to 1000000. Default: 5000
+  # Client connections in total. Default: 5000
   connectionsMax: 5000
-  # Connections from one IP address; all clients behind a proxy share one. 1 to 1000000. Default: 1000
+  # Connections from one IP address. All clients behind a proxy share one. Default: 1000
   connectionsPerAddressMax: 1000
-  # Calls and streams open at once on one connection. 1 to 100000. Default: 128
+  # Calls and streams open at once on one connection. Default: 128
   streamsPerConnectionMax: 128
-  # Watches on one connection, over all its streams. 1 to 100000. Default: 1000
+  # Watches on one connection, over all its streams. Default: 1000
   watchesPerConnectionMax: 1000
-  # What waits for a watcher that reads slowly; beyond, it gets a fresh snapshot instead. Bytes, 64 KiB to 1 GiB.
-  # Default: 4 MiB
+  # Events buffered for a slow watcher. Beyond this, it gets a fresh snapshot instead. Default: 4 MiB
   watchBacklogBytesMax: 4 MiB
 
+# The member's log messages.
 log:
-  # debug, info, warn or error. Default: info
+  # The lowest level that is logged. Default: info
   level: info
   # json: one object a line; pretty: for people; auto: pretty on a terminal, otherwise json. Default: auto
   format: auto
-  # Calls and disk operations that take longer are logged. Milliseconds, 1 to 3600000. Default: 500
+  # Calls and disk operations that take longer are logged. Default: 500
   slowMs: 500
 
+# The Raft log and the state store in dataDirectory.
 storage:
-  # Size of one file of the log, for those made from now on. Bytes, 4 MiB to 256 MiB, a multiple of 4096.
-  # Default: 4 MiB
+  # The size of each new file of the log. Default: 4 MiB
   segmentBytes: 4 MiB
-  # Log kept for members that fell behind; one that needs more is sent a snapshot. Bytes, 1 MiB to 64 GiB.
-  # Default: 64 MiB
+  # The log that is kept for members that fall behind. One that needs more gets a snapshot. Default: 64 MiB
   logKeepBytes: 64 MiB
-  # Changed state goes to the state store this often; the log alone makes a write durable. Milliseconds, 10 to 60000.
-  # Default: 100
+  # How often changes are written to the state store. The log alone makes a write durable. Default: 100
   flushIntervalMs: 100
-  # Changes that the state store does not hold yet; at this bound writes wait. Bytes, 16 MiB to 16 GiB. Default: 256 MiB
+  # Changes that are not yet in the state store. At this limit, writes wait. Default: 256 MiB
   unflushedBytesMax: 256 MiB
-  # The registry as a whole; above this a member refuses what would add to it. Give all members the same value. Bytes,
-  # 1 MiB to 64 GiB. Default: 2 GiB
+  # The size of the whole registry. Above it, a member rejects writes that add data. Give all members the same value.
+  # Default: 2 GiB
   stateBytesMax: 2 GiB
-  # Entries of the log that no member can apply, as INDEX:HASH: the same on all members. The fatal line in the log of a
-  # member says what to write, and docs/operating/troubleshooting.md what to do first. Default: []
+  # Log entries to skip because no member can apply them, the same on all members. The member's fatal log message has
+  # the value. First read docs/operating/troubleshooting.md. Default: []
   skipEntries: []

@@ -15,5 +15,6 @@ export function listOf<T extends z.ZodType>(element: T, { other, empty, max, too
   return z
     .array(element, { error: other })
     .refine((items) => empty === undefined || items.length > 0, { error: empty ?? '', when })
-    .refine((items) => items.length <= max, { error: tooMany, when });
+    .refine((items) => items.length <= max, { error: tooMany, when })
+    .describe(`list of ${empty === undefined ? 'up' : '1'} to ${max}`);
 }

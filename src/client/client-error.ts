@@ -48,7 +48,9 @@ export interface ClientErrorOptions {
 /** The only error that the methods of a client throw or reject with. */
 export class ClientError extends Error {
   override readonly name = 'ClientError';
+  /** The gRPC status code, such as `UNAVAILABLE`. */
   readonly code: ClientCode;
+  /** The exact cause. Decide by this, not by the message. */
   readonly reason: ClientReason;
   /** Path of the invalid field as in the proto files, e.g. `instance.endpoints[2].port`. */
   readonly field: string | undefined;

@@ -73,8 +73,9 @@ export interface ClientOptions {
   readonly serviceName?: string | undefined;
   /** Report this program's call counts and outcomes for the service map. Default true. */
   readonly reportCalls?: boolean | undefined;
-  /** Default: the clock and randomness of the system. */
+  /** For simulations. Default: the clock of the system. */
   readonly clock?: Clock | undefined;
+  /** For simulations. Default: the randomness of the system. */
   readonly random?: Random | undefined;
   /** How to connect to a member. Default: gRPC over sockets of this process. */
   readonly connect?: Connect | undefined;

@@ -102,7 +102,7 @@ export class RollcallClient {
   #closed = false;
 
   /**
-   * Creates a client that knows where it runs: ROLLCALL_NAMESPACE, _ZONE, _ID and _CACHE, as under `rollcall run`, are
+   * Creates a client that knows where it runs: ROLLCALL_NAMESPACE, ROLLCALL_ZONE, ROLLCALL_ID and ROLLCALL_CACHE are
    * the defaults of its options. Every client takes servers and credentials from the environment.
    *
    * @throws ClientError INVALID_FIELD for an invalid option or variable.
@@ -181,7 +181,7 @@ export class RollcallClient {
     return updateInstance(this.#writes, this.#defaults.registration(options));
   }
 
-  /** Changes only the status of an instance. */
+  /** Changes only the status of an instance, for example to `draining` before maintenance, and back to `up`. */
   setStatus(options: types.SetStatusOptions): Promise<types.Updated> {
     return setInstanceStatus(this.#writes, this.#defaults.scoped(options));
   }

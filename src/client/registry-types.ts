@@ -24,7 +24,9 @@ export interface Endpoint {
 export interface InstanceKey {
   /** Default: the client's. */
   readonly namespace?: string | undefined;
+  /** The name by which callers find the instance, such as `web`. */
   readonly service: string;
+  /** Unique within the service. */
   readonly id: string;
 }
 
@@ -35,12 +37,16 @@ export type WholeKey = Readonly<Record<keyof InstanceKey, string>>;
 export interface InstanceInput extends InstanceKey {
   /** 1 to 16, names unique. */
   readonly endpoints: readonly Endpoint[];
+  /** Such as `1.4.0`. Routes and filters select by it. */
   readonly version?: string | undefined;
   /** 0 to 1,000,000; default 100. */
   readonly weight?: number | undefined;
+  /** Labels by which callers can filter. */
   readonly tags?: readonly string[] | undefined;
+  /** Keys and values that callers can read, and filter by. */
   readonly metadata?: Readonly<Record<string, string>> | undefined;
   readonly region?: string | undefined;
+  /** Callers in the same zone prefer this instance. */
   readonly zone?: string | undefined;
   /** Default `up`. */
   readonly status?: Exclude<InstanceStatus, 'unrecognised'> | undefined;
@@ -128,6 +134,7 @@ export type Lifetime = { readonly ttlMs: number } | { readonly leaseId: number }
 
 export interface RegisterOptions extends CallOptions {
   readonly instance: InstanceInput;
+  /** How long it stays: under a new lease, under an existing one, or until it is deregistered. */
   readonly lifetime: Lifetime;
   /** Register only if the id is not registered; otherwise ALREADY_REGISTERED. */
   readonly ifAbsent?: boolean | undefined;
@@ -185,7 +192,9 @@ export interface BatchRegistered {
 }
 
 export interface UpdateOptions extends CallOptions {
+  /** The whole new content. */
   readonly instance: InstanceInput;
+  /** From the result of `register`. */
   readonly incarnation: number;
   /**
    * Update only if the instance has not changed since this revision, the `modifyRevision` that you read; otherwise
@@ -195,6 +204,7 @@ export interface UpdateOptions extends CallOptions {
 }
 
 export interface SetStatusOptions extends InstanceKey, CallOptions {
+  /** `up` lets it get calls. With `starting`, `draining` or `down`, it only stays registered. */
   readonly status: Exclude<InstanceStatus, 'unrecognised'>;
   /** Only this incarnation. Default 0: any. */
   readonly incarnation?: number | undefined;
@@ -214,6 +224,7 @@ export interface DeregisterOptions extends InstanceKey, CallOptions {
 }
 
 export interface GrantLeaseOptions extends CallOptions {
+  /** How long the lease lives without a renewal, ms. */
   readonly ttlMs: number;
 }
 

@@ -11,13 +11,14 @@ const issuersMax = 16;
 
 /** A string validated by `problemOf`. Errors never echo it, since a URL may contain a password. */
 function text(instead: string, problemOf: (text: string) => string | undefined = () => undefined) {
-  return z.unknown().transform((value, context): string => {
+  const field = z.unknown().transform((value, context): string => {
     const isText = typeof value === 'string' && value !== '' && value.length <= textUnitsMax;
     const problem = isText ? problemOf(value) : notText(value, instead);
     if (isText && problem === undefined) return value;
     context.issues.push({ code: 'custom', message: problem ?? '', input: value });
     return z.NEVER;
   });
+  return field.describe('text');
 }
 
 function notText(value: unknown, instead: string): string {

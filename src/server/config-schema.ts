@@ -67,7 +67,7 @@ const segmentBytesMin = 4 * mib;
 
 /**
  * The configuration file of one member. This is the only place for the defaults of optional keys. cluster-configs/
- * documents every key, and a test compares the two.
+ * describes every key, and `npm run docs:api` joins the two.
  */
 export const configSchema = z.strictObject({
   memberId: memberId(),

@@ -3,7 +3,7 @@ import { type Body, foldedKey, isObject } from '../node/definitions.ts';
 
 /** A plain value, a map with keys of the user, an object, or a list of objects. */
 type Shape = 'value' | 'map' | Keys | readonly [Keys];
-interface Keys {
+export interface Keys {
   readonly [key: string]: Shape;
 }
 
@@ -42,6 +42,9 @@ const root: Keys = {
   checks: [check],
 };
 
+/** For the configuration reference. */
+export const agentKeys = { root, service, check };
+
 /**
  * Returns what the agent uses of a configuration file, in the same form for JSON and HCL.
  *
@@ -65,7 +68,7 @@ export function knownKeysOf(content: unknown, onIgnored: (path: string) => void)
   return read(content, root, '');
 }
 
-function isList(shape: Shape): shape is readonly [Keys] {
+export function isList(shape: Shape): shape is readonly [Keys] {
   return Array.isArray(shape);
 }
 

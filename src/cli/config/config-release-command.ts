@@ -35,7 +35,7 @@ export function addReleases(config: Command, io: CliIo, given: readonly string[]
     .description(
       'Gives a new value to a share of the instances, or changes the share of a release that has begun. Instances ' +
         'that have the value keep it while the share grows. It reaches programs that `rollcall run --with-config` ' +
-        'starts, and views of the TypeScript client that name their `instance`. All others keep the current value.',
+        'starts, and client libraries that know their instance id. All others keep the current value.',
     )
     .requiredOption('--share <percent>', 'percentage of instances that get it, from 1 to 100', parseShare)
     .option('--service <name>', 'list the instances of this service that get it; default: the first part of the key')

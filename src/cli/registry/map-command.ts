@@ -31,7 +31,7 @@ export function addMapCommand(program: Command, io: CliIo): void {
     .command('map [service]')
     .summary('show who calls whom')
     .description(
-      'Shows which programs watch which services, in all namespaces. The client library and the gateway add the ' +
+      'Shows which programs watch which services, in all namespaces. The client libraries and the gateway add the ' +
         'rate, errors and latency of their calls, also for each version if they call several. With a service, ' +
         'shows only its callers and what it calls.',
     )

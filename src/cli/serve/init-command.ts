@@ -69,7 +69,7 @@ export function addInitCommand(program: Command, io: CliIo): void {
     .requiredOption(
       '--members <list>',
       'ID=HOST or ID=HOST:PORT of each member, separated by commas; the port is for clients, the next two for ' +
-        `members and HTTP (default: ${defaultPort})`,
+        `members and HTTP; without a port, it is ${defaultPort}`,
       parseMembers,
     )
     .option(...directoryFlag)
@@ -164,8 +164,8 @@ function addMakingCommands(certs: Command, io: CliIo): void {
     .command('client')
     .summary('issue a certificate for a client')
     .description(
-      'Issues a certificate and its key for a client. Its folder also has a client.env, which the command line, the ' +
-        'TypeScript client and the examples read.',
+      'Issues a certificate and its key for a client. Its folder also has a client.env, with the variables that ' +
+        'the command line and the client libraries read.',
     )
     .argument('<name>', 'the name that members see: letters, digits, ".", "_", "@" and "-"', parseName)
     .option(...directoryFlag)

@@ -48,6 +48,7 @@ export class AccessOrders {
     return { identity, expiresMs, enforcement: enforcementOf(enforcement), allowed, problem };
   }
 
+  /** Lists the roles with their rules. */
   async roles(options: CallOptions = {}): Promise<Roles> {
     checkArguments.callOptions('', options);
     const { enforcement, roles } = await this.#send('listRoles', {}, kindOf(false, options));
@@ -72,6 +73,7 @@ export class AccessOrders {
     return (await this.#send('deleteRole', { name }, kindOf(true, options))).existed;
   }
 
+  /** Lists the tokens, without their secrets. */
   async tokens(options: CallOptions = {}): Promise<readonly Token[]> {
     checkArguments.callOptions('', options);
     const { tokens } = await this.#send('listTokens', {}, kindOf(false, options));

@@ -54,6 +54,7 @@ export class ConfigOrders {
     this.#watches.close();
   }
 
+  /** Reads the current value of one key. */
   async get(key: string, options: ReadOptions = {}): Promise<types.ConfigFound> {
     checkArguments.name('key', key);
     checkArguments.read('', options);

@@ -32,6 +32,7 @@ export interface Restored {
 
 /** The events of a session. Listeners must not throw; they may call the session. */
 export interface SessionListener {
+  /** Called after each change of the session's `state`. */
   readonly onState?: ((state: SessionState) => void) | undefined;
   /** An instance is lost. Only `register` can register it again. */
   readonly onLost?: ((lost: LostInstance) => void) | undefined;

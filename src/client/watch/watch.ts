@@ -116,6 +116,7 @@ export class Watch implements AsyncIterableIterator<WatchBatch, undefined> {
     this.#end(undefined);
   }
 
+  /** Waits for the next batch. A `for await` loop calls this. */
   next(): Promise<IteratorResult<WatchBatch, undefined>> {
     this.#readerIsDone();
     const batch = this.#deliver();
@@ -134,6 +135,7 @@ export class Watch implements AsyncIterableIterator<WatchBatch, undefined> {
     });
   }
 
+  /** Closes the watch. Leaving a `for await` loop calls this. */
   return(): Promise<IteratorResult<WatchBatch, undefined>> {
     this.close();
     return Promise.resolve({ done: true, value: undefined });

@@ -24,19 +24,24 @@ class WrongValue {
 const portMax = 65_535;
 const textUnitsMax = 1_024;
 
-/** A leaf of the schema. It is required, so that `check` reports every problem, even a missing value. */
-function leaf<T>(check: Check<T>) {
-  return z.unknown().transform((value, context): T => {
+/**
+ * A leaf of the schema. It is required, so that `check` reports every problem, even a missing value.
+ *
+ * @param values Its type and range, for the configuration reference.
+ */
+function leaf<T>(values: string, check: Check<T>) {
+  const field = z.unknown().transform((value, context): T => {
     const checked = check(value);
     if (!(checked instanceof WrongValue)) return checked;
     context.issues.push({ code: 'custom', message: checked.text, input: value });
     return z.NEVER;
   });
+  return field.describe(values);
 }
 
 /** A whole number of [min, max]; `unit` is for the message, e.g. `ms`. */
 export function wholeNumber(min: number, max: number, unit: string) {
-  return leaf((value): number | WrongValue => {
+  return leaf(`integer, ${min} to ${max} ${unit}`, (value): number | WrongValue => {
     if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max) return value;
     return refused(value, `write a whole number from ${min} to ${max} (${unit})`);
   });
@@ -47,8 +52,9 @@ const byteUnits: Readonly<Record<string, number>> = { B: 1, KiB: 2 ** 10, MiB: 2
 /** Bytes: a whole number, or one with a unit such as `64 MiB`; a multiple of `step`. */
 export function byteCount(min: number, max: number, step = 1) {
   const multiple = step === 1 ? '' : `, a multiple of ${step}`;
-  const allowed = `write ${shownBytes(min)} to ${shownBytes(max)}${multiple}, as a number of bytes or as "64 MiB"`;
-  return leaf((value): number | WrongValue => {
+  const range = `${shownBytes(min)} to ${shownBytes(max)}${multiple}`;
+  const allowed = `write ${range}, as a number of bytes or as "64 MiB"`;
+  return leaf(`size, ${range}`, (value): number | WrongValue => {
     const bytes = typeof value === 'string' ? parseBytes(value) : value;
     const fits = typeof bytes === 'number' && Number.isInteger(bytes) && bytes >= min && bytes <= max;
     return fits && bytes % step === 0 ? bytes : refused(value, allowed);
@@ -57,7 +63,8 @@ export function byteCount(min: number, max: number, step = 1) {
 
 /** A number of bytes, `auto` or `off`. */
 export function optionalByteCount(min: number) {
-  return leaf((value): number | 'auto' | 'off' | WrongValue => {
+  const values = `size of at least ${shownBytes(min)}, \`auto\` or \`off\``;
+  return leaf(values, (value): number | 'auto' | 'off' | WrongValue => {
     if (value === 'auto' || value === 'off') return value;
     const bytes = typeof value === 'string' ? parseBytes(value) : value;
     const fits = typeof bytes === 'number' && Number.isSafeInteger(bytes) && bytes >= min;
@@ -76,21 +83,21 @@ function shownBytes(bytes: number): string {
 }
 
 export function flag() {
-  return leaf((value): boolean | WrongValue =>
+  return leaf('`true` or `false`', (value): boolean | WrongValue =>
     typeof value === 'boolean' ? value : refused(value, 'write true or false'),
   );
 }
 
 /** A number from 0 to 100, which may be fractional. */
 export function percentage() {
-  return leaf((value): number | WrongValue =>
+  return leaf('number, 0 to 100', (value): number | WrongValue =>
     typeof value === 'number' && value >= 0 && value <= 100 ? value : refused(value, 'write 0 to 100, such as 0.5'),
   );
 }
 
 /** The OTLP/HTTP URL of a collector, or '' for none. Adds the standard path if the URL has none. */
 export function collectorUrl() {
-  return leaf((value): string | WrongValue => {
+  return leaf('URL', (value): string | WrongValue => {
     if (value === '') return value;
     const url = typeof value === 'string' && URL.canParse(value) ? new URL(value) : undefined;
     // The value is not shown: it may hold a password.
@@ -104,7 +111,7 @@ export function collectorUrl() {
 
 /** One of a few words. */
 export function choice<const Word extends string>(words: readonly Word[]) {
-  return leaf((value): Word | WrongValue => {
+  return leaf(words.map((word) => `\`${word}\``).join(', '), (value): Word | WrongValue => {
     const word = words.find((one) => one === value);
     return word ?? refused(value, `write one of ${words.join(', ')}`);
   });
@@ -112,7 +119,7 @@ export function choice<const Word extends string>(words: readonly Word[]) {
 
 /** Index and hash of a Raft log entry, in the format used in log messages. */
 export function entryName() {
-  return leaf((value): { readonly index: number; readonly hash: string } | WrongValue => {
+  return leaf('INDEX:HASH', (value): { readonly index: number; readonly hash: string } | WrongValue => {
     const [, index = '', hash = ''] =
       (typeof value === 'string' && /^([1-9]\d{0,14}):([0-9a-f]{16})$/.exec(value)) || [];
     if (hash !== '') return { index: Number(index), hash };
@@ -131,7 +138,7 @@ const idPattern = /^[a-z0-9](?:[a-z0-9-]{0,62}[a-z0-9])?$/;
 
 /** A string that matches the pattern. */
 export function matching(pattern: RegExp, instead: string) {
-  return leaf((value): string | WrongValue => {
+  return leaf('text', (value): string | WrongValue => {
     if (typeof value === 'string' && pattern.test(value)) return value;
     return isUnquoted(value) ? new WrongValue(needsQuotes) : refused(value, instead);
   });
@@ -161,7 +168,7 @@ export function file() {
 }
 
 function path(unitsMin: number, instead: string) {
-  return leaf((value): string | WrongValue => {
+  return leaf('path', (value): string | WrongValue => {
     const isText = typeof value === 'string' && !value.includes('\0');
     if (isUnquoted(value)) return new WrongValue(needsQuotes);
     return isText && value.length >= unitsMin && value.length <= textUnitsMax ? value : refused(value, instead);
@@ -171,7 +178,7 @@ function path(unitsMin: number, instead: string) {
 /** A duration such as `6h`, parsed to milliseconds. `min` and `max` use the same notation. */
 export function duration(min: string, max: string) {
   const [msMin = 0, msMax = 0] = [min, max].map(durationOf);
-  return leaf((value): number | WrongValue => {
+  return leaf(`duration, ${min} to ${max}`, (value): number | WrongValue => {
     const ms = typeof value === 'string' ? durationOf(value) : undefined;
     if (ms !== undefined && ms >= msMin && ms <= msMax) return Math.round(ms);
     return refused(value, `write ${min} to ${max}, such as 6h`);
@@ -180,7 +187,7 @@ export function duration(min: string, max: string) {
 
 /** A network in CIDR notation. */
 export function network() {
-  return leaf((value): Network | WrongValue => {
+  return leaf('network', (value): Network | WrongValue => {
     const parsed = typeof value === 'string' ? parseNetwork(value) : undefined;
     return parsed ?? refused(value, 'write the first address of a network and its length, such as "10.0.0.0/8"');
   });
@@ -188,12 +195,12 @@ export function network() {
 
 /** An address to listen on; port 0 takes any free one. */
 export function listenAddress() {
-  return leaf((value) => parsedAddress(value, 0));
+  return leaf('host:port', (value) => parsedAddress(value, 0));
 }
 
 /** An address to listen on, or '' for none. */
 export function optionalListenAddress() {
-  return leaf((value): HostPort | '' | WrongValue => (value === '' ? value : parsedAddress(value, 0)));
+  return leaf('host:port', (value): HostPort | '' | WrongValue => (value === '' ? value : parsedAddress(value, 0)));
 }
 
 /** An address at which others reach a member: with a fixed port, and no wildcard. */
@@ -210,7 +217,7 @@ export function nameServer() {
 }
 
 function address(portMin: number, refuse: (parsed: HostPort) => string | undefined) {
-  return leaf((value): HostPort | WrongValue => {
+  return leaf('host:port', (value): HostPort | WrongValue => {
     const parsed = parsedAddress(value, portMin);
     const reason = parsed instanceof WrongValue ? undefined : refuse(parsed);
     return reason === undefined ? parsed : new WrongValue(`is ${shown(value)}; ${reason}`);
@@ -249,7 +256,7 @@ function isHost(text: string): boolean {
 
 export function hostName() {
   const instead = 'write a host name without a port, such as "registry.example.com"';
-  return leaf((value): string | WrongValue =>
+  return leaf('host name', (value): string | WrongValue =>
     typeof value === 'string' && isHost(value) ? value : refused(value, instead),
   );
 }

@@ -12,7 +12,9 @@ it('the example has every key of a registry, with its default', () => {
   const [example] = syncConfigOf(text, 'sync.yaml', '/', {}).registries;
   const least = 'kind: consul, url: "http://127.0.0.1:8500", import: ["*"], export: ["*"]';
   expect(example).toEqual(configOf(least, 'consul').registries[0]);
-  const { registries } = parse(text.replace('# drainDelay:', 'drainDelay:')) as { registries: { consul: object } };
+  const { registries } = parse(text.replace('#    drainDelay:', '    drainDelay:')) as {
+    registries: { consul: object };
+  };
   expect(Object.keys(registries.consul)).toEqual(Object.keys(syncSchema.shape.registries.valueType.shape));
 });
 

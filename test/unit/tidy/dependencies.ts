@@ -23,6 +23,7 @@ const loadedByName: ReadonlySet<string> = new Set([
   '@types/node-zookeeper-client',
   'js-hcl-parser',
   'knip',
+  'oxc-parser',
   'oxlint',
   'oxlint-tsgolint',
   'protobufjs-cli',
