@@ -87,7 +87,17 @@ it('a member accepts every configuration snippet in the pages', () => {
     .filter(({ language }) => language === 'yaml')
     .map(({ text }) => parse(text) as object)
     .filter((part) => Object.keys(part).some((key) => key in whole));
-  expect(parts.flatMap((part) => Object.keys(part)).toSorted()).toEqual(['audit', 'auth', 'backup', 'limits', 'storage']);
+  expect(parts.flatMap((part) => Object.keys(part)).toSorted()).toEqual([
+    'audit',
+    'auth',
+    'backup',
+    'dataDirectory',
+    'initialMembers',
+    'limits',
+    'listen',
+    'memberId',
+    'storage',
+  ]);
   for (const part of parts) {
     expect(() => memberConfigOf(stringify({ ...whole, ...part }), '/etc/rollcall/member.yaml', '/', {})).not.toThrow();
   }
