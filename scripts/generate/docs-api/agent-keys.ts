@@ -38,7 +38,7 @@ const service: Descriptions = {
   tagged_addresses: ['map of `address` and `port`', '', "Further addresses for Consul's clients, such as `wan`."],
   tags: ['list of text', '', 'Labels by which callers can filter.'],
   meta: ['map of text', '', 'The metadata of the instance.'],
-  enable_tag_override: [flag, '`false`', "Shown to Consul's clients as `EnableTagOverride`."],
+  enable_tag_override: [flag, '`false`', 'The agent leaves tags alone that others change in the catalog.'],
   'weights.passing': ['integer', '`1`', 'Its weight while its checks pass.'],
   'weights.warning': ['integer', '`1`', 'Its weight while a check warns.'],
   token: ['text', 'see `acl.tokens`', 'The token that registers the service and its checks.'],
