@@ -87,29 +87,7 @@ export function RouteForm({ proposal, ...routing }: Routing & { readonly proposa
           empty="No version is running."
         />
       </div>
-      {!proposal && (
-        <div class="toolbar">
-          <label>
-            Upcoming version
-            <input
-              value={added.version}
-              required={added.percent !== ''}
-              onInput={(event) => setAdded({ ...added, version: event.currentTarget.value })}
-            />
-          </label>
-          <label>
-            Its percent
-            <input
-              type="number"
-              min={0}
-              max={100}
-              value={added.percent}
-              required={added.version !== ''}
-              onInput={(event) => setAdded({ ...added, percent: event.currentTarget.value })}
-            />
-          </label>
-        </div>
-      )}
+      {!proposal && <UpcomingVersion added={added} onChange={setAdded} />}
       {!isValid && (
         <p class="note bad" role="alert">
           The percentages must add up to between 0 and 100.
@@ -123,6 +101,35 @@ export function RouteForm({ proposal, ...routing }: Routing & { readonly proposa
           </p>
         ))}
     </ChangeForm>
+  );
+}
+
+type Added = Readonly<Record<'percent' | 'version', string>>;
+
+/** A route should name a version before its first instance starts. */
+function UpcomingVersion({ added, onChange }: { readonly added: Added; readonly onChange: (added: Added) => void }) {
+  return (
+    <div class="toolbar">
+      <label>
+        Upcoming version
+        <input
+          value={added.version}
+          required={added.percent !== ''}
+          onInput={(event) => onChange({ ...added, version: event.currentTarget.value })}
+        />
+      </label>
+      <label>
+        Its percent
+        <input
+          type="number"
+          min={0}
+          max={100}
+          value={added.percent}
+          required={added.version !== ''}
+          onInput={(event) => onChange({ ...added, percent: event.currentTarget.value })}
+        />
+      </label>
+    </div>
   );
 }
 

@@ -35,33 +35,7 @@ export function Versions({ mayOperate, ...routing }: Routing & { readonly mayOpe
     figures: figuresOf(measured.filter((each) => each.version === version)),
   }));
   const total = figuresOf(measured);
-  const columns: readonly Column<Row>[] = [
-    {
-      title: 'Version',
-      cell: ({ version }) => (
-        <span class="named">
-          <i class="swatch" style={{ background: colourOf(versions.indexOf(version)) }} />
-          {version || 'no version'}
-        </span>
-      ),
-    },
-    {
-      title: 'Healthy',
-      isOptional: true,
-      cell: (row) => row.planned && `${row.planned.callable} / ${row.planned.registered}`,
-    },
-    {
-      title: 'Route',
-      isNumber: true,
-      cell: (row) => policy && row.planned && (row.planned.percent === null ? 'the rest' : `${row.planned.percent}%`),
-    },
-    {
-      title: 'Share',
-      isNumber: true,
-      cell: ({ figures }) => figures && total && percentText(figures.perSecond / total.perSecond),
-    },
-    ...figureColumns,
-  ];
+  const columns = columnsOf(versions, total, policy !== undefined);
   const nowMs = Date.now();
   return (
     <>
@@ -109,6 +83,36 @@ export function Versions({ mayOperate, ...routing }: Routing & { readonly mayOpe
       </Card>
     </>
   );
+}
+
+function columnsOf(versions: readonly string[], total: Figures | undefined, isRouted: boolean): Column<Row>[] {
+  return [
+    {
+      title: 'Version',
+      cell: ({ version }) => (
+        <span class="named">
+          <i class="swatch" style={{ background: colourOf(versions.indexOf(version)) }} />
+          {version || 'no version'}
+        </span>
+      ),
+    },
+    {
+      title: 'Healthy',
+      isOptional: true,
+      cell: (row) => row.planned && `${row.planned.callable} / ${row.planned.registered}`,
+    },
+    {
+      title: 'Route',
+      isNumber: true,
+      cell: (row) => isRouted && row.planned && (row.planned.percent === null ? 'the rest' : `${row.planned.percent}%`),
+    },
+    {
+      title: 'Share',
+      isNumber: true,
+      cell: ({ figures }) => figures && total && percentText(figures.perSecond / total.perSecond),
+    },
+    ...figureColumns,
+  ];
 }
 
 /** A component, so that the proposal is computed only for an open dialog. */

@@ -43,7 +43,7 @@ export function KeyForm(props: KeyFormProps) {
     isChecked?: true;
     warning?: string | undefined;
   }>({});
-  const { isTyped, secret, share, value } = draft;
+  const { isTyped, secret, value } = draft;
   const isNew = present === undefined && !release;
   const key = isNew ? draft.key.trim() : name;
   if (isChecked)
@@ -95,7 +95,27 @@ export function KeyForm(props: KeyFormProps) {
           }
         />
       </Field>
-      {release && (
+      <Options draft={draft} isRelease={release !== undefined} onChange={setDraft} />
+      <Buttons>
+        <button type="submit" class="primary">
+          Review
+        </button>
+      </Buttons>
+    </form>
+  );
+}
+
+interface OptionsProps {
+  readonly draft: Draft;
+  readonly isRelease: boolean;
+  readonly onChange: (draft: Draft) => void;
+}
+
+function Options({ draft, isRelease, onChange }: OptionsProps) {
+  const { secret, share } = draft;
+  return (
+    <>
+      {isRelease && (
         <label>
           Percent of the instances
           <input
@@ -104,7 +124,7 @@ export function KeyForm(props: KeyFormProps) {
             min={1}
             max={100}
             value={share}
-            onInput={(event) => setDraft({ ...draft, share: event.currentTarget.value })}
+            onInput={(event) => onChange({ ...draft, share: event.currentTarget.value })}
           />
         </label>
       )}
@@ -112,16 +132,11 @@ export function KeyForm(props: KeyFormProps) {
         <input
           type="checkbox"
           checked={secret}
-          onChange={(event) => setDraft({ ...draft, secret: event.currentTarget.checked })}
+          onChange={(event) => onChange({ ...draft, secret: event.currentTarget.checked })}
         />
         Secret: hidden until a reader reveals it
       </label>
-      <Buttons>
-        <button type="submit" class="primary">
-          Review
-        </button>
-      </Buttons>
-    </form>
+    </>
   );
 }
 
