@@ -6,6 +6,7 @@ import { bannedCalls } from './banned-calls.ts';
 import { dependencyFaults } from './dependencies.ts';
 import { layerViolations, readLayers } from './layers.ts';
 import { readSources, readText, repositoryPaths } from '../../kit/project/project.ts';
+import { sourceFile } from '../../kit/project/source-text.ts';
 import { bannedWordsIn, lockfileHosts } from './words.ts';
 
 const manifest = z.object({
@@ -40,6 +41,8 @@ describe('the repository is tidy', () => {
   });
 
   it('pins, uses and explains each dependency', () => {
-    expect(dependencyFaults(sources, manifest.parse(JSON.parse(readText('package.json'))), reasons)).toEqual([]);
+    const views = repositoryPaths().filter((path) => path.endsWith('.tsx'));
+    const all = [...sources, ...views.map((path) => sourceFile(path, readText(path)))];
+    expect(dependencyFaults(all, manifest.parse(JSON.parse(readText('package.json'))), reasons)).toEqual([]);
   });
 });
