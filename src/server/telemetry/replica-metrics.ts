@@ -2,8 +2,45 @@ import { unreachable } from '../../base/assert.ts';
 import type { ReplicaEvent } from '../../core/replica/events.ts';
 import type { MemberMetrics } from './metrics.ts';
 
+/** These are covered by the status on each scrape, or only logged. */
+const uncounted = [
+  'forward-failed',
+  'forming',
+  'formed',
+  'recovered',
+  'state-restored',
+  'connected',
+  'membership',
+  'feature-level',
+  'transferred',
+  'joined',
+  'rejoins',
+  'place-refused',
+  'removed',
+  'suspected',
+  'disk-nearly-full',
+  'disk-has-room',
+  'writes-limited',
+  'writes-unlimited',
+  'memory-nearly-full',
+  'memory-recovered',
+  'memory-limited',
+  'memory-unlimited',
+  'skip-asked',
+  'skip-refused',
+  'skip-void',
+  'skip-over',
+  'entry-skipped',
+  'command-skipped',
+] as const;
+
+function isUncounted(event: ReplicaEvent): event is Extract<ReplicaEvent, { kind: (typeof uncounted)[number] }> {
+  return uncounted.some((kind) => kind === event.kind);
+}
+
 /** Counts one event of the replica. */
 export function countReplicaEvent(metrics: MemberMetrics, event: ReplicaEvent): void {
+  if (isUncounted(event)) return;
   switch (event.kind) {
     case 'role':
       return metrics.roleChanges.inc({ role: event.role });
@@ -42,36 +79,6 @@ export function countReplicaEvent(metrics: MemberMetrics, event: ReplicaEvent): 
       return metrics.hashMismatches.inc({ kind: 'split' });
     case 'malformed-forward':
       return metrics.malformedForwards.inc();
-    // These are covered by the status on each scrape, or only logged.
-    case 'forward-failed':
-    case 'forming':
-    case 'formed':
-    case 'recovered':
-    case 'state-restored':
-    case 'connected':
-    case 'membership':
-    case 'feature-level':
-    case 'transferred':
-    case 'joined':
-    case 'rejoins':
-    case 'place-refused':
-    case 'removed':
-    case 'suspected':
-    case 'disk-nearly-full':
-    case 'disk-has-room':
-    case 'writes-limited':
-    case 'writes-unlimited':
-    case 'memory-nearly-full':
-    case 'memory-recovered':
-    case 'memory-limited':
-    case 'memory-unlimited':
-    case 'skip-asked':
-    case 'skip-refused':
-    case 'skip-void':
-    case 'skip-over':
-    case 'entry-skipped':
-    case 'command-skipped':
-      return;
     default:
       return unreachable(event);
   }

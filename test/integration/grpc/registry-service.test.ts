@@ -196,6 +196,8 @@ describe('the unary methods', () => {
       certificateExpiresMs: 1_800_000_000_000,
       watches: 1,
       diskFreeBytes: 2 ** 40,
+      memoryUsedBytes: 2 ** 27,
+      memoryBudgetBytes: 2 ** 29,
       logBytes: 4_096,
       featureLevel: 1,
       featureLevelMax: 2,

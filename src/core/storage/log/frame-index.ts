@@ -46,7 +46,12 @@ export class FrameIndex {
     }
     const end = Math.min(last + 1, next?.firstIndex ?? Infinity);
     const file = await disk.open(segmentPath(segment));
-    const bytes = await file.read(offset, length).finally(() => file.close());
+    let bytes: Buffer;
+    try {
+      bytes = await file.read(offset, length);
+    } finally {
+      await file.close();
+    }
     return frames.flatMap(({ at }, position) => {
       const reading = readFrame(bytes, at - offset, segment, file.sizeBytes);
       const problem = reading.kind === 'bad' ? reading.problem : 'the page is zero';
