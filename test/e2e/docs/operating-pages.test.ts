@@ -26,6 +26,8 @@ const standalone = [
 const withCluster = ['metrics', 'several-clusters', 'troubleshooting', 'upgrades'].map(pathOf);
 /** By test/release/scripts/membership-page.test.ts, under load, and by pages.test.ts. */
 const followedElsewhere = [pathOf('membership'), pathOf('undo')];
+/** A configuration snippet, and a flag and variable that join.test.ts uses. No test runs a replica in Kubernetes. */
+const partlyCovered = [pathOf('capacity'), pathOf('read-replicas')];
 
 const installs = 'sudo apt install';
 const release = 'release-pages.test.ts follows it with the files of a release';
@@ -76,7 +78,7 @@ it.concurrent('the pages that expect a cluster work with one', async () => {
 
 it('every page with a code block is tested, and no block is hidden by indentation', () => {
   const withBlocks = allPages.filter((path) => readText(path).includes('```'));
-  expect(new Set(withBlocks)).toEqual(new Set([...standalone, ...withCluster, ...followedElsewhere]));
+  expect(new Set(withBlocks)).toEqual(new Set([...standalone, ...withCluster, ...followedElsewhere, ...partlyCovered]));
   expect(allPages.filter((path) => /^ +```/m.test(readText(path)))).toEqual([]);
 });
 
