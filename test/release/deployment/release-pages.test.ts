@@ -218,13 +218,13 @@ it('containers.md runs a member on each of three machines of a swarm, and deploy
   await deployWithDocker({ sandbox, executable });
 }, 300_000);
 
-it('kubernetes.md runs a member on each of three nodes and updates them, and deploy.md adds pods', async (context) => {
+it('kubernetes.md runs and updates three members; deploy.md and read-replicas.md add pods', async (context) => {
   if (!hasKubernetes) context.skip(needsKubernetes);
   if (!hasDocker) context.skip(needsDocker);
   const page = 'docs/operating/kubernetes.md';
   await startKubernetes(sandbox);
   const nodes = await Promise.all([1, 2, 3].map((number) => addNode(sandbox, number, [`${release.path}/*-image-*`])));
-  const useImage = (name: string): string => `sed -i 's|image: .*|image: ${name}|' cluster-configs/kubernetes.yaml\n`;
+  const useImage = (name: string): string => `sed -i 's|image: .*|image: ${name}|' cluster-configs/kubernetes*.yaml\n`;
   await sandbox.outputOf(`cp -r ${release.path}/documents/cluster-configs .\n${useImage(`rollcall:${version}`)}`);
 
   const makeSecrets = blockStarting(page, 'for name in');
@@ -257,7 +257,14 @@ it('kubernetes.md runs a member on each of three nodes and updates them, and dep
   expect(await sandbox.outputOf(`${inPod} config get kept`)).toMatch(/^yes\n?$/);
 
   await deployWithKubernetes({ sandbox, executable }, must(nodes[0], 'a node'));
-}, 480_000);
+
+  // Each node has one volume.
+  await addNode(sandbox, 4, [`${release.path}/*-image-*`]);
+  const addReplica = blockStarting('docs/operating/read-replicas.md', 'rollcall certs member');
+  await slowOutputOf(computer + useImage(`rollcall:${version}`) + addReplica);
+  await expectSoon(`${inPod} status --timeout 10s`, /^1 read replica: rollcall-r1-0$/m);
+  await expectSoon(`${inPod} config get kept --server rollcall-r1-0.rollcall-replicas:7400`, /^yes\n?$/);
+}, 600_000);
 
 /** For a script that waits for pods. */
 async function slowOutputOf(script: string): Promise<string> {
