@@ -64,6 +64,7 @@ public final class FencedLock implements AutoCloseable {
                   context,
                   LocksGrpc.getLockMethod(),
                   () -> request.setWaitMs(leftMs.getAsLong()).build())
+              .beforeRetry(() -> lease.verify("lock " + name, ttlMs))
               .start(
                   "lock " + name,
                   leftMs.getAsLong() + Members.RESPONSE_TIMEOUT_MS,

@@ -74,6 +74,12 @@ final class Lease {
     return loop.exposed(lost);
   }
 
+  /** Only a renewal checks the cluster id. In a new cluster, another client may have this id. */
+  CompletableFuture<?> verify(String action, long timeoutMs) {
+    return new RepeatedCall<>(context, RegistryGrpc.getRenewLeaseMethod(), () -> renewal)
+        .start(action, Members.RESPONSE_TIMEOUT_MS, timeoutMs);
+  }
+
   /** Releases the lock, or its position in the queue. */
   CompletableFuture<?> revoke() {
     if (revoked.getAndSet(true)) {
@@ -86,10 +92,8 @@ final class Lease {
             .setLeaseId(id())
             .setReason("unlocked")
             .setRequestId(UUID.randomUUID().toString());
-    // Only a renewal checks the cluster id. In a new cluster, the lease id may be another client's.
     var done =
-        new RepeatedCall<>(context, RegistryGrpc.getRenewLeaseMethod(), () -> renewal)
-            .start("unlock " + lock, Members.RESPONSE_TIMEOUT_MS, context.timeoutMs())
+        verify("unlock " + lock, context.timeoutMs())
             .thenCompose(
                 alive ->
                     new RepeatedCall<>(context, RegistryGrpc.getRevokeLeaseMethod(), request::build)

@@ -11,6 +11,7 @@ final class RepeatedCall<Q, R> {
   private final MethodDescriptor<Q, R> method;
   private final Supplier<Q> request;
   private final CompletableFuture<R> result;
+  private Supplier<CompletableFuture<?>> retryCheck = () -> CompletableFuture.completedFuture(null);
   private RollcallException failure;
 
   RepeatedCall(Context context, MethodDescriptor<Q, R> method, Supplier<Q> request) {
@@ -19,6 +20,12 @@ final class RepeatedCall<Q, R> {
     this.method = method;
     this.request = request;
     this.result = loop.promise();
+  }
+
+  /** Each retry waits for the check, which must succeed on the loop. Its failure ends the call. */
+  RepeatedCall<Q, R> beforeRetry(Supplier<CompletableFuture<?>> check) {
+    retryCheck = check;
+    return this;
   }
 
   /** Cancelling the result ends the attempts. */
@@ -44,6 +51,19 @@ final class RepeatedCall<Q, R> {
         });
   }
 
+  private void retry(long attemptMs, int failures) {
+    CompletableFuture<?> check = retryCheck.get();
+    result.whenComplete((value, error) -> check.cancel(false));
+    check.whenComplete(
+        (value, error) -> {
+          if (error == null) {
+            attempt(attemptMs, failures);
+          } else {
+            result.completeExceptionally(error);
+          }
+        });
+  }
+
   private void attempt(long attemptMs, int failures) {
     if (result.isDone()) {
       return;
@@ -63,7 +83,7 @@ final class RepeatedCall<Q, R> {
             members.leave(member);
             loop.after(
                 Math.max(error.retryAfterMs(), members.backoffMs(failures)),
-                () -> attempt(attemptMs, failures + 1));
+                () -> retry(attemptMs, failures + 1));
           } else {
             result.completeExceptionally(thrown);
           }

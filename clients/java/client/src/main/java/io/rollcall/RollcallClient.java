@@ -275,6 +275,10 @@ public final class RollcallClient implements AutoCloseable {
 
     Builder(Map<String, String> environment) {
       this.environment = environment;
+      // Under `rollcall watch`, which sets the revision, the variable names the watched service.
+      if (option("REVISION").isPresent()) {
+        set("SERVICE", "");
+      }
     }
 
     /** Sets the members, as host:port. Default: ROLLCALL_SERVER, or the local ports. */

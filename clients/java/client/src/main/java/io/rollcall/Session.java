@@ -277,7 +277,9 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
     pending = null;
     expectNothing();
     if (result.getStatus() == SessionResultStatus.SESSION_RESULT_STATUS_REFUSED) {
-      rejected(RollcallException.of(result.getErrorStatus()));
+      // An older incarnation comes from a restored backup. The id is free again when that expires.
+      boolean isOlder = result.getIncarnation() != 0 && result.getIncarnation() < incarnation;
+      rejected(RollcallException.of(result.getErrorStatus()), operation.hasRegister() && isOlder);
       return;
     }
     working();
@@ -293,8 +295,10 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
     writeNext();
   }
 
-  private void rejected(RollcallException error) {
-    if (incarnation != 0 && (error.is("SUPERSEDED") || error.is("UNKNOWN_INSTANCE"))) {
+  private void rejected(RollcallException error, boolean isTemporary) {
+    if (incarnation != 0
+        && !isTemporary
+        && (error.is("SUPERSEDED") || error.is("UNKNOWN_INSTANCE"))) {
       lose(error);
     } else if (incarnation == 0 && !error.isRetryable()) {
       reject(error);

@@ -29,6 +29,7 @@ public final class Settings<T> implements Supplier<T>, AutoCloseable {
       new CopyOnWriteArrayList<>();
   private volatile T value;
   private Map<String, String> lastInput;
+  private boolean lastInputValid;
 
   Settings(Context context, String prefix, Function<Map<String, String>, T> parser) {
     this.prefix = prefix;
@@ -85,12 +86,19 @@ public final class Settings<T> implements Supplier<T>, AutoCloseable {
     }
   }
 
-  void received(Map<String, String> values, boolean provisional) {
+  /** Saves only valid values, since the program could not start from others. */
+  void received(Map<String, String> values, boolean provisional, Runnable save) {
     callbacks.execute(
         () -> {
-          if (!closed.isDone() && !values.equals(lastInput)) {
+          if (closed.isDone()) {
+            return;
+          }
+          if (!values.equals(lastInput)) {
             lastInput = provisional ? null : values;
-            parse(values, provisional);
+            parse(values, provisional, save);
+          } else if (lastInputValid) {
+            // An unchanged value may have become a secret.
+            save.run();
           }
         });
   }
@@ -99,8 +107,9 @@ public final class Settings<T> implements Supplier<T>, AutoCloseable {
     callbacks.execute(() -> report(error));
   }
 
-  private void parse(Map<String, String> values, boolean provisional) {
+  private void parse(Map<String, String> values, boolean provisional, Runnable save) {
     T former = value;
+    lastInputValid = false;
     try {
       value = parser.apply(values);
     } catch (RuntimeException e) {
@@ -116,6 +125,8 @@ public final class Settings<T> implements Supplier<T>, AutoCloseable {
       }
       return;
     }
+    lastInputValid = true;
+    save.run();
     if (!ready.complete(null) && !Objects.equals(former, value)) {
       changeListeners.forEach(listener -> Loop.logging(() -> listener.accept(value)).run());
     }

@@ -133,8 +133,8 @@ final class SettingsWatch extends MemberStream<WatchConfigRequest, WatchConfigRe
     started.complete(null);
     var cached = ListConfigResponse.newBuilder().setHeader(reached);
     entries.values().stream().filter(entry -> !entry.getSecret()).forEach(cached::addEntries);
-    context.cache().write(request, cached.build());
-    settings.received(valuesOf(entries.values()), false);
+    settings.received(
+        valuesOf(entries.values()), false, () -> context.cache().write(request, cached.build()));
   }
 
   private void listStale(ListConfigResponse.Builder listed, String afterKey) {
@@ -174,7 +174,7 @@ final class SettingsWatch extends MemberStream<WatchConfigRequest, WatchConfigRe
 
   private void offer(ListConfigResponse listed) {
     provisional = listed.getHeader();
-    settings.received(valuesOf(listed.getEntriesList()), true);
+    settings.received(valuesOf(listed.getEntriesList()), true, () -> {});
   }
 
   /** Members apply releases and hide special keys only in a watch with an id. */
@@ -186,6 +186,7 @@ final class SettingsWatch extends MemberStream<WatchConfigRequest, WatchConfigRe
       String key =
           entry.getKey().substring(0, entry.getKey().length() - (isNext ? NEXT.length() : 0));
       if (key.startsWith(prefix)
+          && !entry.getLock()
           && !("/" + key).endsWith("/.schema")
           && (!isNext || isInRelease(entry.getFlags()))) {
         values.merge(

@@ -81,6 +81,17 @@ class LockTest extends ClientFixture {
   }
 
   @Test
+  void retriesOnlyWithAVerifiedLease() {
+    grant().fail(NO_LEADER);
+    member.next(RegistryGrpc.getRenewLeaseMethod()).send(RenewLeaseResponse.getDefaultInstance());
+    member.next(LocksGrpc.getLockMethod()).fail(NO_LEADER);
+    member.next(RegistryGrpc.getRenewLeaseMethod()).fail(error(Status.NOT_FOUND, "UNKNOWN_LEASE"));
+    eventually(() -> member.hasCall(RegistryGrpc.getGrantLeaseMethod()));
+    assertFalse(member.hasCall(LocksGrpc.getLockMethod()));
+    assertTrue(acquire().isHeld());
+  }
+
+  @Test
   void reportsABusyLock() {
     grant().fail(error(Status.FAILED_PRECONDITION, "LOCKED"));
     assertReason("LOCKED", () -> result(pending));

@@ -53,6 +53,15 @@ class OptionsTest extends ClientFixture {
   }
 
   @Test
+  void ignoresTheServiceOfRollcallWatch() {
+    var environment = Map.of("ROLLCALL_SERVICE", "watched", "ROLLCALL_REVISION", "7");
+    restart(new RollcallClient.Builder(environment).servers(member.listen()));
+    client.pickAsync(WEB);
+    assertEquals(
+        "", member.next(TrafficGrpc.getFollowMethod()).take().getOpen().getCallerService());
+  }
+
+  @Test
   void rejectsInvalidArguments() {
     assertReason("INVALID_FIELD", () -> Instance.of("web", 0));
     assertReason("INVALID_FIELD", () -> client.pick("a/b/c"));
@@ -70,6 +79,9 @@ class OptionsTest extends ClientFixture {
     assertReason(
         "INVALID_FIELD",
         () -> new Credentials("", "", "", "secret", "").checkSafe("127.0.0.1.invalid:7400"));
+    assertReason(
+        "INVALID_FIELD",
+        () -> new Credentials("", "", "", "secret", "").checkSafe("127.0.0.256:7400"));
     builder.token("secret").servers("[::1]:7400").build().close();
   }
 

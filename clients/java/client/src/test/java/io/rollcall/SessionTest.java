@@ -99,6 +99,20 @@ class SessionTest extends ClientFixture {
   }
 
   @Test
+  void restoresOnceAnOlderIncarnationHasExpired() {
+    register();
+    stream.fail(error(Status.NOT_FOUND, "UNKNOWN_SESSION"));
+    stream = member.next(RegistryGrpc.getSessionMethod());
+    stream.send(opened(8));
+    apply(stream, refused(error(Status.FAILED_PRECONDITION, "SUPERSEDED")).setIncarnation(4));
+    assertEquals(8, moved().getSessionId());
+    stream.send(opened(8));
+    assertEquals(5, apply(stream, incarnation(9)).getRegister().getOwnIncarnation());
+    eventually(() -> registration.incarnation() == 9);
+    assertFalse(registration.lost().isDone());
+  }
+
+  @Test
   void ignoresAnOlderTakeoverAndUnknownMessages() {
     register();
     stream.send(lost(4));

@@ -82,6 +82,27 @@ class SettingsTest extends ClientFixture {
   }
 
   @Test
+  void omitsConsulLocks() {
+    assertEquals(Map.of(), open(Function.identity(), entry("leader", "x").setLock(true)).get());
+  }
+
+  @Test
+  void cachesOnlyValidValues() {
+    restart(builder.cacheDirectory(directory));
+    var failed = new CompletableFuture<RollcallException>();
+    open(values -> Integer.parseInt(values.get("a")), entry("a", "1"), entry("b", "2"))
+        .onError(failed::complete);
+    stream.send(snapshot(6, entry("a", "1"), entry("b", "2").setSecret(true)).build());
+    stream.send(snapshot(7, entry("a", "x")).build());
+    result(failed);
+    restart(builder);
+    var settings = background(() -> client.settings("shop/"));
+    accept();
+    clock.advance(3_000);
+    assertEquals(Map.of("a", "1"), result(settings).get());
+  }
+
+  @Test
   void startsFromTheCacheWithoutSecrets() {
     restart(builder.cacheDirectory(directory));
     open(Function.identity(), entry("a", "1"), entry("password", "x").setSecret(true));
