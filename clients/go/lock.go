@@ -110,11 +110,25 @@ func (l *Lock) Unlock(ctx context.Context) error {
 			return
 		}
 		l.cancel(nil)
-		request := &pb.RevokeLeaseRequest{LeaseId: l.lease.LeaseId, RequestId: rand.Text(), Reason: "unlocked"}
-		l.unlockErr = l.client.write(ctx, l.ttl, "the release of the lock "+l.name,
-			pb.MethodRevokeLease, request, &pb.RevokeLeaseResponse{})
+		l.unlockErr = l.revoke(ctx)
 	})
 	return l.unlockErr
+}
+
+func (l *Lock) revoke(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, min(l.ttl, maxRepeatTime))
+	defer cancel()
+	subject := "the release of the lock " + l.name
+	// Only a renewal checks the cluster id, and the cluster may have been replaced since the last one.
+	err := l.client.write(ctx, l.ttl, subject, pb.MethodRenewLease, l.lease, &pb.RenewLeaseResponse{})
+	if errors.Is(err, errUnknownLease) {
+		return newError(ErrLockLost, "the lock %s was lost before its release; check the work that it guarded", l.name)
+	}
+	if err != nil {
+		return err
+	}
+	request := &pb.RevokeLeaseRequest{LeaseId: l.lease.LeaseId, RequestId: rand.Text(), Reason: "unlocked"}
+	return l.client.write(ctx, l.ttl, subject, pb.MethodRevokeLease, request, &pb.RevokeLeaseResponse{})
 }
 
 func (l *Lock) grant(ctx context.Context) error {

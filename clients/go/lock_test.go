@@ -54,6 +54,7 @@ func TestWritesRepeatTheirRequestIDFor45Seconds(t *testing.T) {
 	scripted(t, Config{}, func(t *testing.T, n *Network, c *Client) {
 		l, start := holdLock(n, c, LockTTL(time.Hour)), time.Now()
 		result := Async(func() (any, error) { return nil, l.Unlock(t.Context()) })
+		n.Accept(pb.MethodRenewLease).Respond(&pb.RenewLeaseResponse{})
 		first := Receive[pb.RevokeLeaseRequest](n.Accept(pb.MethodRevokeLease))
 		second := Receive[pb.RevokeLeaseRequest](n.Accept(pb.MethodRevokeLease))
 		Equal(t, first.RequestId != "" && first.RequestId == second.RequestId, true)
@@ -83,7 +84,20 @@ func TestFailedWaitRevokesTheLease(t *testing.T) {
 		call := n.Accept(pb.MethodLock)
 		Equal(t, *Receive[pb.LockRequest](call).WaitMs, 0)
 		call.End(Failure(codes.FailedPrecondition, "LOCKED", 0))
+		n.Accept(pb.MethodRenewLease).Respond(&pb.RenewLeaseResponse{})
 		Equal(t, Receive[pb.RevokeLeaseRequest](n.Accept(pb.MethodRevokeLease)).LeaseId, 4)
 		Is(t, errorOf(result()), ErrLocked)
+	})
+}
+
+func TestUnlockRevokesNothingInAnotherCluster(t *testing.T) {
+	scripted(t, Config{}, func(t *testing.T, n *Network, c *Client) {
+		l := holdLock(n, c)
+		result := Async(func() (any, error) { return nil, l.Unlock(t.Context()) })
+		call := n.Accept(pb.MethodRenewLease)
+		Equal(t, Receive[pb.RenewLeaseRequest](call).ClusterId, "one")
+		call.End(errLeaseEnded)
+		n.ExpectNone(pb.MethodRevokeLease)
+		Is(t, errorOf(result()), ErrLockLost)
 	})
 }

@@ -197,7 +197,7 @@ func (f *failover) repeat(ctx context.Context, subject string, attempt func(*mem
 	return waitError(ctx, subject, f.last)
 }
 
-// write repeats a request that has a request id.
+// write repeats a request that is idempotent or has a request id.
 func (c *Client) write(ctx context.Context, timeout time.Duration, subject, method string, in, out proto.Message) error {
 	ctx, cancel := context.WithTimeout(ctx, min(timeout, maxRepeatTime))
 	defer cancel()

@@ -3,6 +3,7 @@ package rollcall
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"strconv"
 	"strings"
 	"testing"
@@ -122,5 +123,16 @@ func TestCacheHasValidSettingsWithoutSecrets(t *testing.T) {
 		Check(t, err)
 		n.Accept(pb.MethodListConfig).Respond(&pb.ListConfigResponse{Header: &pb.ResponseHeader{ClusterId: "one", Revision: 2}})
 		Equal(t, view.Get(), "map[a:2]")
+	})
+}
+
+func TestLogOmitsTheMessageOfTheParser(t *testing.T) {
+	scripted(t, Config{}, func(t *testing.T, n *Network, c *Client) {
+		var log strings.Builder
+		c.log = slog.New(slog.NewTextHandler(&log, nil))
+		call, _ := openView(n, c, "a=1")
+		call.Send(batch(delta, 6, "a=invalid"))
+		Equal(t, strings.Contains(log.String(), "shop/"), true)
+		Equal(t, strings.Contains(log.String(), strconv.ErrSyntax.Error()), false)
 	})
 }

@@ -146,7 +146,8 @@ func (w *settingsWatch) publish(entries []*pb.ConfigEntry) *Error {
 	}
 	err := newError(ErrInvalidSettings, "the settings %s are invalid: %v; correct them with `rollcall config`", w.prefix, cause)
 	err.causes = []error{cause}
-	w.client.log.Warn("ignoring invalid settings", "error", err)
+	// The parser's message may quote a secret.
+	w.client.log.Warn("ignoring invalid settings; View.Err has the cause", "prefix", w.prefix)
 	return err
 }
 
