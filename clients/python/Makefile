@@ -46,7 +46,7 @@ venv: $(ready)
 # The wheels are kept, so that the release test can install without a network.
 $(ready): requirements.txt
 	test -x "$(bin)/pip" || $(PYTHON) -m venv .venv
-	$(pip) download --no-deps --only-binary :all: --dest .venv/wheels -r requirements.txt
+	$(pip) download --require-hashes --no-deps --only-binary :all: --dest .venv/wheels -r requirements.txt
 	$(pip) install --no-compile --no-index --find-links .venv/wheels -r requirements.txt
 	echo ../../../../src > "$$("$(bin)/python" -c 'import site; print(site.getsitepackages()[0])')/rollcall_client.pth"
 	touch $@
