@@ -4,7 +4,7 @@ from queue import Queue
 from typing import Any
 
 import pytest
-from scripted import PATIENCE, Call, Cluster, header, until, written
+from scripted import PATIENCE, Call, Cluster, header, status, until, written
 
 from rollcall_client import (
     Client,
@@ -97,6 +97,18 @@ def test_an_expired_session_is_restored_unless_the_id_is_taken(
         instance=FILLED, mode=wire.SESSION_REGISTER_MODE_RESTORE, own_incarnation=10
     )
     until(lambda: registration.lost if taken else registration.incarnation == 20)
+
+
+def test_a_restore_is_repeated_until_an_older_incarnation_expires(
+    client: Client, cluster: Cluster, pool: Executor
+) -> None:
+    registration, call = register(client, cluster, pool)
+    call.fail("NOT_FOUND", "UNKNOWN_SESSION")
+    error = {"error_reason": "SUPERSEDED", "error_status": status("FAILED_PRECONDITION", "SUPERSEDED")}
+    written(cluster.open_session()[0], incarnation=9, status=wire.SESSION_RESULT_STATUS_REFUSED, **error)
+    assert written(cluster.open_session()[0], incarnation=20).operations[0].register.own_incarnation == 10
+    until(lambda: registration.incarnation == 20)
+    assert not registration.lost
 
 
 def test_a_late_takeover_and_an_unknown_message_are_ignored(client: Client, cluster: Cluster, pool: Executor) -> None:

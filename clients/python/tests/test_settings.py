@@ -4,7 +4,7 @@ from pathlib import Path
 from queue import Queue
 
 import pytest
-from scripted import PATIENCE, Cluster, batch, entries, header, until
+from scripted import PATIENCE, Cluster, batch, entries, header, target, until
 
 from rollcall_client import (
     Client,
@@ -94,3 +94,42 @@ def test_a_start_uses_the_cache_then_a_stale_list_then_the_watch(
         until(lambda: settings.get() == {"a": "stale", "b": "2"})
         batch(cluster.take("Watch"), "SNAPSHOT", 6, a="live")
         until(lambda: settings.get() == {"a": "live"})
+
+
+def test_consul_locks_are_omitted(client: Client, cluster: Cluster) -> None:
+    lock = wire.ConfigEntry(key="shop/leader", lock=True)
+    cluster.automatic["Watch"] = lambda call: call.send(kind=wire.CONFIG_BATCH_KIND_SNAPSHOT, entries=[lock])
+    assert client.settings("shop/").get() == {}
+
+
+@pytest.mark.parametrize("kind", [StopIteration, SystemExit])
+def test_updates_continue_after_a_special_exception_of_the_parser(
+    client: Client, cluster: Cluster, pool: Executor, kind: type[BaseException]
+) -> None:
+    def parse(values: dict[str, str]) -> str:
+        if not values["a"]:
+            raise kind
+        return values["a"]
+
+    errors: Queue[Exception] = Queue()
+    pending = pool.submit(lambda: client.settings("shop/", parse=parse, on_error=errors.put))
+    call = cluster.take("Watch")
+    batch(call, "SNAPSHOT", 1, a="1")
+    settings = pending.result()
+    batch(call, "DELTA", 2, a="")
+    assert isinstance(errors.get(timeout=PATIENCE).__cause__, kind)
+    batch(call, "DELTA", 3, a="3")
+    until(lambda: settings.get() == "3")
+
+
+def test_a_short_timeout_leaves_time_for_the_cache(cluster: Cluster, pool: Executor, tmp_path: Path) -> None:
+    with Client(cluster.addresses, cache=tmp_path, timeout=PATIENCE) as client:
+        pending = pool.submit(lambda: client.settings("shop/"))
+        batch(cluster.take("Watch"), "SNAPSHOT", 1, a="cached")
+        pending.result()
+        pool.submit(client.pick, "web")
+        cluster.answer(target("cached"))
+    limits.STALE_AFTER, limits.CACHE_AFTER, limits.SHORT_TIMEOUT = 2 * PATIENCE, 4 * PATIENCE, 1e6
+    with Client(cluster.addresses, cache=tmp_path, timeout=PATIENCE) as client:
+        assert client.settings("shop/").get() == {"a": "cached"}
+        assert client.pick("web").target.id == "cached"

@@ -135,6 +135,10 @@ class Config:
         if remote and not self.tls and self.token.get():
             raise invalid("servers", f"{remote[0]} would get the token in plaintext; set `ca` or ROLLCALL_CA")
 
+    def start_delay(self, usual: float) -> float:
+        """Shortens the wait for stale or cached data, so that it fits into a short timeout."""
+        return usual * min(1, self.timeout / limits.SHORT_TIMEOUT)
+
     def query(self, options: QueryOptions, prefer: tuple[str, ...] = ()) -> Query:
         _reject_unknown(options, QueryOptions.__optional_keys__)
         return Query(

@@ -35,7 +35,7 @@ class ConfigWatch:
         return {
             key.removeprefix(self._prefix): entry.value.decode(errors="replace")
             for key, entry in self._entries.items()
-            if key.rpartition("/")[2] not in (".next", ".schema")
+            if key.rpartition("/")[2] not in (".next", ".schema") and not entry.lock
         }
 
     async def run(self) -> None:
@@ -52,13 +52,14 @@ class ConfigWatch:
                 await asyncio.sleep(self.retries.failed(stream.connection, error))
 
     async def fall_back(self) -> None:
-        await asyncio.sleep(limits.STALE_AFTER)
+        config = self._engine.config
+        await asyncio.sleep(config.start_delay(limits.STALE_AFTER))
         if self.live:
             return
         listing = asyncio.create_task(self._list_stale())
         try:
             cached = await self._engine.cache.read(self.path, wire.ListConfigResponse)
-            await asyncio.wait([listing], timeout=limits.CACHE_AFTER - limits.STALE_AFTER)
+            await asyncio.wait([listing], timeout=config.start_delay(limits.CACHE_AFTER - limits.STALE_AFTER))
             if cached is not None and not listing.done() and not self.live:
                 log.warning("no member responds; using the cached settings of %r, without secrets", self._prefix)
                 self._offer(cached)

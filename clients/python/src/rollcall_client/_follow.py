@@ -82,11 +82,11 @@ class Follower:
         return follow
 
     async def _fall_back(self, follow: _Follow) -> None:
-        if await wait(follow.settled, limits.STALE_AFTER):
+        if await wait(follow.settled, self._config.start_delay(limits.STALE_AFTER)):
             return
         follow.accepts_stale = True
         self._reopen(follow)
-        if await wait(follow.settled, limits.CACHE_AFTER - limits.STALE_AFTER):
+        if await wait(follow.settled, self._config.start_delay(limits.CACHE_AFTER - limits.STALE_AFTER)):
             return
         cached = await self._cache.read(follow.path, wire.FollowResponse)
         if cached is not None and not follow.settled.is_set():

@@ -22,6 +22,7 @@ FOLLOWS_MAX = 500
 SETTINGS_SILENCE = 15.0
 STALE_AFTER = 2.0
 CACHE_AFTER = 3.0
+SHORT_TIMEOUT = 4.0  # A client timeout below this shortens the two delays above.
 CACHE_WRITE_INTERVAL = 1.0
 CACHE_FILES_MAX = 1_000
 KEEP_TARGETS = 600.0

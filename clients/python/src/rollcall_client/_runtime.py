@@ -47,6 +47,10 @@ class _Loop(asyncio.SelectorEventLoop):
         def work() -> None:
             try:
                 future.set_result(func(*args))
+            except (StopIteration, SystemExit) as error:  # Neither can pass through an asyncio future.
+                wrapped = RuntimeError(f"a callback raised {type(error).__name__}")
+                wrapped.__cause__ = error
+                future.set_exception(wrapped)
             except Exception as error:
                 future.set_exception(error)
 

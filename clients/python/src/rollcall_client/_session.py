@@ -207,6 +207,8 @@ class Session:
             raise stream.error("sent no result", "BAD_ANSWER")
         result = written.results[0]
         self._sequence += 1
+        # An older incarnation comes from a restored backup. The id is free again when that expires.
+        is_older = 0 < result.incarnation < self.incarnation
         if self._registered:
             self._gone.set()
             self.abandon()
@@ -215,7 +217,7 @@ class Session:
                 self.spec = result.instance
             self.incarnation, self._registered = result.incarnation, True
             self._started.set()
-        elif self.incarnation and result.error_reason == "SUPERSEDED":
+        elif self.incarnation and result.error_reason == "SUPERSEDED" and not is_older:
             self._lose(superseded=True)
         else:
             raise from_status(result.error_status, message=result.error_message)
