@@ -9,6 +9,7 @@ from typing import Any
 import grpc
 import pytest
 import trustme
+from cryptography import x509
 from scripted import PATIENCE, Call, Cluster, header, until
 
 from rollcall_client import (
@@ -197,3 +198,30 @@ def test_a_member_of_another_authority_gets_no_request(
         pool.submit(client.pick, "web")
         until(lambda: "CERTIFICATE_VERIFY_FAILED" in caplog.text)
     assert secure.calls["Follow"].empty()
+
+
+@pytest.mark.parametrize(
+    ("name", "host", "trusted", "accepted"),
+    [
+        ("rollcall://member/a", "127.0.0.1", True, True),
+        ("rollcall://member/a", "127.0.0.1", False, False),
+        ("rollcall://client/a", "127.0.0.1", True, False),
+        ("localhost", "localhost", True, True),
+        ("other.invalid", "localhost", True, False),
+        ("::1", "127.0.0.1", True, False),
+    ],
+)
+def test_a_certificate_must_name_a_member_or_the_host(
+    request: pytest.FixtureRequest, name: str, host: str, trusted: bool, accepted: bool
+) -> None:
+    authority, caplog, pool, monkeypatch = map(request.getfixturevalue, ("authority", "caplog", "pool", "monkeypatch"))
+    caplog.set_level("DEBUG", "rollcall_client")
+    if "://" in name:  # trustme has no option for URIs.
+        monkeypatch.setattr(trustme, "_identity_string_to_x509", x509.UniformResourceIdentifier)
+    own = (authority if trusted else trustme.CA()).issue_cert(name)
+    cluster = Cluster(1, grpc.ssl_server_credentials([(own.private_key_pem.bytes(), own.cert_chain_pems[0].bytes())]))
+    request.addfinalizer(cluster.stop)
+    with Client(cluster.addresses[0].replace("127.0.0.1", host), ca=authority.cert_pem.bytes().decode()) as client:
+        pool.submit(client.pick, "web")
+        until(lambda: "CERTIFICATE_VERIFY_FAILED" in caplog.text or not cluster.calls["Follow"].empty())
+    assert cluster.calls["Follow"].empty() != accepted

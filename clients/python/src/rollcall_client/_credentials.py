@@ -1,11 +1,13 @@
 """TLS files and tokens, which may be renewed while the program runs."""
 
+import ipaddress
 import os
 import re
 import ssl
 import tempfile
 from contextlib import suppress
 from pathlib import Path
+from typing import Any
 
 from ._errors import InvalidArgumentError, invalid
 
@@ -33,6 +35,32 @@ def _pem(field: str, value: str) -> str:
     return text.encode("ascii", "ignore").decode()
 
 
+def _accepts(kind: str, name: str, host: str) -> bool:
+    """A member's certificate is valid at any address, and other certificates only for their host."""
+    if kind == "URI":
+        return name.startswith("rollcall://member/")
+    try:
+        address = ipaddress.ip_address(host)
+    except ValueError:
+        parent = host.partition(".")[2]
+        return kind == "DNS" and (name.lower() == host or ("." in parent and name.lower() == f"*.{parent}"))
+    with suppress(ValueError):
+        return kind == "IP Address" and ipaddress.ip_address(name) == address
+    return False
+
+
+class _MemberConnection(ssl.SSLObject):
+    """Checks the names after OpenSSL has verified the chain, and before any request is sent."""
+
+    def do_handshake(self) -> None:
+        super().do_handshake()
+        host = (self.server_hostname or "").lower()
+        names: Any = (self.getpeercert() or {}).get("subjectAltName", ())
+        if not any(_accepts(kind, name, host) for kind, name in names):
+            message = f"[SSL: CERTIFICATE_VERIFY_FAILED] the certificate names neither a member nor {host}"
+            raise ssl.SSLCertVerificationError(ssl.SSL_ERROR_SSL, message)
+
+
 class Tls:
     def __init__(self, ca: str, certificate: str, key: str) -> None:
         if bool(certificate) != bool(key):
@@ -52,6 +80,7 @@ class Tls:
         try:
             if self._ca:
                 context.load_verify_locations(cadata=_pem("ca", self._ca))
+                context.check_hostname, context.sslobject_class = False, _MemberConnection
             else:
                 context.load_default_certs()
         except OSError as error:
