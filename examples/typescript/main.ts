@@ -6,14 +6,14 @@ const { ROLLCALL_SERVICE: service = 'web', PORT = '8080', VERSION: version = 'v1
 const client = RollcallClient.fromEnvironment({ serviceName: service });
 const greeting = await client.config.view({ prefix: 'shop/', parse: (values) => values['greeting'] ?? 'hello' });
 
-const server = createServer(async (_request, response) => {
-  try {
+const server = createServer((_request, response) => {
+  response.setHeader('content-type', 'text/plain; charset=utf-8');
+  const respond = async () => {
     const upstream = UPSTREAM ? await client.fetch(UPSTREAM, '/') : new Response();
     const body = `${greeting.get()} from ${service} ${version}\n${await upstream.text()}`;
-    response.writeHead(upstream.status, { 'content-type': 'text/plain; charset=utf-8' }).end(body);
-  } catch (error) {
-    response.writeHead(502, { 'content-type': 'text/plain' }).end(`${String(error)}\n`);
-  }
+    response.writeHead(upstream.status).end(body);
+  };
+  respond().catch((error) => response.writeHead(502).end(`${String(error)}\n`));
 });
 
 // Listen before you register, and retire before you stop listening.

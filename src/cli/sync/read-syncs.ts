@@ -27,7 +27,11 @@ export async function readSyncs(client: RollcallClient, signal?: AbortSignal): P
  */
 export async function syncsBehind(
   client: RollcallClient,
-  { namespace, service, signal }: { readonly namespace: string; readonly service: string; readonly signal: AbortSignal },
+  {
+    namespace,
+    service,
+    signal,
+  }: { readonly namespace: string; readonly service: string; readonly signal: AbortSignal },
   isAcknowledged: boolean,
 ): Promise<readonly string[]> {
   const syncs = await readSyncs(client, signal).catch((error: unknown) => {
@@ -39,7 +43,8 @@ export async function syncsBehind(
     if (status === undefined || own !== namespace) return [];
     const { problem, serviceNames, services } = status;
     if (runsAt === null) {
-      const mayHaveCopies = services > serviceNames.length || serviceNames.some((each) => each.toLowerCase() === service);
+      const mayHaveCopies =
+        services > serviceNames.length || serviceNames.some((each) => each.toLowerCase() === service);
       return mayHaveCopies ? `the sync ${name} is not running, so its copies still get calls` : [];
     }
     if (isAcknowledged) return [];

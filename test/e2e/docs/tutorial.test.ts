@@ -29,8 +29,8 @@ function openShell(server: string) {
     async type(command: string): Promise<void> {
       output = '';
       shell.stdin.write(`${command}\nprintf '[exit %d]' $?\n`);
-      await vi.waitFor(() => expect(output, command).toContain('[exit'), waiting);
-      expect(output, command).toContain('[exit 0]');
+      await vi.waitFor(() => expect(output, `output of ${command}`).toContain('[exit'), waiting);
+      expect(output, `output of ${command}`).toContain('[exit 0]');
     },
   };
 }
@@ -55,7 +55,7 @@ it('the tutorial works as written, and no call fails', async () => {
       async () => {
         if (isRepeatable) await shell.type(command);
         if (command === 'calls') responses.push(...shell.output().trimEnd().split('\n'));
-        expect(comparable(masked(shell.output())), command).toMatch(patternOf(output.map(masked)));
+        expect(comparable(masked(shell.output())), `output of ${command}`).toMatch(patternOf(output.map(masked)));
       },
       { ...waiting, interval: isRepeatable ? 2_000 : waiting.interval },
     );

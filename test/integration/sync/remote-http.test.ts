@@ -146,11 +146,12 @@ it.each([
 it('uses the proxy of the environment only if it cannot connect directly', async () => {
   // Loopback addresses never use that proxy, so the server needs a name.
   const { lookup } = dns;
-  vi.spyOn(dns, 'lookup').mockImplementation((_, ...rest) => void Reflect.apply(lookup, dns, ['127.0.0.1', ...rest]));
+  vi.spyOn(dns, 'lookup').mockImplementation((_, ...rest) => Reflect.apply(lookup, dns, ['127.0.0.1', ...rest]));
   const environment = { HTTP_PROXY: await serve(() => 'proxy') };
   const responderOf = (url: string): Promise<string> => {
     const http = new RemoteHttp({ ...registry({ url: url.replace('127.0.0.1', 'registry.test') }), environment });
-    return http.text(call).finally(() => http.close());
+    onTestFinished(() => http.close());
+    return http.text(call);
   };
   expect(await responderOf(await serve(() => 'server'))).toBe('"server"');
   expect(await responderOf(`http://${await deadAddress()}`)).toBe('"proxy"');

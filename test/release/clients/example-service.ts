@@ -1,9 +1,10 @@
+import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, onTestFailed, onTestFinished } from 'vitest';
+import { onTestFailed, onTestFinished } from 'vitest';
 import type { RollcallClient } from '../../../src/client/client.ts';
 import { freePorts } from '../../kit/processes/free-ports.ts';
 import { killOnExit, sleep, waitFor } from '../../kit/processes/process-cluster.ts';
@@ -42,7 +43,7 @@ export class ExampleService {
     const started = new ExampleService(program, port, variables);
     await waitFor(`the registration of ${service}`, timeout, async () => {
       await sleep(200);
-      expect(started.#child.exitCode, `the exit code of ${service}`).toBeNull();
+      assert.equal(started.#child.exitCode, null, `${service} has exited`);
       const { instances } = await client.discover({ service });
       return instances.find(({ endpoints }) => endpoints[0]?.port === port);
     });
@@ -68,6 +69,6 @@ export class ExampleService {
     this.#child.kill('SIGTERM');
     await this.#closed;
     // After a clean shutdown, the JVM exits with 143, and uvicorn raises the signal again.
-    expect(this.#child.exitCode ?? this.#child.signalCode).toBeOneOf([0, 143, 'SIGTERM']);
+    assert.match(String(this.#child.exitCode ?? this.#child.signalCode), /^(?:0|143|SIGTERM)$/);
   }
 }

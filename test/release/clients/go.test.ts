@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
 import { testDirectory } from './example-service.ts';
-import { checkInstalledService } from './installed-service.ts';
+import { expectWorkingService } from './installed-service.ts';
 
 const root = join(import.meta.dirname, '../../..');
 const timeout = 600_000;
@@ -36,7 +36,7 @@ async function checkInstallation(directory: string, commands: readonly string[])
   await run('make', '-C', join(root, 'clients/go'), 'package', `OUT=${directory}`);
   const script = ['tar -xzf ../rollcall-go-*.tar.gz -C ..', 'go mod init shop', ...commands, 'go build -o service .'];
   await run('sh', '-ec', script.join('\n'));
-  await checkInstalledService({ command: [join(cwd, 'service')], cwd });
+  await expectWorkingService({ command: [join(cwd, 'service')], cwd });
 }
 
 it('the Go guide shows the example', () => {

@@ -44,7 +44,7 @@ async function startSecuredMember() {
 }
 
 /** Checks that the example service registers, calls another, follows a setting and retires. */
-export async function checkInstalledService(program: ServiceCommand): Promise<void> {
+export async function expectWorkingService(program: ServiceCommand): Promise<void> {
   const { admin, token, withCertificate, withToken } = await startSecuredMember();
   const [back, front] = await Promise.all([
     ExampleService.start(admin, program, { ...withCertificate, ROLLCALL_SERVICE: 'back', VERSION: 'v1' }),

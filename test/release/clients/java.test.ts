@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { readText, root } from '../../kit/project/project.ts';
-import { checkInstalledService } from './installed-service.ts';
+import { expectWorkingService } from './installed-service.ts';
 
 const timeout = 400_000;
 const quickJvm = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'];
@@ -53,7 +53,7 @@ it.each([
     }
     const properties = [`-Dmaven.repo.local=${repository}`, `-Drollcall.version=${version}`];
     await run(cwd, 'mvn', '--quiet', '--batch-mode', '--offline', ...properties, 'package');
-    await checkInstalledService({ command: ['java', ...quickJvm, '-jar', 'target/example.jar'], cwd });
+    await expectWorkingService({ command: ['java', ...quickJvm, '-jar', 'target/example.jar'], cwd });
 
     const source = readText(`examples/${example}/src/main/java/example/${main}.java`);
     expect(readText(`docs/guides/${guide}`)).toContain(source.slice(source.indexOf('public class')));

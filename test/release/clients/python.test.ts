@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
 import { readText, root } from '../../kit/project/project.ts';
 import { testDirectory, timeout } from './example-service.ts';
-import { checkInstalledService } from './installed-service.ts';
+import { expectWorkingService } from './installed-service.ts';
 
 const run = promisify(execFile);
 const library = join(root, 'clients/python');
@@ -33,7 +33,7 @@ async function checkInstallation(command: string, variables: NodeJS.ProcessEnv):
     expect.stringMatching(/rollcall_client\/py\.typed$/),
   );
   writeFileSync(join(cwd, 'main.py'), example);
-  await checkInstalledService({ command: [python, 'main.py'], cwd });
+  await expectWorkingService({ command: [python, 'main.py'], cwd });
 }
 
 it('the guide shows the example', () => {

@@ -1,6 +1,7 @@
 // Each call passes through the example service of every library, and its response lists the versions on its way.
+import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { runCommand } from '../../kit/processes/command.ts';
 import { libraryProgram } from '../../kit/processes/library-programs.ts';
@@ -62,15 +63,13 @@ class Shop {
   /** Returns the next responses, and expects that no call has ever failed. */
   async sample(count: number): Promise<string[]> {
     const start = this.responses.length;
-    await expect
-      .poll(() => this.#failures.length > 0 || this.responses.length >= start + count, { timeout })
-      .toBe(true);
-    expect(this.#failures).toEqual([]);
+    await vi.waitUntil(() => this.#failures.length > 0 || this.responses.length >= start + count, { timeout });
+    assert.deepEqual(this.#failures, []);
     return this.responses.slice(start, start + count);
   }
 
   async awaitOnly(response: string): Promise<void> {
-    await expect.poll(async () => [...new Set(await this.sample(30))], { timeout }).toEqual([response]);
+    await vi.waitUntil(async () => (await this.sample(30)).every((each) => each === response), { timeout });
   }
 
   async #call(): Promise<void> {
@@ -106,7 +105,7 @@ it('a shop in four languages loses no call in deployments and outages', async (c
   for (const name of services) {
     // 80 are expected, with a standard deviation of 8.
     const count = sample.filter((response) => response.includes(`${name} v2`)).length;
-    expect(Math.abs(count - 80), name).toBeLessThan(45);
+    expect(Math.abs(count - 80), `calls to ${name}`).toBeLessThan(45);
   }
   await shop.route('v2=100');
   await shop.awaitOnly(chainOf('hello', 'v2'));

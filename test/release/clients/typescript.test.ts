@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { it } from 'vitest';
 import { root } from '../../kit/project/project.ts';
 import { testDirectory } from './example-service.ts';
-import { checkInstalledService } from './installed-service.ts';
+import { expectWorkingService } from './installed-service.ts';
 
 it('the example works with the packed TypeScript library', async () => {
   const cwd = testDirectory();
@@ -13,5 +13,5 @@ it('the example works with the packed TypeScript library', async () => {
   npm('install', '--no-audit', `./${npm('pack', '--silent', root).trim()}`);
   // The example has no type annotations, so it is also JavaScript.
   cpSync(join(root, 'examples/typescript/main.ts'), join(cwd, 'main.js'));
-  await checkInstalledService({ command: [process.execPath, 'main.js'], cwd });
+  await expectWorkingService({ command: [process.execPath, 'main.js'], cwd });
 }, 300_000);
