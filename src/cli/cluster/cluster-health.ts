@@ -22,6 +22,7 @@ export type ClusterHealth = Omit<Fields, 'leader' | 'notes' | 'term'>;
  * commits hundreds of entries per second.
  */
 const lagMax = 1_000;
+const lagAdvice = 'see whether it catches up: `rollcall top`; if not, its log says why';
 /** Several heartbeats: a member that was silent for this long may hang. */
 const heardMsMax = 1_000;
 /** Below this, there is little time left to act before the cluster rejects writes. */
@@ -186,10 +187,9 @@ function problemsOf(asked: SurveyedMember, nowMs: number): Problem[] {
     add('fenced', 'is fenced: its state differs from that of the majority, so it serves nothing', next);
   }
   const lag = lagOf(asked) ?? 0;
-  // A learner may still be catching up, but a read replica has clients.
-  if (lag > lagMax && (kindOf(asked) !== 'learner' || isReadReplica(asked))) {
-    const next = 'see whether it catches up: `rollcall top`; if not, its log says why';
-    add('behind', `is behind: its state lacks ${lag} committed entries`, next);
+  // A learner may still be catching up.
+  if (lag > lagMax && kindOf(asked) !== 'learner') {
+    add('behind', `is behind: its state lacks ${lag} committed entries`, lagAdvice);
   }
   if (report.diskFreeBytes < diskFreeBytesMin) {
     const next = 'free space on the disk of its data directory, or enlarge it';
@@ -231,6 +231,17 @@ function silence(asked: SurveyedMember): Problem[] {
   const next =
     cluster?.leader === undefined ? 'start it again' : `start it again; if it is lost for good: ${replaceWith(asked)}`;
   return [problem('silent', memberId, `member ${memberId} does not answer: ${why}`, next)];
+}
+
+/** No problem of the cluster: a learner that is about to replace a voter looks the same. */
+export function replicaNotes({ asked: members }: ClusterView): Fields['notes'] {
+  return members
+    .filter((each) => each.report !== undefined && isReadReplica(each) && (lagOf(each) ?? 0) > lagMax)
+    .map((each) => ({
+      kind: 'replica-behind',
+      message: `read replica ${each.memberId} is behind: its state lacks ${lagOf(each)} committed entries`,
+      next: lagAdvice,
+    }));
 }
 
 function replaceWith(member: SurveyedMember): string {

@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { printable } from '../../base/text/printable.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import type { ClusterHealth, Verdict } from './cluster-health.ts';
-import { awaitsMembers, healthOf, verdictText } from './cluster-health.ts';
+import { awaitsMembers, healthOf, replicaNotes, verdictText } from './cluster-health.ts';
 import { type SurveyedMember, type ClusterView, reportsOf, surveyCluster } from './cluster-status.ts';
 import type { CliIo } from '../context.ts';
 import { contextOf, withClient } from '../context.ts';
@@ -54,6 +54,7 @@ export function addHealthCommand(program: Command, io: CliIo, done: (exitCode: n
           [
             ...outageNotes(last.leader?.serviceOutages ?? []),
             ...ofCluster,
+            ...replicaNotes(last),
             ...omissionNotes(reports),
             ...limitationNotes(reports),
           ],

@@ -40,6 +40,7 @@ const note = part('note', {
       'check-limited',
       'mass-expiry',
       'fail-open',
+      'replica-behind',
     ])
     .describe('the subject'),
   message: text('human-readable text'),

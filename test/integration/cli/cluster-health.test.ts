@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { healthOf } from '../../../src/cli/cluster/cluster-health.ts';
+import { healthOf, replicaNotes } from '../../../src/cli/cluster/cluster-health.ts';
 import type { StatusResult } from '../../../src/cli/cluster/cluster-status.ts';
 import { viewOf } from '../../../src/cli/cluster/cluster-status.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
@@ -113,7 +113,9 @@ describe('the health of a cluster', () => {
 
   it('lists read replicas, and reports one that lags or is lost', () => {
     const replica = peer('d', { kind: MEMBER_KIND_LEARNER, readReplica: true });
-    expect(found(leader([peer('a'), replica]), follower('d', { appliedIndex: 9 }))).toEqual(['behind d']);
+    const lagging = [leader([peer('a'), replica]), follower('d', { appliedIndex: 9 })];
+    expect(found(...lagging)).toEqual([]);
+    expect(replicaNotes(viewOf(lagging))).toMatchObject([{ kind: 'replica-behind' }]);
     const lost = healthOf(viewOf([leader([peer('a'), { ...replica, reachable: false }]), silent('d')]), [], 0);
     expect(lost.readReplicas).toEqual(['d']);
     expect(lost.problems[0]?.next).toContain('rollcall cluster remove d');
