@@ -66,6 +66,17 @@ it('searches addresses, tags and metadata, but not checks', async () => {
   for (const text of ['', 'x'.repeat(257)]) await expect(search({ text })).rejects.toThrow('text');
 });
 
+it('rejects scans beyond the limit, and accepts them again afterwards', async () => {
+  const { double, hosts } = open();
+  const stats = () => double.api.getCallStats({ namespace: 'default', service: '', windowMs: 60_000 }, caller);
+  for (const scan of [hosts, stats]) {
+    const results = await Promise.allSettled(Array.from({ length: inventoryLimits.scansMax + 1 }, () => scan()));
+    expect(results[0]?.status).toBe('fulfilled');
+    expect(results.at(-1)).toMatchObject({ reason: { reason: 'OVERLOADED' } });
+    await expect(scan()).resolves.toHaveProperty('header');
+  }
+});
+
 it('limits the lists in its responses', async () => {
   const { hostsMax, instancesMax, servicesMax, zonesMax } = inventoryLimits;
   const { double, hosts, search } = open();

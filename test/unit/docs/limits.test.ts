@@ -126,6 +126,7 @@ const limits: readonly (readonly [string, string])[] = [
   ],
   ['hosts in one list', count(inventoryLimits.hostsMax)],
   ['instances in one search result', count(inventoryLimits.instancesMax)],
+  ['concurrent host lists and searches, or call history queries, of one member', count(inventoryLimits.scansMax)],
 
   ['calls in progress', count(set('limits.callsInFlightMax'))],
   ['calls in progress of one identity', count(set('limits.callsPerIdentityMax'))],

@@ -15,7 +15,7 @@ import type {
 } from '../../../gen/responses.ts';
 import type { Access } from '../../auth/access.ts';
 import type { GuardedMethod } from '../../auth/permissions.ts';
-import type { Admission } from '../admission.ts';
+import { Admission } from '../admission.ts';
 import { serviceTarget } from '../allowed-commands.ts';
 import { viewRedactor } from '../check-headers.ts';
 import { type Freshness, readHeader, untilFresh } from '../fresh-state.ts';
@@ -49,17 +49,19 @@ export class Inventory {
   readonly #options: InventoryOptions;
   /** Scans run one after another, which bounds their memory and their share of the event loop. */
   #lastScan: Promise<unknown> = Promise.resolve();
+  /** A long queue would hold the slots of all other reads, even after its clients have left. */
+  readonly #scans = new Admission({ callsMax: inventoryLimits.scansMax });
 
   constructor(options: InventoryOptions) {
     this.#options = options;
   }
 
   listHosts(request: ListHostsRequest, caller: Caller): Promise<ListHostsResponse> {
-    return this.#read('ListHosts', request, caller, () => this.#queue(this.#hosts(request, caller)));
+    return this.#read('ListHosts', request, caller, () => this.#queue(caller, this.#hosts(request, caller)));
   }
 
   searchInstances(request: SearchInstancesRequest, caller: Caller): Promise<SearchInstancesResponse> {
-    return this.#read('SearchInstances', request, caller, () => this.#queue(this.#search(request, caller)));
+    return this.#read('SearchInstances', request, caller, () => this.#queue(caller, this.#search(request, caller)));
   }
 
   listDrains(request: Freshness, caller: Caller): Promise<ListDrainsResponse> {
@@ -132,11 +134,13 @@ export class Inventory {
     return this.#options.access?.sees(caller, serviceTarget(service)) ?? true;
   }
 
-  #queue<Result>(scan: Generator<void, Result>): Promise<Result> {
-    const result = this.#lastScan.then(() => inTurns(scan, this.#options.clock));
-    const forget = (): void => undefined;
-    this.#lastScan = result.then(forget, forget);
-    return result;
+  #queue<Result>(caller: Caller, scan: Generator<void, Result>): Promise<Result> {
+    return this.#scans.run('read', caller, () => {
+      const result = this.#lastScan.then(() => inTurns(scan, this.#options.clock));
+      const forget = (): void => undefined;
+      this.#lastScan = result.then(forget, forget);
+      return result;
+    });
   }
 
   #read<Result>(

@@ -7,4 +7,6 @@ export const inventoryLimits = {
   servicesMax: 10_000,
   instanceBytesMax: 1024 * 1024,
   searchBytesMax: 256,
+  /** Running and waiting scans of all instances, and likewise of all call histories. */
+  scansMax: 32,
 } as const;

@@ -10,12 +10,13 @@ import type { ChecksReport, HealthReport, HealthReports } from '../../health/typ
 import type { Replica } from '../../../core/replica/types.ts';
 import { drainsOf, drainTableName } from '../../../core/state-machine/tables/drain-table.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
-import type { Admission } from '../admission.ts';
+import { Admission } from '../admission.ts';
 import { serviceTarget } from '../allowed-commands.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { CallMap } from './call-map.ts';
 import { CallStats } from './call-stats.ts';
 import type { GetCallStatsResponse } from '../../../gen/responses.ts';
+import { inventoryLimits } from '../inventory/limits.ts';
 import { Inventory } from '../inventory/inventory.ts';
 import { viewRedactor } from '../check-headers.ts';
 import type { ClusterView } from './cluster-view.ts';
@@ -87,6 +88,8 @@ export class ReplicatedTrafficApi implements TrafficApi {
   readonly #watchers: WatcherSource[];
   readonly #map: CallMap;
   readonly #stats: CallStats;
+  /** Each makes every member scan its call history without a pause. */
+  readonly #statsReads = new Admission({ callsMax: inventoryLimits.scansMax });
   readonly #recent: RecentCallers;
   readonly noteLookup: NoteLookup;
 
@@ -261,7 +264,10 @@ export class ReplicatedTrafficApi implements TrafficApi {
       const sees = (target: string): boolean => access?.sees(caller, target) ?? true;
       const { windowMs } = request;
       if (windowMs !== undefined) await needFeature(replica, 'window_ms', 'call-history');
-      const past = windowMs === undefined ? undefined : this.#stats.edges(name, windowMs, sees);
+      const past =
+        windowMs === undefined
+          ? undefined
+          : this.#statsReads.run('read', caller, () => this.#stats.edges(name, windowMs, sees));
       const found = await this.#map.read(name, sees, past);
       return { header: readHeader(replica, 'stale'), ...found };
     });
@@ -272,10 +278,9 @@ export class ReplicatedTrafficApi implements TrafficApi {
     return this.#read('GetCallStats', request, stale, caller, async () => {
       await needFeature(replica, 'window_ms', 'call-history');
       const name = request.service === '' ? '' : serviceTarget(request);
-      const found = await this.#stats.versions(
-        name,
-        request.windowMs,
-        (target) => access?.sees(caller, target) ?? true,
+      const sees = (target: string): boolean => access?.sees(caller, target) ?? true;
+      const found = await this.#statsReads.run('read', caller, () =>
+        this.#stats.versions(name, request.windowMs, sees),
       );
       return { header: readHeader(replica, 'stale'), ...found };
     });
