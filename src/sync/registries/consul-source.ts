@@ -100,6 +100,8 @@ class CatalogReader {
       const hasChanged = await this.#read(isRestored ? [...this.#wanted, ...this.#known.keys()] : this.#takeChanges());
       yield isRestored ? this.#list('list-after-restart') : hasChanged ? this.#list('list') : emptyUpdate;
       if (this.#isSearching) await this.#consultSummary();
+      // A change that is located must not wait for the verification of other services.
+      if (!this.#isRestored && (await this.#read(this.#takeChanges()))) yield this.#list('list');
       await this.#verifySome();
       if (this.#changes.length === 0 && !this.#isSearching)
         await pause(clock, this.#unverified.size > 0 ? restMs : remoteHttpLimits.watchMs, this.#wake.signal);
@@ -190,7 +192,9 @@ class CatalogReader {
   }
 
   async #readService(name: string, query: Readonly<Record<string, string>> = {}): Promise<KnownService> {
-    const call = { path: `/v1/health/service/${encodeURIComponent(name)}`, query, signal: this.#end.signal };
+    // For many small responses, compression costs more time than it saves.
+    const headers = { 'accept-encoding': 'identity' };
+    const call = { path: `/v1/health/service/${encodeURIComponent(name)}`, query, headers, signal: this.#end.signal };
     try {
       const { index, value } = await queryConsul(this.#remote, call, serviceEntries);
       return { index, records: recordsOf(value), nodes: value.map(({ Node: node }) => node.Node) };

@@ -139,7 +139,7 @@ it.each([true, false])('reads only the service that has changed; Consul has a su
   expect(await next()).toContain('s299/b tcp://10.0.0.1:80 up');
   const reads = consul.requests.filter(({ pathname, search }) => /\/s\d+$/.test(pathname) && search === '');
   expect(reads.map(({ pathname }) => pathname)).toEqual(['/v1/health/service/s299']);
-  expect(consul.requests.length).toBeLessThan(hasSummary ? 150 : 600);
+  expect(consul.requests.length).toBeLessThan(hasSummary ? 10 : 600);
 });
 
 it('finds a new port, which no overview shows, behind a later change', async () => {
