@@ -40,6 +40,11 @@ type Waiter = {
  * if the watch cannot continue.
  */
 export class Watch implements AsyncIterableIterator<WatchBatch, undefined> {
+  /**
+   * A member counts the resume point as acknowledged. With this, a watch beyond its `ackLimit` gets a reset instead.
+   * @internal
+   */
+  keepsAckLimit = false;
   readonly #options: WatchOptions;
   readonly #feed: WatchFeed;
   readonly #queue: BatchQueue;
@@ -215,6 +220,7 @@ export class Watch implements AsyncIterableIterator<WatchBatch, undefined> {
     this.#parts = [];
     this.#streamFrom = Number.POSITIVE_INFINITY;
     this.#appliedTo = this.#ackedTo = 0;
+    if (this.keepsAckLimit && this.#ackLimit < this.#resumeFrom) this.#resumeFrom = 0;
     const { namespace, service, servicePrefix, filter, consistency, once, obeysRoutes, cluster, fallback } =
       this.#options;
     return {

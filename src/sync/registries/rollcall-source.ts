@@ -13,6 +13,7 @@ import { type Original, type SourceRecord, type SourceUpdate, type Source, SyncE
 import { ServiceNames } from '../names.ts';
 import { consulDetails } from './consul-details.ts';
 import { jsonIn, type Remote } from './remote-http.ts';
+import { Acknowledgements } from './rollcall-acknowledgements.ts';
 import { MissingInstances } from './rollcall-missing.ts';
 
 /** Rollcall: the instances of one namespace. */
@@ -33,7 +34,7 @@ export class RollcallSource implements Source {
     const missing = new MissingInstances(this.#client, clock, config.namespace);
     const options = { namespace: config.namespace, progressIntervalMs: 5_000, firstBatchTimeoutMs: 60_000, signal };
     const watch = this.#client.watch(options);
-    watch.ackLimit = 0;
+    const acknowledgements = new Acknowledgements(this.#client, config.namespace, watch);
     const services = new Map<string, Map<string, Instance>>();
     const changed = new Set<string>();
     let kind: SourceUpdate['kind'] = 'events';
@@ -66,11 +67,13 @@ export class RollcallSource implements Source {
           ...routed.filter(({ id }) => !instances.has(id)),
         ];
       };
+      const exported = [...changed].filter((name) => names.wants(name));
       yield {
         kind,
-        acknowledge: () => void (watch.ackLimit = batch.to),
+        acknowledge: acknowledgements.expect(exported, batch.to),
         services: new Map([...changed].map((name) => [name, records(name)])),
       };
+      if (exported.length < changed.size) await acknowledgements.skipTo(batch.to, signal);
       changed.clear();
       kind = 'events';
     }
