@@ -1,5 +1,5 @@
 import { formatAge } from '../base/text/duration.ts';
-import type { Drain, DrainSelector, Instance } from '../client/types.ts';
+import type { Drain, DrainScope, Instance } from '../client/types.ts';
 import { quoteIfNeeded } from './shell-quote.ts';
 
 // Describes whether an instance is callable, and why.
@@ -27,7 +27,7 @@ export function drainText({ expiresMs, identity, reason, timeMs }: Drain, nowMs:
 }
 
 /** The scope of a drain: `web/web-1`, `version 1.4.0 of web`. */
-export function coveredText(service: string, selector: DrainSelector): string {
+export function coveredText(service: string, selector: DrainScope): string {
   if ('id' in selector) return `${service}/${selector.id}`;
   if ('version' in selector) return `version ${selector.version} of ${service}`;
   if ('host' in selector) return `${service} on host ${selector.host}`;
@@ -35,7 +35,7 @@ export function coveredText(service: string, selector: DrainSelector): string {
 }
 
 /** Formats a selector as a shell-quoted option of `rollcall drain`. */
-export function selectorOption(selector: DrainSelector): string {
+export function selectorOption(selector: DrainScope): string {
   const [[name, value] = ['', '']] = Object.entries(selector);
   if (value === true) return `--${name}`;
   const text = String(value);

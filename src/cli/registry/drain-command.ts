@@ -3,7 +3,7 @@ import { apiLimits } from '../../base/limits/api-limits.ts';
 import { inspectingCaller } from '../../base/recent-caller.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
-import type { DrainSelector, WatchersListed } from '../../client/types.ts';
+import type { DrainScope, WatchersListed } from '../../client/types.ts';
 import { type AwaitedRevision, knowAll, notAcknowledged, watchersBehind } from './acknowledgement.ts';
 import { drainHost, type HostDrainFlags, undrainHost } from './drain-host.ts';
 import { printCallers } from './map-command.ts';
@@ -80,12 +80,12 @@ export function addDrainCommand(program: Command, io: CliIo): void {
 
 interface DrainRequest {
   readonly service: string;
-  readonly selector: DrainSelector;
+  readonly selector: DrainScope;
   readonly flags: DrainFlags;
 }
 
-function selectorOf({ all, host, id, versionLabel: version, zone }: DrainFlags): DrainSelector {
-  const given: DrainSelector[] = [
+function selectorOf({ all, host, id, versionLabel: version, zone }: DrainFlags): DrainScope {
+  const given: DrainScope[] = [
     ...(id === undefined ? [] : [{ id }]),
     ...(version === undefined ? [] : [{ version }]),
     ...(zone === undefined ? [] : [{ zone }]),
@@ -116,7 +116,8 @@ async function begin(client: RollcallClient, context: CliContext, request: Drain
     timeoutMs === undefined
       ? undefined
       : await watchersBehind(client, { namespace, service, revision, timeoutMs, signal }, knowAll);
-  const syncs = behind === undefined ? [] : await syncsBehind(client, { namespace, service, signal }, knowAll(behind));
+  const syncs =
+    behind === undefined ? [] : await syncsBehind(client, { namespace, service, signal }, knowAll(behind), output);
   const acknowledged = timeoutMs === undefined ? null : behind !== undefined && knowAll(behind) && syncs.length === 0;
   const all = behind === undefined ? undefined : await allCallers(client, { namespace, service, signal });
   if (output.format === 'json') {

@@ -63,9 +63,7 @@ export async function undrainHost(
 ): Promise<void> {
   const { output } = context;
   const { drains } = await client.listDrains();
-  const ofHost = drains.filter(
-    ({ selector }) => selector !== undefined && 'host' in selector && selector.host === host,
-  );
+  const ofHost = drains.filter((each) => each.host === host);
   const services = await forEachService(context, ofHost, async ({ namespace, service }) => {
     await client.undrain(service, { namespace, selector: { host }, reason });
     return `${namespace}/${service}`;
@@ -110,7 +108,7 @@ async function awaitWatchers(
   for (const each of drained) {
     const leftMs = Math.max(1, endMs - performance.now());
     const behind = await watchersBehind(client, { ...each, timeoutMs: leftMs, signal }, knowAll);
-    const syncs = behind === undefined ? [] : await syncsBehind(client, { ...each, signal }, knowAll(behind));
+    const syncs = behind === undefined ? [] : await syncsBehind(client, { ...each, signal }, knowAll(behind), output);
     if (behind !== undefined && knowAll(behind) && syncs.length === 0) continue;
     const scope = each.namespace === 'default' ? '' : ` --namespace ${each.namespace}`;
     return notAcknowledged(`${each.service}${scope}`, timeoutMs, behind, signal.aborted, syncs);

@@ -162,11 +162,13 @@ export function whyText({ checks, instance }: InstanceReport, nowMs: number): st
 
 /** Shows how to undo each drain, with details for drains that cover none of the listed instances. */
 function drainLines(output: Output, service: string, { drains, instances }: Explained, nowMs: number): string[] {
+  const scopeOf = (drain: Explained['drains'][number] | undefined) =>
+    drain?.host ? { host: drain.host } : drain?.selector;
   return drains.flatMap((drain) => {
-    const { selector } = drain;
+    const selector = scopeOf(drain);
     if (selector === undefined) return [];
     const undo = output.advice(`\`rollcall drain ${service} ${selectorOption(selector)} --undo\``);
-    const covers = instances.some(({ instance }) => isDeepStrictEqual(instance.condition?.drain?.selector, selector));
+    const covers = instances.some(({ instance }) => isDeepStrictEqual(scopeOf(instance.condition?.drain), selector));
     const what = covers ? 'drained' : drainText(drain, nowMs);
     return [`${coveredText(service, selector)} is ${what}; to end it: ${undo}`];
   });

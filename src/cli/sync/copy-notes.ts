@@ -2,13 +2,13 @@ import { originOf, syncKey } from '../../base/instances/copy-marks.ts';
 import { hostKey, hostName } from '../../base/instances/host.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { RollcallClient } from '../../client/client.ts';
-import type { DrainSelector } from '../../client/types.ts';
+import type { DrainScope } from '../../client/types.ts';
 
 /** The origins of the selected instances that are synced copies. Empty if the caller lacks read permission. */
 export async function originsOf(
   client: RollcallClient,
   { namespace, service }: { readonly namespace: string; readonly service: string },
-  selector: DrainSelector,
+  selector: DrainScope,
 ): Promise<readonly string[]> {
   const filter = { metadata: [{ key: syncKey, exists: true }] } as const;
   try {

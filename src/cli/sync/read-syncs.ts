@@ -1,6 +1,11 @@
+import { SystemClock } from '../../base/system-clock.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { statusIn, syncNamespace, type SyncStatus } from '../../format/sync-status.ts';
+import type { Output } from '../output/output.ts';
+
+/** A sync that has stopped for longer may be retired, and its status stays for ever. */
+const stoppedMsMax = 3_600_000;
 
 export interface SeenSync extends SyncStatus {
   /** The process that runs the sync; null: none. */
@@ -21,7 +26,7 @@ export async function readSyncs(client: RollcallClient, signal?: AbortSignal): P
 
 /**
  * Describes the syncs that keep a drain from the callers of another registry. A stopped one has no watch, so the
- * members do not wait for it. Empty if the caller may not read their status.
+ * members do not wait for it. Empty if the caller may not read their status. Uncertain cases only cause a warning.
  *
  * @param isAcknowledged By all watchers, which include the running syncs.
  */
@@ -33,6 +38,7 @@ export async function syncsBehind(
     signal,
   }: { readonly namespace: string; readonly service: string; readonly signal: AbortSignal },
   isAcknowledged: boolean,
+  output: Pick<Output, 'message'>,
 ): Promise<readonly string[]> {
   const syncs = await readSyncs(client, signal).catch((error: unknown) => {
     if (error instanceof ClientError) return [];
@@ -41,11 +47,14 @@ export async function syncsBehind(
   return syncs.flatMap(({ directions, name, namespace: own, runsAt }) => {
     const status = directions.find(({ direction }) => direction === 'export');
     if (status === undefined || own !== namespace) return [];
-    const { problem, serviceNames, services } = status;
+    const { currentMs, problem, serviceNames, services } = status;
     if (runsAt === null) {
-      const mayHaveCopies =
-        services > serviceNames.length || serviceNames.some((each) => each.toLowerCase() === service);
-      return mayHaveCopies ? `the sync ${name} is not running, so its copies still get calls` : [];
+      const isListed = serviceNames.some((each) => each.toLowerCase() === service);
+      if (isListed && new SystemClock().wallMs() - currentMs < stoppedMsMax)
+        return `the sync ${name} is not running, so its copies still get calls`;
+      if (isListed || services > serviceNames.length)
+        output.message(`the sync ${name} is not running; if it has left copies of ${service}, they still get calls`);
+      return [];
     }
     if (isAcknowledged) return [];
     return problem === ''

@@ -59,18 +59,22 @@ export type CheckFailure =
   | 'reported'
   | 'unrecognised';
 
-/** The target of a drain: one instance, a version, a zone, a host, or the whole service. */
+/** The target of a drain: one instance, a version, a zone, or the whole service. */
 export type DrainSelector =
   | { readonly id: string }
   | { readonly version: string }
   | { readonly zone: string }
-  | { readonly host: string }
   | { readonly all: true };
+
+/** What `drain` and `undrain` accept: a selector, or the instances on one host. */
+export type DrainScope = DrainSelector | { readonly host: string };
 
 /** An operator's drain: the instances stay registered but receive no traffic. */
 export interface Drain {
-  /** Undefined for a selector from a newer version. */
+  /** Undefined for the drain of a host, and for a selector from a newer version. */
   readonly selector?: DrainSelector;
+  /** The drain covers the instances on this host. */
+  readonly host?: string;
   readonly reason: string;
   /** Who did it. */
   readonly identity: string;

@@ -77,7 +77,7 @@ export function fromCondition(condition: rollcall.v1.InstanceCondition.$Properti
 export function fromDrain(drain: rollcall.v1.Drain.$Properties): Drain {
   const { selector: covered, ...facts } = fieldsOf(v1.Drain, drain);
   const selector = fromSelector(covered);
-  return { ...(selector === undefined ? {} : { selector }), ...facts };
+  return { ...(selector === undefined ? {} : { selector }), ...(covered?.host && { host: covered.host }), ...facts };
 }
 
 /** Unused here, but released: programs may import it. */
@@ -86,10 +86,9 @@ export function toSelector(selector: DrainSelector): rollcall.v1.DrainSelector.$
 }
 
 function fromSelector(selector: rollcall.v1.DrainSelector.$Properties | null | undefined): DrainSelector | undefined {
-  const { all, host, id, version, zone } = selector ?? {};
+  const { all, id, version, zone } = selector ?? {};
   if (id) return { id };
   if (version) return { version };
   if (zone) return { zone };
-  if (host) return { host };
   return all === true ? { all } : undefined;
 }

@@ -1,9 +1,16 @@
-import type { CheckFailure, DrainSelector, Drain } from './condition-types.ts';
+import type { CheckFailure, DrainScope, Drain } from './condition-types.ts';
 import type { CallOptions, Header, Instance, InstanceFilter, InstanceKey, ReadOptions } from '../registry-types.ts';
 import type { FallbackReport } from './remote-types.ts';
 import type { MissingState } from '../../base/instances/callable-set.ts';
 
-export type { HealthCheck, CheckFailure, DrainSelector, Drain, InstanceCondition } from './condition-types.ts';
+export type {
+  HealthCheck,
+  CheckFailure,
+  DrainScope,
+  DrainSelector,
+  Drain,
+  InstanceCondition,
+} from './condition-types.ts';
 
 export interface ResolveOptions extends ReadOptions {
   /** Only endpoints with this name. */
@@ -124,7 +131,7 @@ export interface Explained {
 export interface DrainOptions extends CallOptions {
   /** Default: the client's. */
   readonly namespace?: string | undefined;
-  readonly selector: DrainSelector;
+  readonly selector: DrainScope;
   /** Why; at most 256 bytes. */
   readonly reason?: string | undefined;
   /** How long it lasts, 1,000 to 31,536,000,000 (a year). Default: until `undrain`. */

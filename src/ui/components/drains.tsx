@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import { durationOf } from '../../base/text/duration.ts';
-import type { DrainSelector } from '../../client/traffic/traffic-types.ts';
+import type { DrainScope } from '../../client/traffic/traffic-types.ts';
 import { coveredText, drainText } from '../../format/callable-text.ts';
 import type { ComponentChildren } from 'preact';
 import { call, isDenied } from '../data/api.ts';
@@ -24,7 +24,7 @@ export interface DrainEffect extends Names {
 
 interface DrainFormProps {
   /** Undefined until the user has chosen. */
-  readonly selector: DrainSelector | undefined;
+  readonly selector: DrainScope | undefined;
   /** Undefined: all services of a host. */
   readonly names?: Names;
   readonly effects: readonly DrainEffect[];
@@ -98,7 +98,7 @@ export function DrainForm({ children, effects, names, selector }: DrainFormProps
   );
 }
 
-function drainWords(names: Names | undefined, selector: DrainSelector): string[] {
+function drainWords(names: Names | undefined, selector: DrainScope): string[] {
   return ['drain', ...(names ? [names.service] : []), ...selectorWords(selector)];
 }
 

@@ -9,7 +9,7 @@ import { drainText } from '../../format/callable-text.ts';
 import { quoteIfNeeded } from '../../format/shell-quote.ts';
 import { failureText } from '../../client/traffic/failure-text.ts';
 import type { FallbackReport } from '../../client/traffic/remote-types.ts';
-import type { CheckFailure, Drain, DrainSelector } from '../../client/traffic/traffic-types.ts';
+import type { CheckFailure, Drain, DrainScope } from '../../client/traffic/traffic-types.ts';
 
 export interface Names {
   readonly namespace: string;
@@ -197,7 +197,7 @@ export function addressOf({ address = '', port = 0 }: EndpointJson): string {
   return `${address.includes(':') ? `[${address}]` : address}${port === 0 ? '' : `:${port}`}`;
 }
 
-export function selectorOf({ selector = {} }: DrainJson): DrainSelector {
+export function selectorOf({ selector = {} }: DrainJson): DrainScope {
   const { host = '', id = '', version = '', zone = '' } = selector;
   if (host !== '') return { host };
   if (id !== '') return { id };
@@ -207,7 +207,7 @@ export function selectorOf({ selector = {} }: DrainJson): DrainSelector {
 
 export function drainOf(json: DrainJson): Drain {
   const { expiresMs = '0', identity = '', reason = '', timeMs = '0' } = json;
-  return { selector: selectorOf(json), reason, identity, timeMs: Number(timeMs), expiresMs: Number(expiresMs) };
+  return { reason, identity, timeMs: Number(timeMs), expiresMs: Number(expiresMs) };
 }
 
 /** Returns the reasons why an instance is not callable; empty if it is. */
@@ -287,7 +287,7 @@ export function commandOf(words: readonly string[], namespace: string = 'default
   return all.map(quoteIfNeeded).join(' ');
 }
 
-export function selectorWords(selector: DrainSelector): readonly string[] {
+export function selectorWords(selector: DrainScope): readonly string[] {
   const [[name, value] = ['', '']] = Object.entries(selector) as [string, string | true][];
   return value === true ? [`--${name}`] : [`--${name}`, value];
 }

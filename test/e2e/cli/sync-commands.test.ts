@@ -148,6 +148,32 @@ describe('rollcall sync', () => {
     expect(await rollcall('sync', 'status')).toMatchObject({ exitCode: 0, stdout: '' });
   });
 
+  it('delays only the drains of exported services while the other registry is down', async () => {
+    for (const service of ['exported', 'unrelated']) await addHere(service, 'a', 1);
+    const file = scratch.file('down.yaml');
+    writeFileSync(file, `registries: {down: {kind: consul, url: "http://${await deadAddress()}", export: [exported]}}`);
+    const sync = await startSync(file, 'sync paused');
+    await rollcall('drain', 'exported', '--all');
+    expect(await rollcall('drain', 'unrelated', '--all', '--wait', '30s')).toMatchObject({ exitCode: 0 });
+    const { watchers } = await client.listWatchers('exported');
+    expect(watchers.filter((each) => each.acknowledgedRevision === 0)).toHaveLength(1);
+    await stop(sync);
+    await client.config.delete('down', { namespace: 'rollcall-sync' });
+  });
+
+  it.each([
+    ['has stopped long ago', { currentMs: 1, services: 1, serviceNames: ['left'] }],
+    ['may not export the service', { currentMs: Date.now(), services: 201, serviceNames: ['a'] }],
+  ])('only warns a drain about a stopped sync that %s', async (_, status) => {
+    const directions = [{ direction: 'export', ...status }];
+    const options = { namespace: 'rollcall-sync' };
+    await client.config.put('old', JSON.stringify({ kind: 'consul', url, namespace: 'default', directions }), options);
+    await addHere('left', 'a', 1);
+    const result = await rollcall('drain', 'left', '--all', '--wait', '30s');
+    await client.config.delete('old', options);
+    expect(result).toMatchObject({ exitCode: 0, stderr: expect.stringContaining('the sync old is not running') });
+  });
+
   it('preserves a real registration with the id of a copy, and updates copies in place', async () => {
     await addThere('db', 'a', 1);
     await addThere('db', 'b', 2);

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import type { DrainSelector } from '../../../client/traffic/traffic-types.ts';
+import type { DrainScope } from '../../../client/traffic/traffic-types.ts';
 import { coveredText } from '../../../format/callable-text.ts';
 import { useFixed } from '../../components/action.tsx';
 import { DrainForm } from '../../components/drains.tsx';
@@ -16,7 +16,7 @@ const choicesMax = 100;
 
 export function ServiceDrain({ id, instances, names }: ServiceDrainProps) {
   const choices = useFixed(selectorsOf(instances));
-  const [selector, setSelector] = useState<DrainSelector | undefined>(id === undefined ? undefined : { id });
+  const [selector, setSelector] = useState<DrainScope | undefined>(id === undefined ? undefined : { id });
   const others = instances.filter((each) => !selector || !covers(selector, each));
   const effect = {
     instances: instances.length - others.length,
@@ -43,7 +43,7 @@ export function ServiceDrain({ id, instances, names }: ServiceDrainProps) {
   );
 }
 
-function selectorsOf(instances: readonly Instance[]): DrainSelector[] {
+function selectorsOf(instances: readonly Instance[]): DrainScope[] {
   const distinct = (field: 'host' | 'version' | 'zone'): string[] =>
     [...new Set(instances.map((each) => each[field]))].filter(Boolean).sort().slice(0, choicesMax);
   return [
@@ -54,7 +54,7 @@ function selectorsOf(instances: readonly Instance[]): DrainSelector[] {
   ];
 }
 
-export function covers(selector: DrainSelector, instance: Instance): boolean {
+export function covers(selector: DrainScope, instance: Instance): boolean {
   return Object.entries(selector).every(
     ([field, value]) => value === true || instance[field as keyof Instance] === value,
   );
