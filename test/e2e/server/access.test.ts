@@ -159,7 +159,8 @@ describe('each method', () => {
     none: new Set([...open, 'RevokeLease', 'KeepAlive', 'RenewLease', 'GetLease']),
     other: new Set(
       `WhoAmI GrantLease RevokeLease KeepAlive RenewLease GetLease Session RestoreInstances
-       ListServices ListNamespaces ListRemotes ReportCalls Status ListMembers`.split(/\s+/),
+       ListServices ListNamespaces ListHosts SearchInstances ListDrains
+       ListRemotes ReportCalls Status ListMembers`.split(/\s+/),
     ),
     keys: new Set([
       ...open,

@@ -51,7 +51,7 @@ describe('requests about callable instances', () => {
     ['after_id: is set together with id', explain({ id: 'a', afterId: 'b' })],
     ['page_size: ', explain({ pageSize: 1_001 })],
     ['selector: is required', drain({})],
-    ['selector: is missing, set one of id, version, zone or all', drain({ selector: {} })],
+    ['selector: is missing, set one of id, version, zone, all or host', drain({ selector: {} })],
     ['selector: has id and zone, set only one of', drain({ selector: { id: 'a', zone: 'b' } })],
     ['selector.id: is "a b", must consist of', drain({ selector: { id: 'a b' } })],
     ['selector.version: has 129 bytes', drain({ selector: { version: 'v'.repeat(129) } })],
@@ -63,7 +63,7 @@ describe('requests about callable instances', () => {
   });
 
   it('reject a selector of a newer version, which could mean fewer instances', () => {
-    const selector = Buffer.from([0x20, 1, 0x28, 1]);
+    const selector = Buffer.from([0x20, 1, 0x30, 1]);
     const request = Buffer.concat([Buffer.from([0x12, 1, 0x61, 0x1a, selector.length]), selector]);
     expect(refusalOf(() => parseDrain(request))).toBe('selector: has fields that this member does not know');
   });

@@ -179,7 +179,7 @@ export function observeStorage(storage: ReplicaStorage, tap: ProcessTap): Replic
       const { log } = must(found, 'the log');
       const read = log.read.bind(log);
       log.read = (first, last) => {
-        tap.tell({ kind: 'note', text: 'entries are read from disk' });
+        tap.tell({ kind: 'note', text: 'an old entry is read from disk' });
         return read(first, last);
       };
       return file;

@@ -54,7 +54,7 @@ export const usualSituations: readonly string[] = [
   'disk-full',
   'emptied-among-lagging',
   'emptied-directory',
-  'entries are read from disk',
+  'an old entry is read from disk',
   'flapping-link',
   'flip-in-hard-state',
   'flip-in-log',
