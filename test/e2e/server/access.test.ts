@@ -210,6 +210,18 @@ describe('a caller with permissions on some services', () => {
     other.close();
   });
 
+  it('sees only these in hosts, search results and drains', async () => {
+    const other = clientOf('other');
+    const selector = { id: 'absent' };
+    for (const namespace of ['default', 'other']) await admin.drain('web', { namespace, selector });
+    const own = [{ namespace: 'other', service: 'web' }];
+    expect((await other.listDrains()).drains).toMatchObject(own);
+    expect(await other.searchInstances({ text: 'a' })).toMatchObject({ services: own, instances: own });
+    expect((await other.listHosts()).hosts).toMatchObject([{ registered: 1 }]);
+    for (const namespace of ['default', 'other']) await admin.undrain('web', { namespace, selector });
+    other.close();
+  });
+
   it('cannot write or watch beyond them, even in a batch or a session', async () => {
     const web = clientOf('web');
     const { instance: own } = registration('web', 'b');

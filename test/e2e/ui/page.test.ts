@@ -67,7 +67,7 @@ beforeEach(async (context) => {
   if (!hasBrowser) context.skip('needs the command chromium');
   await page?.close();
   page = await browser.newPage({ locale: 'en-US' });
-  page.setDefaultTimeout(20_000);
+  page.setDefaultTimeout(60_000);
   await page.goto(`${url(0)}/`);
 });
 

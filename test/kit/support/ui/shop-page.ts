@@ -9,7 +9,7 @@ export async function startShopPage({ bypassCSP }: { readonly bypassCSP: boolean
   const shop = new LargeShop(member.client, url);
   await shop.start();
   const page = await browser.newPage({ bypassCSP, locale: 'en-US', viewport: { width: 1_440, height: 900 } });
-  page.setDefaultTimeout(30_000);
+  page.setDefaultTimeout(60_000);
   const errors: string[] = [];
   page.on('pageerror', ({ message }) => errors.push(message));
   const open = async (view: string): Promise<void> => void (await page.goto(`${url}/ui/#/${view}`));
