@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from backend import Backend
-from scripted import PATIENCE, Cluster
+from scripted import TIMEOUT, Cluster
 
 from rollcall_client import Client
 from rollcall_client import _limits as limits
@@ -45,7 +45,7 @@ def pool() -> Iterator[ThreadPoolExecutor]:
 
 @pytest.fixture
 def client(cluster: Cluster, pool: ThreadPoolExecutor) -> Iterator[Client]:
-    with Client(cluster.addresses, timeout=PATIENCE) as client:
+    with Client(cluster.addresses, timeout=TIMEOUT) as client:
         yield client
 
 

@@ -13,7 +13,7 @@ from google.protobuf.message import Message
 
 from rollcall_client import _wire as wire
 
-PATIENCE = 60
+TIMEOUT = 60
 _TYPES = {
     name: name for name in ("Follow", "GrantLease", "Lock", "RenewLease", "ReportCalls", "RevokeLease", "Session")
 }
@@ -21,7 +21,7 @@ _TYPES |= {"Watch": "WatchConfig", "List": "ListConfig", "Check": "HealthCheck"}
 
 
 def until(condition: Callable[[], object]) -> None:
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + TIMEOUT
     while not condition():
         assert time.monotonic() < deadline, "the condition was never met"
         time.sleep(0.005)
@@ -57,7 +57,7 @@ class Call:
         self._type = _TYPES[method]
 
     def take(self) -> Any:
-        return self.requests.get(timeout=PATIENCE)
+        return self.requests.get(timeout=TIMEOUT)
 
     def send(self, **fields: object) -> None:
         self.responses.put(getattr(wire, f"{self._type}Response")(**fields).SerializeToString())
@@ -110,7 +110,7 @@ class Cluster:
             server.start()
 
     def take(self, method: str) -> Call:
-        return self.calls[method].get(timeout=PATIENCE)
+        return self.calls[method].get(timeout=TIMEOUT)
 
     def next_request(self, method: str) -> Any:
         """Skips calls that a short timeout has cancelled before their request was read."""

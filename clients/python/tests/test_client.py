@@ -10,7 +10,7 @@ import grpc
 import pytest
 import trustme
 from cryptography import x509
-from scripted import PATIENCE, Call, Cluster, header, until
+from scripted import TIMEOUT, Call, Cluster, header, until
 
 from rollcall_client import (
     Client,
@@ -106,12 +106,12 @@ def test_pauses_grow_and_obey_retry_info(
 
     monkeypatch.setattr(asyncio, "sleep", record)
     pool.submit(WAITS["Watch"], client)
-    assert pauses.get(timeout=PATIENCE) == limits.STALE_AFTER
+    assert pauses.get(timeout=TIMEOUT) == limits.STALE_AFTER
     for longest in (0.1, 0.2, 0.1, 0.4, 0.1, 0.8, 0.1, 1.6, 0.1, 2):
         cluster.take("Watch").fail()
-        assert longest / 2 <= pauses.get(timeout=PATIENCE) <= longest
+        assert longest / 2 <= pauses.get(timeout=TIMEOUT) <= longest
     cluster.take("Watch").fail("RESOURCE_EXHAUSTED", "OVERLOADED", wire.RetryInfo(retry_delay={"seconds": 7}))
-    assert pauses.get(timeout=PATIENCE) == 7
+    assert pauses.get(timeout=TIMEOUT) == 7
 
 
 def test_streams_share_a_connection_up_to_its_limit(client: Client, cluster: Cluster, pool: Executor) -> None:

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from scripted import PATIENCE, Call, Cluster, header, status, target, until
+from scripted import TIMEOUT, Call, Cluster, header, status, target, until
 
 from rollcall_client import (
     AccessError,
@@ -92,7 +92,7 @@ def test_the_least_recently_used_service_is_dropped_at_the_limit(
 
 def test_calls_are_reported_by_version(cluster: Cluster, pool: Executor) -> None:
     limits.FIRST_REPORT = limits.REPORT_INTERVAL_MIN = 0.01
-    with Client(cluster.addresses, service="shop", timeout=PATIENCE) as client:
+    with Client(cluster.addresses, service="shop", timeout=TIMEOUT) as client:
         pending = pool.submit(client.pick, "web")
         assert cluster.answer(target("a"))[1].open.caller_service == "default/shop"
         earlier = cluster.take("ReportCalls")
@@ -114,7 +114,7 @@ def test_calls_are_reported_by_version(cluster: Cluster, pool: Executor) -> None
 
 @pytest.fixture
 def cached(cluster: Cluster, pool: Executor, tmp_path: Path) -> Path:
-    with Client(cluster.addresses, cache=tmp_path, timeout=PATIENCE) as client:
+    with Client(cluster.addresses, cache=tmp_path, timeout=TIMEOUT) as client:
         pool.submit(client.pick, "web")
         cluster.answer(target("cached"), header=header(5))
     limits.STALE_AFTER = limits.CACHE_AFTER = 0.01
@@ -130,7 +130,7 @@ def stale_follow(call: Call) -> Any:
 
 def test_the_cache_yields_to_a_fresh_answer_but_not_to_an_older_one(cluster: Cluster, cached: Path) -> None:
     assert cached.stat().st_mode & 0o777 == 0o600
-    with Client(cluster.addresses, cache=cached.parent, timeout=PATIENCE) as client:
+    with Client(cluster.addresses, cache=cached.parent, timeout=TIMEOUT) as client:
         assert client.pick("web").target.id == "cached"
         call = cluster.take("Follow")
         call.send(follow_id=stale_follow(call), sequence=1, header=header(4), targets=[target("older")])
@@ -148,7 +148,7 @@ def test_a_corrupt_cache_is_ignored(
     cluster: Cluster, pool: Executor, cached: Path, caplog: pytest.LogCaptureFixture, damage: Callable[[bytes], bytes]
 ) -> None:
     cached.write_bytes(damage(cached.read_bytes()))
-    with Client(cluster.addresses, cache=cached.parent, timeout=PATIENCE) as client:
+    with Client(cluster.addresses, cache=cached.parent, timeout=TIMEOUT) as client:
         pending = pool.submit(client.pick, "web")
         until(lambda: "it is corrupt" in caplog.text)
         call = cluster.take("Follow")

@@ -9,7 +9,7 @@ import httpx
 import pytest
 import requests
 from backend import Backend
-from scripted import PATIENCE, Cluster, target
+from scripted import TIMEOUT, Cluster, target
 
 from rollcall_client import (
     Client,
@@ -26,7 +26,7 @@ CONTEXT = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 @pytest.fixture(params=["httpx", "async", "requests"])
 def send(request: pytest.FixtureRequest, client: Client) -> Iterator[Send]:
     """Takes the arguments of `httpx.request`. One transport has the default base, and one has its own."""
-    options: dict[str, Any] = {"follow_redirects": True, "timeout": PATIENCE}
+    options: dict[str, Any] = {"follow_redirects": True, "timeout": TIMEOUT}
     if request.param == "requests":
         with requests.Session() as session:
             session.mount("http://", client.adapter(services=["web.v2"]))
@@ -91,7 +91,7 @@ def test_only_repeatable_requests_are_retried(cluster: Cluster, backend: Backend
 def test_a_timeout_is_not_retried(cluster: Cluster, backend: Backend, send: Send) -> None:
     serve(cluster, backend.server_port, backend.server_port)
     with pytest.raises((httpx.ReadTimeout, requests.ReadTimeout), match="instance web-0"):
-        send("GET", "http://web/hang", timeout=(PATIENCE, 0.05))
+        send("GET", "http://web/hang", timeout=(TIMEOUT, 0.05))
 
 
 def test_one_call_in_five_is_retried(cluster: Cluster, backend: Backend, send: Send) -> None:
@@ -130,6 +130,6 @@ def test_the_url_and_host_follow_the_endpoint(
     client: Client, cluster: Cluster, pool: Executor, scheme: str, endpoint: dict[str, Any], url: str, host: str
 ) -> None:
     echo = httpx.MockTransport(lambda request: httpx.Response(200, json=[str(request.url), request.headers["host"]]))
-    pending = pool.submit(httpx.Client(transport=client.transport(echo), timeout=PATIENCE).get, f"{scheme}://web/")
+    pending = pool.submit(httpx.Client(transport=client.transport(echo), timeout=TIMEOUT).get, f"{scheme}://web/")
     cluster.answer(wire.Target(endpoint={"port": 81, **endpoint}))
     assert pending.result().json() == [url, host]

@@ -4,7 +4,7 @@ from queue import Queue
 from typing import Any
 
 import pytest
-from scripted import PATIENCE, Cluster, header
+from scripted import TIMEOUT, Cluster, header
 
 from rollcall_client import (
     Client,
@@ -109,7 +109,7 @@ def test_a_lost_lock_is_reported_and_never_restored(
     else:
         now = 2400
         renewal.respond()
-    assert "report" in str(losses.get(timeout=PATIENCE))
+    assert "report" in str(losses.get(timeout=TIMEOUT))
     assert not lock.held
     lock.release()
     assert all(calls.empty() for calls in cluster.calls.values())

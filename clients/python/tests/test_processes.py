@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 import requests
 from backend import Backend
-from scripted import PATIENCE, Cluster, batch, target, until, written
+from scripted import TIMEOUT, Cluster, batch, target, until, written
 
 from rollcall_client import (
     Client,
@@ -42,7 +42,7 @@ def test_a_forked_child_works_and_leaves_the_parent_alone(cluster: Cluster, back
             call.send(follow_id=call.take().follow_id, targets=[target("a", backend.server_port)])
             assert (call.peer == session.peer) == (reader == "parent")
         assert written(session).operations[0].HasField("retire")
-        assert "Traceback" not in process.communicate(timeout=PATIENCE)[1]
+        assert "Traceback" not in process.communicate(timeout=TIMEOUT)[1]
         assert process.returncode == 0
     assert cluster.calls["Session"].empty()
     assert cluster.calls["RenewLease"].empty()
@@ -53,12 +53,12 @@ def test_uvicorn_serves_until_the_instance_has_retired(cluster: Cluster) -> None
         call, _ = cluster.open_session()
         port = written(call, incarnation=1).operations[0].register.instance.endpoints[0].port
         url = f"http://127.0.0.1:{port}"
-        until(lambda: requests.get(f"{url}/registered", timeout=PATIENCE).json())
+        until(lambda: requests.get(f"{url}/registered", timeout=TIMEOUT).json())
         process.terminate()
         assert call.take().write.operations[0].HasField("retire")
-        assert requests.get(f"{url}/stopping", timeout=PATIENCE).json() is False
+        assert requests.get(f"{url}/stopping", timeout=TIMEOUT).json() is False
         call.send(written=wire.SessionWritten(sequence=2, results=[wire.SessionResult()]))
-        assert process.communicate(timeout=PATIENCE)[1] == ""
+        assert process.communicate(timeout=TIMEOUT)[1] == ""
         assert process.returncode in (0, -signal.SIGTERM)
 
 

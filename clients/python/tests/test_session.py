@@ -4,7 +4,7 @@ from queue import Queue
 from typing import Any
 
 import pytest
-from scripted import PATIENCE, Call, Cluster, header, status, until, written
+from scripted import TIMEOUT, Call, Cluster, header, status, until, written
 
 from rollcall_client import (
     Client,
@@ -131,7 +131,7 @@ def test_a_loss_that_overtakes_the_result_is_final(
     call, _ = cluster.open_session()
     call.send(lost={"incarnation": incarnation, "cause": 99})
     written(call, incarnation=10)
-    assert losses.get(timeout=PATIENCE).reason == reason
+    assert losses.get(timeout=TIMEOUT).reason == reason
     pending.result().retire()
     until(lambda: call.input_ended)
     assert call.requests.empty()

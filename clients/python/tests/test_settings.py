@@ -4,7 +4,7 @@ from pathlib import Path
 from queue import Queue
 
 import pytest
-from scripted import PATIENCE, Cluster, batch, entries, header, target, until
+from scripted import TIMEOUT, Cluster, batch, entries, header, target, until
 
 from rollcall_client import (
     Client,
@@ -27,9 +27,9 @@ def test_half_a_batch_is_dropped_and_the_watch_resumes(client: Client, cluster: 
     assert (request.resume_revision, request.cluster_id) == (5, "one")
     call.send(kind=99, entries=entries(a="unknown"))
     call.send(kind=wire.CONFIG_BATCH_KIND_DELTA, entries=[wire.ConfigEntry(key="shop/b", deleted=True)])
-    assert changes.get(timeout=PATIENCE) == {"a": "1"}
+    assert changes.get(timeout=TIMEOUT) == {"a": "1"}
     batch(call, "RESET", 1, c="3")
-    assert changes.get(timeout=PATIENCE) == {"c": "3"}
+    assert changes.get(timeout=TIMEOUT) == {"c": "3"}
     pending.result().close()
     until(lambda: not call.context.is_active())
 
@@ -51,7 +51,7 @@ def test_an_invalid_change_keeps_the_last_value(
         batch(call, "DELTA", 3, a="3")
         assert await events.get() == 3
 
-    asyncio.run(asyncio.wait_for(main(), PATIENCE))
+    asyncio.run(asyncio.wait_for(main(), TIMEOUT))
     assert "hunter2" not in caplog.text
 
 
@@ -78,7 +78,7 @@ def test_a_silent_or_outdated_member_is_left(
 def test_a_start_uses_the_cache_then_a_stale_list_then_the_watch(
     cluster: Cluster, pool: Executor, tmp_path: Path
 ) -> None:
-    with Client(cluster.addresses, id="web-1", cache=tmp_path, timeout=PATIENCE) as client:
+    with Client(cluster.addresses, id="web-1", cache=tmp_path, timeout=TIMEOUT) as client:
         pending = pool.submit(lambda: client.settings("shop/"))
         call = cluster.take("Watch")
         assert call.take().instance == "web-1"
@@ -86,7 +86,7 @@ def test_a_start_uses_the_cache_then_a_stale_list_then_the_watch(
         assert pending.result().get()["password"] == "hunter2"
     assert b"hunter2" not in next(tmp_path.iterdir()).read_bytes()
     limits.STALE_AFTER = limits.CACHE_AFTER = 0
-    with Client(cluster.addresses, id="web-1", cache=tmp_path, timeout=PATIENCE) as client:
+    with Client(cluster.addresses, id="web-1", cache=tmp_path, timeout=TIMEOUT) as client:
         settings = client.settings("shop/")
         assert settings.get() == {"a": "cached"}
         cluster.take("List").respond(header=header(5), entries=entries(a="stale"), more=True)
@@ -117,19 +117,19 @@ def test_updates_continue_after_a_special_exception_of_the_parser(
     batch(call, "SNAPSHOT", 1, a="1")
     settings = pending.result()
     batch(call, "DELTA", 2, a="")
-    assert isinstance(errors.get(timeout=PATIENCE).__cause__, kind)
+    assert isinstance(errors.get(timeout=TIMEOUT).__cause__, kind)
     batch(call, "DELTA", 3, a="3")
     until(lambda: settings.get() == "3")
 
 
 def test_a_short_timeout_leaves_time_for_the_cache(cluster: Cluster, pool: Executor, tmp_path: Path) -> None:
-    with Client(cluster.addresses, cache=tmp_path, timeout=PATIENCE) as client:
+    with Client(cluster.addresses, cache=tmp_path, timeout=TIMEOUT) as client:
         pending = pool.submit(lambda: client.settings("shop/"))
         batch(cluster.take("Watch"), "SNAPSHOT", 1, a="cached")
         pending.result()
         pool.submit(client.pick, "web")
         cluster.answer(target("cached"))
-    limits.STALE_AFTER, limits.CACHE_AFTER, limits.SHORT_TIMEOUT = 2 * PATIENCE, 4 * PATIENCE, 1e6
-    with Client(cluster.addresses, cache=tmp_path, timeout=PATIENCE) as client:
+    limits.STALE_AFTER, limits.CACHE_AFTER, limits.SHORT_TIMEOUT = 2 * TIMEOUT, 4 * TIMEOUT, 1e6
+    with Client(cluster.addresses, cache=tmp_path, timeout=TIMEOUT) as client:
         assert client.settings("shop/").get() == {"a": "cached"}
         assert client.pick("web").target.id == "cached"

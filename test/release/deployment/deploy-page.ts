@@ -11,7 +11,7 @@ interface Cluster {
   readonly executable: string;
 }
 
-const patiently = { timeout: 60_000, interval: 500 };
+const polling = { timeout: 60_000, interval: 500 };
 const dockerHost = '10.0.0.7';
 
 /** The tests run as root already. */
@@ -83,7 +83,7 @@ async function expectServesUntilStopped(
     vi.waitFor(async () => {
       const output = await sandbox.outputOf(`${rollcall} ${command}`);
       expect([output, output.match(pattern)?.length]).toEqual([output, addresses.length]);
-    }, patiently);
+    }, polling);
 
   await expectForEach('explain web', / yes +up .* ago by /g);
   const resolved = (await sandbox.outputOf(`${rollcall} resolve web`)).trim().split('\n');

@@ -76,7 +76,7 @@ public final class ScriptedMember implements AutoCloseable {
   }
 
   /** Builds a client whose timeouts never expire. */
-  public static RollcallClient patientClient(String address) {
+  public static RollcallClient scriptedClient(String address) {
     return new RollcallClient.Builder(Map.of()).servers(address).build(new ManualLoop());
   }
 

@@ -72,7 +72,7 @@ class StarterTest {
     var started =
         background(
             () ->
-                withPatientClient(
+                withScriptedClient(
                     "local.server.port=8080",
                     "server.address=0.0.0.0",
                     "rollcall.instance.tags=a,b"));
@@ -100,7 +100,7 @@ class StarterTest {
 
   @Test
   void registersNothingUnderRollcallRunButDiscovers() {
-    context = withPatientClient("local.server.port=8080", "ROLLCALL_RUN=1");
+    context = withScriptedClient("local.server.port=8080", "ROLLCALL_RUN=1");
     assertTrue(context.getBean(RollcallRegistration.class).active().isEmpty());
     var instances = background(() -> context.getBean(DiscoveryClient.class).getInstances("WEB"));
     member.resolve(target(81).putMetadata("a", "b"));
@@ -110,7 +110,7 @@ class StarterTest {
   @Test
   void restTemplateRetriesAPostOnlyUntilItIsSent() throws IOException {
     context =
-        withPatientClient(
+        withScriptedClient(
             "rollcall.services.web.tags=blue", "rollcall.services.web.namespace=staging");
     var template = context.getBean(RestTemplate.class);
     var post =
@@ -133,7 +133,7 @@ class StarterTest {
 
   @Test
   void webClientAvoidsAFailedInstance() throws IOException {
-    context = withPatientClient();
+    context = withScriptedClient();
     var web = context.getBean(WebClient.Builder.class).build();
     var body = web.get().uri("http://web/").retrieve().bodyToMono(String.class).retry(1).toFuture();
     member.resolve(member.backend(503), member.backend(200).setPriority(1));
@@ -230,12 +230,12 @@ class StarterTest {
     return result(running);
   }
 
-  private ConfigurableApplicationContext withPatientClient(String... properties) {
+  private ConfigurableApplicationContext withScriptedClient(String... properties) {
     return application(properties)
         .initializers(
             (GenericApplicationContext beans) ->
                 beans.registerBean(
-                    RollcallClient.class, () -> ScriptedMember.patientClient(address)))
+                    RollcallClient.class, () -> ScriptedMember.scriptedClient(address)))
         .run();
   }
 
