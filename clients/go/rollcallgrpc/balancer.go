@@ -209,7 +209,7 @@ func (b *serviceBalancer) Pick(balancer.PickInfo) (balancer.PickResult, error) {
 	return balancer.PickResult{}, problem
 }
 
-// pick returns a connected target, or else whether a connection is under way.
+// pick returns a connected target, or else whether a connection is in progress.
 func (b *serviceBalancer) pick(now time.Time) (target *routing.Target, wait bool) {
 	target = b.service.Pick(now, func(t *routing.Target) bool { return b.stateOf(t) <= ready })
 	if target == nil || b.stateOf(target) == ready {
@@ -221,7 +221,7 @@ func (b *serviceBalancer) pick(now time.Time) (target *routing.Target, wait bool
 	return b.service.Substitute(target, func(t *routing.Target) bool { return b.stateOf(t) == ready }), true
 }
 
-// stateOf is pending for a target whose update from the resolver is still under way.
+// stateOf is pending for a target whose update from the resolver has not arrived yet.
 func (b *serviceBalancer) stateOf(target *routing.Target) state {
 	if c := b.connections[target.Key]; c != nil {
 		return c.state

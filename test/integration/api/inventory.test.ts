@@ -80,7 +80,7 @@ it('rejects scans beyond the limit, and accepts them again afterwards', async ()
 it('limits the lists in its responses', async () => {
   const { hostsMax, instancesMax, servicesMax, zonesMax } = inventoryLimits;
   const { double, hosts, search } = open();
-  // The driver of the double keeps a copy of every revision, which is too slow for so many.
+  // The mock copies its state at every revision, which is too slow for this many instances.
   const { state } = double.replica;
   for (let i = 0; i <= hostsMax; i++) {
     const name = { namespace: 'default', service: `s${i}`, id: 'a' };

@@ -94,7 +94,7 @@ it('reports a restore if the index decreases', async () => {
   expect(await next()).toContain('list-after-restart');
 });
 
-it.each(['catalog/services', 'health/service/web', 'everything, without saying so'])(
+it.each(['catalog/services', 'health/service/web', 'all services, without a header'])(
   'fails if ACLs hide %s',
   async (path) => {
     const consul = new FakeConsul();
