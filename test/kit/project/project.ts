@@ -26,7 +26,6 @@ const skippedFolders: ReadonlySet<string> = new Set([
   '.mypy_cache',
   '.pytest_cache',
   '.ruff_cache',
-  'rollcallv1',
   'target',
 ]);
 
