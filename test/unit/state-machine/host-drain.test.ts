@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
+import { hostBytesMax, hostKey } from '../../../src/base/instances/host.ts';
 import { encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
 import { conditionOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { drainTableName, encodeDrainCommand } from '../../../src/core/state-machine/tables/drain-table.ts';
@@ -20,4 +21,18 @@ it('a host drain keeps its format, and survives a restart', () => {
   golden('host-drain-v9.hex', new Map([['put', encodeCommand(command(body))]]));
   const { state } = reload(golden('state-host-drain-v9.hex', driver.flush()), driver.state.position);
   expect(conditionOf(must(state.view('default', 'web', 'a'), 'instance'))).toMatchObject({ drain: { selector } });
+});
+
+it('applies and stores a drain of the longest host, whose characters all need escaping', () => {
+  const driver = new Driver();
+  driver.raiseLevel(9);
+  const name = nameOf('a', 's'.repeat(128), 'n'.repeat(128));
+  const selector = { kind: 'host', value: '%'.repeat(hostBytesMax) } as const;
+  const put = encodeDrainCommand({ kind: 'put', ...name, selector, reason: '', identity: 'cert:op', ttlMs: 0 });
+  driver.apply({ kind: 'change-table', table: drainTableName, command: put });
+  const spec = rollcall.v1.InstanceSpec.encode({ ...name, metadata: { [hostKey]: selector.value } }).finish();
+  driver.apply(register(name, { spec }));
+  const { state } = reload(driver.flush(), driver.state.position);
+  const view = must(state.view(name.namespace, name.service, name.id), 'instance');
+  expect(conditionOf(view)).toMatchObject({ drain: { selector } });
 });
