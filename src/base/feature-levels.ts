@@ -88,6 +88,8 @@ export const featureLevels = {
   'unicode-keys': 9,
   /** Each check of a Consul registration has its own state, and node checks count for services and sessions. */
   'separate-checks': 9,
+  /** A drain of a host may cover all services of all namespaces. */
+  'whole-host-drain': 10,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof featureLevels;
@@ -99,7 +101,7 @@ export const tablesLevel = 5;
 export const firstLevel = 1;
 
 /** The levels that this build supports. */
-export const supportedLevels: LevelRange = { min: firstLevel, max: 9 };
+export const supportedLevels: LevelRange = { min: firstLevel, max: 10 };
 
 /** The single gate for writing anything that an older build could not read. @param level The cluster's level. */
 export function levelAllows(level: number, feature: Feature): boolean {
