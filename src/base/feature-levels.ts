@@ -90,6 +90,12 @@ export const featureLevels = {
   'separate-checks': 9,
   /** A drain of a host may cover all services of all namespaces. */
   'whole-host-drain': 10,
+  /** Services of one agent's node may have the same service and check ids. */
+  'scoped-agent-ids': 10,
+  /** A write or rollback may keep a key secret. */
+  'kept-secrets': 10,
+  /** The leader limits the histories while a voter reports that it is short of memory. */
+  'history-limit': 10,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof featureLevels;

@@ -145,6 +145,8 @@ const member = part('member', {
   logBytes: count('bytes of its log').optional(),
   waitingFor: text('what it waits for before it serves: other members, or its repair').optional(),
   certificateExpiresMs: count('when its certificate expires, Unix time in ms; 0: it has none').optional(),
+  certificateValidFromMs: count('when its certificate became valid, Unix time in ms; 0: unknown').optional(),
+  unenforced: flag('it does not enforce permissions').optional(),
 });
 
 const perSecond = (what: string) => z.number().min(0).nullable().describe(what);

@@ -35,7 +35,8 @@ export function putService(draft: RegistrationDraft, definition: Definition): In
     const isSelf = other.service === name.service && other.id === name.id;
     // A service may have the name of its node as its id.
     const isSameKind = (other.service === nodeService) === (name.service === nodeService);
-    return !isSelf && isSameKind && draft.mayChange(other);
+    const isKept = definition.keepsOtherServices === true && other.service !== name.service;
+    return !isSelf && isSameKind && !isKept && draft.mayChange(other);
   });
   // A service that is renamed through the catalog keeps its checks.
   const [renamed] = definition.isOfAgent ? [] : replaced;

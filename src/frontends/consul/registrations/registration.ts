@@ -23,6 +23,8 @@ export interface Definition {
   readonly agentRuns?: boolean | undefined;
   /** An agent or a trusted proxy has named the node. */
   readonly isDirect?: boolean | undefined;
+  /** Leave registrations with the same id alone, unless they are of the same service. */
+  readonly keepsOtherServices?: boolean;
 }
 
 /** The state into which a definition is registered. */
