@@ -115,7 +115,7 @@ function metadataOf(headers: CallHeaders = {}): Metadata {
  * failed, the next call starts another connection, at most one in `reconnectMsMin`. It also does so if connecting takes
  * longer than `connectMsMax`: the kernel retries a machine that was off only once a minute.
  */
-function grpcChannel(address: string, tls: ClientTls | undefined): PlainChannel {
+export function grpcChannel(address: string, tls?: ClientTls): PlainChannel {
   let connection = new Connection(address, tls);
   let connectingSinceMs = clock.monotonicMs();
   const current = (): Connection => {
