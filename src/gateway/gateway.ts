@@ -184,7 +184,12 @@ export class Gateway {
       certificate = await usable('tls', openCertificate({ ...config.tls, clock, onRefused }));
       this.#files.push(certificate);
     }
-    const grpc = new GrpcProxy({ server: gateway, calls: this.#grpc, pseudonym });
+    const grpc = new GrpcProxy({
+      server: gateway,
+      calls: this.#grpc,
+      pseudonym,
+      trustedProxies: config.trustedProxies,
+    });
     const http1 = gateway.server;
     const http2 = createHttp2Server({ clock, http1, onGrpc: (...call) => void grpc.answer(...call) });
     hold(http2, 'session', this.#sessions);

@@ -80,13 +80,14 @@ export function headersFor(
   const headers = without(notForwarded, request.headers);
   const { via, 'x-forwarded-for': callers } = request.headers;
   const { remoteAddress = '' } = request.socket;
-  const outside = externalUrlOf(request, isSecure, trustedProxies);
+  const outside = externalUrlOf(request.headers, remoteAddress, trustedProxies);
+  const outsideHost = outside.host ?? request.headers.host;
   headers['host'] = ownHost || formatHostPort({ host: address, port });
   headers['via'] = via === undefined ? `1.1 ${pseudonym}` : `${via}, 1.1 ${pseudonym}`;
   headers['x-forwarded-for'] = callers === undefined ? remoteAddress : [callers, remoteAddress].flat().join(', ');
-  headers['x-forwarded-proto'] = outside.proto;
-  headers['x-forwarded-prefix'] = outside.prefix + prefix;
-  if (outside.host !== undefined) headers['x-forwarded-host'] = outside.host;
+  headers['x-forwarded-proto'] = outside.proto ?? (isSecure ? 'https' : 'http');
+  headers['x-forwarded-prefix'] = (outside.prefix ?? '') + prefix;
+  if (outsideHost !== undefined) headers['x-forwarded-host'] = outsideHost;
   return headers;
 }
 

@@ -6,6 +6,11 @@ export function plainAddress(address: string): string {
   return address.replace(/^::ffff:(?=\d+\.)/i, '');
 }
 
+/** The address in an entry of a forwarding header. Some load balancers add the port. */
+export function addressIn(entry: string): string {
+  return plainAddress(entry.trim().replace(/^\[(.*)\](?::\d+)?$|^([\d.]+):\d+$/, '$1$2'));
+}
+
 /**
  * The client's address according to trusted proxies, or undefined if they give none. Each proxy appends its own client
  * to `X-Forwarded-For`, so whatever precedes the last untrusted entry may be forged.
@@ -14,8 +19,7 @@ export function forwardedAddress(peer: string, header: string, trusted: readonly
   let client: string | undefined;
   for (const entry of header.split(',').reverse()) {
     if (!isWithin(client ?? peer, trusted)) break;
-    // Some load balancers add the port.
-    const address = plainAddress(entry.trim().replace(/^\[(.*)\](?::\d+)?$|^([\d.]+):\d+$/, '$1$2'));
+    const address = addressIn(entry);
     if (isIP(address) === 0) return undefined;
     // That client runs on the proxy's machine.
     if (address === '127.0.0.1' || address === '::1') return client ?? peer;

@@ -1,11 +1,13 @@
 import type { OutgoingHttpHeaders } from 'node:http';
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import { httpStatuses } from '../../base/net/http-statuses.ts';
+import type { Network } from '../../daemon/net/targets.ts';
 import type { CallRecord } from '../telemetry/call-record.ts';
 import type { GatewayServer } from '../listener/gateway-server.ts';
 import { type GrpcResponse, type GrpcCalls, metadataOf, ResetByInstance } from './grpc-calls.ts';
 import { statusIn, statusTrailers } from './grpc-status.ts';
 import { fromGatewayHeader, hopByHop, reachOf, tokenHeader } from '../headers.ts';
+import { externalUrlOf, urlHeaders } from '../listener/proxies.ts';
 import type { Problem } from '../problem.ts';
 
 /** The metadata key that selects the service. Without it, `:authority` does. */
@@ -14,13 +16,24 @@ export const serviceKey = 'rollcall-service';
 const { NGHTTP2_INTERNAL_ERROR } = constants;
 
 /** Headers that the gateway replaces or consumes. */
-const own = [':authority', ':scheme', 'host', 'via', 'x-forwarded-for', tokenHeader, fromGatewayHeader, serviceKey];
+const own = [
+  ':authority',
+  ':scheme',
+  'host',
+  'via',
+  'x-forwarded-for',
+  ...urlHeaders,
+  tokenHeader,
+  fromGatewayHeader,
+  serviceKey,
+];
 
 export interface GrpcProxyOptions {
   /** Looks up callers and services. */
   readonly server: GatewayServer;
   readonly calls: ReadonlyMap<string, GrpcCalls>;
   readonly pseudonym: string;
+  readonly trustedProxies: readonly Network[];
 }
 
 /** Proxies gRPC calls to instances without parsing their messages. */
@@ -82,13 +95,17 @@ export class GrpcProxy {
     for (const name of own) delete metadata[name];
     // Services use it to tell whether the caller understands trailers.
     for (const name of hopByHop) if (name !== 'te') delete metadata[name];
+    const peer = session?.socket.remoteAddress;
+    for (const [part, value] of Object.entries(externalUrlOf(headers, peer ?? '', this.#options.trustedProxies))) {
+      if (typeof value === 'string') metadata[`x-forwarded-${part}`] = value;
+    }
     const { via, 'x-forwarded-for': before } = headers;
     const join = (...parts: readonly (string | string[] | undefined)[]): string =>
       parts.flatMap((part) => part ?? []).join(', ');
     return {
       ...metadata,
       via: join(via, `2 ${this.#options.pseudonym}`),
-      'x-forwarded-for': join(before, session?.socket.remoteAddress),
+      'x-forwarded-for': join(before, peer),
     };
   }
 }

@@ -1,35 +1,58 @@
-import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
+import type { IncomingHttpHeaders } from 'node:http';
+import { addressIn } from '../../daemon/net/forwarded-address.ts';
 import { isWithin, type Network } from '../../daemon/net/targets.ts';
 
-/** The external URL that the caller requested. */
+/** The external URL that the caller requested, as far as proxies report it. */
 export interface ExternalUrl {
-  readonly host: string | undefined;
-  readonly proto: string;
+  readonly host?: string | undefined;
+  readonly proto?: string | undefined;
   /** The path prefix stripped by a proxy in front of the gateway. */
-  readonly prefix: string;
+  readonly prefix?: string | undefined;
 }
 
-/** Uses forwarding headers only from trusted proxies, since anyone can send them. */
-export function externalUrlOf(request: IncomingMessage, isSecure: boolean, trusted: readonly Network[]): ExternalUrl {
-  const { headers, socket } = request;
-  const own = { host: headers.host, proto: isSecure ? 'https' : 'http', prefix: '' };
-  if (!isWithin(socket.remoteAddress ?? '', trusted)) return own;
+/** The headers that carry an `ExternalUrl`. */
+export const urlHeaders = ['x-forwarded-host', 'x-forwarded-proto', 'x-forwarded-prefix'] as const;
+
+const proxyHeaders = ['forwarded', 'x-forwarded-for', 'x-real-ip', 'via', ...urlHeaders];
+
+/** Whether the request says that it has passed a proxy, which then hides the caller's address. */
+export function isProxied(headers: IncomingHttpHeaders): boolean {
+  return proxyHeaders.some((name) => headers[name] !== undefined);
+}
+
+/**
+ * Uses only what trusted proxies have written, since anyone can send these headers. Each proxy appends its element, so
+ * the lists are read from the end, up to the first proxy whose client is not trusted.
+ */
+export function externalUrlOf(headers: IncomingHttpHeaders, peer: string, trusted: readonly Network[]): ExternalUrl {
+  if (!isWithin(peer, trusted)) return {};
+  /** @param clients The client of each proxy, in the order of the hops. */
+  const outermost = (values: readonly string[], clients: readonly string[]): string | undefined => {
+    const hops = clients.length - clients.findLastIndex((client) => !isWithin(addressIn(client), trusted));
+    return values.slice(-Math.max(1, Math.min(hops, clients.length)))[0] || undefined;
+  };
+  const clients = listOf(headers, 'x-forwarded-for');
+  const [host, proto, prefix] = urlHeaders.map((name) => outermost(listOf(headers, name), clients));
+  const elements = listOf(headers, 'forwarded');
+  const element = outermost(
+    elements,
+    elements.map((each) => parameterOf(each, 'for') ?? ''),
+  );
   return {
-    host: firstOf(headers, 'x-forwarded-host') ?? standard(headers, 'host') ?? own.host,
-    proto: firstOf(headers, 'x-forwarded-proto') ?? standard(headers, 'proto') ?? own.proto,
-    prefix: firstOf(headers, 'x-forwarded-prefix')?.replace(/\/+$/, '') ?? '',
+    host: host ?? parameterOf(element, 'host'),
+    proto: proto ?? parameterOf(element, 'proto'),
+    prefix: prefix?.replace(/\/+$/, ''),
   };
 }
 
-/** Returns the first value, which comes from the proxy nearest the caller. */
-function firstOf(headers: IncomingHttpHeaders, name: string): string | undefined {
-  const [first = ''] = [headers[name] ?? ''].flat().join().split(',', 1);
-  return first.trim() || undefined;
+/** Ignores quotes: one that the caller leaves open must not swallow the elements of the proxies. */
+function listOf(headers: IncomingHttpHeaders, name: string): string[] {
+  return [headers[name] ?? []].flat().flatMap((line) => line.split(',').map((value) => value.trim()));
 }
 
-/** Reads a parameter of the `Forwarded` header (RFC 7239). */
-function standard(headers: IncomingHttpHeaders, name: string): string | undefined {
-  const pairs = firstOf(headers, 'forwarded')?.split(';') ?? [];
+/** Reads a parameter of an element of `Forwarded` (RFC 7239). */
+function parameterOf(element: string | undefined, name: string): string | undefined {
+  const pairs = element?.split(';') ?? [];
   const found = pairs.map((pair) => pair.trim().split('=')).find(([key = '']) => key.toLowerCase() === name);
   return found?.[1]?.replaceAll('"', '');
 }

@@ -10,6 +10,7 @@ import { targetProblem } from '../../daemon/net/targets.ts';
 import { formatHostPort, parseHostPort } from '../../daemon/config/config-fields.ts';
 import { FormFields, parametersOf, shown } from './form-fields.ts';
 import type { PlainResponse, PlainCall } from '../listener/gateway-server.ts';
+import { isProxied } from '../listener/proxies.ts';
 import { Problem } from '../problem.ts';
 import { bodyText, readBody } from '../http/request-body.ts';
 
@@ -158,8 +159,7 @@ function ttlOf(text: string): number {
 /** Where callers reach the instance. A port alone means the address that the call comes from. */
 function hostPortOf(fields: FormFields, request: IncomingMessage): { readonly host: string; readonly port: number } {
   const text = fields.required('address', 'write host:port, or the port alone for your own address');
-  // A proxy in front of the gateway hides who calls.
-  const caller = request.headers['x-forwarded-for'] === undefined ? callerAddress(request) : undefined;
+  const caller = isProxied(request.headers) ? undefined : callerAddress(request);
   const [, portAlone] = /^:?(\d{1,5})$/.exec(text) ?? [];
   if (portAlone !== undefined && caller === undefined) {
     throw new Problem(400, 'address: your call comes through a proxy; write your own address before the port');

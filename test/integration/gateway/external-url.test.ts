@@ -27,6 +27,7 @@ async function gatewayTo(server: Server, options: Omit<TestGatewayOptions, 'port
 
 const echo: RequestListener = (request, response) => void response.end(JSON.stringify(request.headers));
 const trustedProxies = [must(parseNetwork('127.0.0.0/8'), 'network')];
+const twoProxies = [...trustedProxies, must(parseNetwork('10.0.0.1'), 'network')];
 
 describe('an instance behind a proxy and the gateway', () => {
   const outside = { 'x-forwarded-proto': 'https', 'x-forwarded-host': 'shop.test', 'x-forwarded-prefix': '/api/' };
@@ -43,7 +44,20 @@ describe('an instance behind a proxy and the gateway', () => {
       'x-forwarded-prefix': '/api/greeter',
     });
     const forwarded = 'for=192.0.2.1;Proto=https;host="shop.test", for=10.0.0.1;proto=http';
-    expect(await seen({ forwarded }, { trustedProxies })).toMatchObject(expected);
+    expect(await seen({ forwarded }, { trustedProxies: twoProxies })).toMatchObject(expected);
+  });
+
+  it.each([
+    [{ forwarded: 'host=forged.test, host=shop.test' }],
+    [{ forwarded: 'for=10.0.0.1;host=forged.test, for="192.0.2.1:5000";host=shop.test' }],
+    [{ forwarded: 'host="forged.test, for=192.0.2.1;host=shop.test' }],
+    [{ forwarded: 'host=forged.test, for=192.0.2.1;host=shop.test, for="10.0.0.1:80";host=inner.test' }],
+    [{ 'x-forwarded-host': 'forged.test, shop.test' }],
+    [{ 'x-forwarded-host': 'forged.test, shop.test', 'x-forwarded-for': '10.0.0.1, 192.0.2.1' }],
+    [{ 'x-forwarded-host': 'forged.test, shop.test, inner.test', 'x-forwarded-for': '192.0.2.1, 10.0.0.1' }],
+    [{ 'x-forwarded-host': 'shop.test', 'x-forwarded-for': '192.0.2.1, 10.0.0.1' }],
+  ])('receives what the outermost trusted proxy has appended: %o', async (headers) => {
+    expect(await seen(headers, { trustedProxies: twoProxies })).toMatchObject({ 'x-forwarded-host': 'shop.test' });
   });
 
   it('receives no forwarding headers from untrusted callers', async () => {

@@ -4,6 +4,8 @@ import { type ClientHttp2Stream, connect, constants, createServer, type ServerHt
 import type { AddressInfo, Socket } from 'node:net';
 import * as grpc from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import { parseNetwork } from '../../../src/daemon/net/targets.ts';
 import { gatewayLimits } from '../../../src/gateway/listener/gateway-server.ts';
 import { http2Limits } from '../../../src/gateway/listener/http2-server.ts';
 import { ChattyClient, ChattyService, failure } from '../../kit/support/gateway/chatty-service.ts';
@@ -53,6 +55,17 @@ describe('a gRPC call through the gateway', () => {
         { service: 'greeter', caller: 'shop', path: '/test.Chatty/Echo', status: 200 },
       ]);
     expect(gateway.greeter.calls).toBe(0);
+  });
+
+  it('has the external URL only from a trusted proxy', async () => {
+    const instance = await service();
+    const outside = { 'x-forwarded-host': 'shop.test', 'x-forwarded-proto': 'https', 'x-forwarded-prefix': '/api' };
+    for (const trustedProxies of [[], [must(parseNetwork('127.0.0.0/8'), 'network')]]) {
+      await clientOf(await gatewayTo([instance], { trustedProxies })).call('echo', Buffer.from('hello'), outside);
+    }
+    const [untrusted = {}, trusted] = instance.seen.map((metadata) => metadata.getMap());
+    expect(Object.keys(untrusted).filter((name) => name.startsWith('x-forwarded-'))).toEqual(['x-forwarded-for']);
+    expect(trusted).toMatchObject(outside);
   });
 
   it('returns the status, message and details', async () => {

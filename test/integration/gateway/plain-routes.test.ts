@@ -167,8 +167,12 @@ describe('POST /register', () => {
     expect(await detail(ask('/query?name=web&version=%E9'))).toBe('400 %E9 is not valid UTF-8');
   });
 
-  it('rejects a loopback address from a caller behind a proxy', async () => {
-    const headers = { 'x-forwarded-for': '10.0.0.7' };
+  it.each([
+    [{ 'x-forwarded-for': '10.0.0.7' }],
+    [{ forwarded: 'for=10.0.0.7' }],
+    [{ 'x-real-ip': '10.0.0.7' }],
+    [{ 'x-forwarded-proto': 'https' }],
+  ])('rejects a loopback address from a caller behind a proxy that sends %o', async (headers) => {
     const behind = (address: string) =>
       detail(ask('/register', { method: 'POST', headers, body: new URLSearchParams({ name: 'web', address }) }));
     expect(await behind('127.0.0.1:80')).toMatch(/^400 address: .* loopback address/);

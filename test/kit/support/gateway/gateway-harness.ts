@@ -88,7 +88,7 @@ export class TestGateway {
       onCall: (report) => this.reports.push(report),
       onFault: (error) => this.faults.push(error),
     });
-    const grpc = new GrpcProxy({ server, calls, pseudonym });
+    const grpc = new GrpcProxy({ server, calls, pseudonym, trustedProxies: options.trustedProxies ?? [] });
     const http1 = (this.server = server.server);
     const onGrpc = (...call: Parameters<GrpcProxy['answer']>): void => void grpc.answer(...call);
     const http2 = createHttp2Server({ clock: clock ?? system, http1, onGrpc });
