@@ -211,7 +211,9 @@ function tell(error: unknown, io: CliIo, circumstances: Circumstances): number {
     const facts = { field, exitCode, mayHaveApplied, retryAfterMs };
     output.jsonError({ reason, code, message: output.advice(message), hint: output.advice(hint), ...facts });
   } else {
-    output.message(`error: ${told.message}`);
+    // Only the command's own errors have several lines, such as one for each mistake in a file.
+    const text = `error: ${told.message}`;
+    for (const line of error instanceof ClientError ? [text] : text.split('\n')) output.message(line);
     output.message(`next: ${told.hint}`);
   }
   return told.exitCode;

@@ -85,10 +85,9 @@ export class Output {
     );
   }
 
-  /** Writes a message to standard error, after applying `advice`. */
+  /** Writes one line to standard error, after applying `advice`. A line break in the text does not begin another. */
   message(text: string): void {
-    if (this.#stderr.destroyed) return;
-    for (const line of this.advice(text).split('\n')) this.#stderr.write(`${printable(line)}\n`);
+    if (!this.#stderr.destroyed) this.#stderr.write(`${printable(this.advice(text))}\n`);
   }
 
   /** Rewrites commands in backticks to match how the user invoked the program, such as `npx rollcall`. */
