@@ -35,7 +35,8 @@ export function pageRoutes(): readonly Route[] {
   let files: ReadonlyMap<string, Page> | undefined;
   const text = 'the web UI';
   const byAnyName = 'anybody';
-  const toPage: Page = { status: 308, contentType: 'text/plain', body: '', headers: { Location: path } };
+  // Relative, since a proxy may serve the member below a path.
+  const toPage: Page = { status: 308, contentType: 'text/plain', body: '', headers: { Location: 'ui/' } };
   return [
     { path: '/', text, byAnyName, answer: () => toPage },
     { path: '/ui', text, byAnyName, answer: () => toPage },

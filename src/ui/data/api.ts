@@ -26,7 +26,8 @@ interface Problem {
 /** The member did not respond. */
 export class NoResponseError extends Error {}
 
-const root = '/api/v1/';
+/** Relative to `/ui/`, since a proxy may serve the member below a path. */
+const root = '../api/v1/';
 const answerMsMax = 10_000;
 const againMs = 1_000;
 

@@ -1,6 +1,9 @@
 // The web UI, served by real members, in Chromium.
 import { createHash } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer, request as send } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
@@ -427,4 +430,24 @@ describe('the page', () => {
     await expectText(/^Healthy: 3 members/);
     await page.getByRole('alert').waitFor({ state: 'detached' });
   });
+});
+
+it('works behind a proxy that serves the member below a path', async () => {
+  const proxy = createServer((request, response) => {
+    const [, path] = /^\/rollcall(\/.*)$/.exec(request.url ?? '') ?? [];
+    if (path === undefined) return void response.writeHead(404).end();
+    const { headers, method } = request;
+    const upstream = send(url(0) + path, { headers, method }, (answer) =>
+      answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers)),
+    );
+    response.once('close', () => upstream.destroy());
+    request.pipe(upstream.on('error', () => response.destroy()));
+  }).listen(0, '127.0.0.1');
+  onTestFinished(() => proxy.close().closeAllConnections());
+  await once(proxy, 'listening');
+  const base = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}/rollcall/`;
+  await register('proxied', 'proxied-1');
+  await page.goto(`${base}#/services`);
+  expect(page.url()).toBe(`${base}ui/#/services`);
+  await expectText('proxied');
 });
