@@ -1,4 +1,12 @@
+import { isatty } from 'node:tty';
 import { SystemClock } from './system-clock.ts';
+
+const terminals = [0, 1, 2].filter((descriptor) => isatty(descriptor));
+
+/** Distinguishes the SIGHUP of a closed terminal from that of logrotate or a supervisor, which requests a reload. */
+export function isTerminalClosed(): boolean {
+  return terminals.some((descriptor) => !isatty(descriptor));
+}
 
 /** A person who repeats a signal on purpose takes longer than this. */
 export const duplicateSignalMs = 250;

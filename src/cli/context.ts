@@ -27,8 +27,11 @@ export interface CliIo {
   stdin(): Readable;
   /** Child processes inherit these variables, with some additions. */
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Aborted by Ctrl-C, SIGTERM, SIGHUP, or when standard output is closed. Signals then do nothing else. */
-  interrupted(): AbortSignal;
+  /**
+   * Aborted by Ctrl-C, SIGTERM, SIGHUP, or when standard output is closed. Signals then do nothing else. A server
+   * ignores SIGHUP, unless its terminal was closed.
+   */
+  interrupted(kind?: 'server'): AbortSignal;
   /** Aborted when nobody reads standard output any more, even while nothing is written. */
   readerGone(): AbortSignal;
   /** Why writing to standard output failed; undefined if it works, or if its reader has closed it. */

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isatty } from 'node:tty';
 import { keepPoolAwake } from '../base/system-pool.ts';
-import { withoutDuplicateSignals } from '../base/system-signals.ts';
+import { isTerminalClosed, withoutDuplicateSignals } from '../base/system-signals.ts';
 import type { CliIo, PassedSignal } from './context.ts';
 import { passedSignals } from './context.ts';
 import { watchReader } from './output/output-reader.ts';
@@ -15,11 +15,13 @@ const outputOver = new AbortController();
 let failure: Error | undefined;
 const signalled = new AbortController();
 
-function interrupted(): AbortSignal {
+function interrupted(kind?: 'server'): AbortSignal {
   const abort = (): void => signalled.abort();
   process.once('SIGINT', abort).once('SIGTERM', abort);
   // A closed terminal sends SIGHUP more than once.
-  process.on('SIGHUP', abort);
+  process.on('SIGHUP', () => {
+    if (kind !== 'server' || isTerminalClosed()) abort();
+  });
   return AbortSignal.any([signalled.signal, outputOver.signal]);
 }
 

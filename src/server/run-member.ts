@@ -6,7 +6,7 @@ import { formatFileProblem } from '../base/text/file-text.ts';
 import type { JwtVerifier } from '../registry/auth/credentials.ts';
 import { SystemClock } from '../base/system-clock.ts';
 import { letPoolRest } from '../base/system-pool.ts';
-import { duplicateSignalMs, withoutDuplicateSignals } from '../base/system-signals.ts';
+import { duplicateSignalMs, isTerminalClosed, withoutDuplicateSignals } from '../base/system-signals.ts';
 import { isListenError, listenErrorText } from '../base/net/listen-error.ts';
 import { SystemRandom } from '../base/system-random.ts';
 import type { DnsServer } from '../frontends/dns/dns-server.ts';
@@ -52,6 +52,8 @@ export interface RunOptions {
   readonly version: string;
   /** An additional address that serves the same routes as `listen.web`. */
   readonly furtherWeb?: HostPort;
+  /** Every SIGHUP stops the member. Default: only that of a closed terminal. */
+  readonly stopsOnHangup?: boolean;
   /** Called right before the member listens for clients and peers. */
   readonly releasePorts?: () => Promise<void>;
   /** Called once the member serves: addresses as `host:port`. */
@@ -447,6 +449,13 @@ class MemberRun {
   #onSignal(signal: NodeJS.Signals): void {
     // A closed terminal sends SIGHUP more than once.
     if (this.#stopping && signal === 'SIGHUP') return;
+    if (signal === 'SIGHUP' && this.#options.stopsOnHangup !== true && !isTerminalClosed()) {
+      this.#log.logger.info(
+        { signal },
+        'ignores the signal: certificates reload by themselves, other settings at a restart',
+      );
+      return;
+    }
     if (this.#stopping) {
       this.#log.logger.warn({ signal }, 'exiting immediately: received a second signal while stopping');
       this.#finish(1);

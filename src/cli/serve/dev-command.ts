@@ -91,7 +91,8 @@ async function runDev(context: CliContext, { data, demo, otlp = '' }: DevFlags, 
       );
     };
     const consul = ports.consul === undefined ? {} : { furtherWeb: { host: loopback, port: ports.consul } };
-    return await runMember(config, { version: packageVersion(), onReady, releasePorts: ports.release, ...consul });
+    const options = { version: packageVersion(), onReady, releasePorts: ports.release, stopsOnHangup: true };
+    return await runMember(config, { ...options, ...consul });
   } finally {
     shop?.stop();
     await ports.release();
@@ -134,7 +135,7 @@ function tellReady(
     `  ${io.programName} discover web${server}`,
   ];
   const demoHints = [
-    'A demo shop is running, with a bad canary and a dead host. Open the page, or try in another terminal:',
+    'A demo shop is running, with a bad canary and a dead host. Open the web UI, or try in another terminal:',
     ...['hosts', 'route payments', 'map', 'drain --host node-4'].map(
       (words) => `  ${io.programName} ${words}${server}`,
     ),
@@ -142,7 +143,7 @@ function tellReady(
   const lines = [
     `clients (gRPC)   ${clientAddress}`,
     `metrics, health  http://${httpAddress}/metrics  http://${httpAddress}/healthz`,
-    ...(webAddress === undefined ? [] : [`page             http://${webAddress}/ui/`]),
+    ...(webAddress === undefined ? [] : [`web UI           http://${webAddress}/ui/`]),
     ...(furtherWebAddress === undefined ? [] : [`Consul's clients http://${furtherWebAddress}`]),
     ...(dnsAddress === undefined ? [] : [`DNS              ${dnsAddress}`]),
     `data             ${directory}${temporary ? ' (removed at the end)' : ''}`,

@@ -29,7 +29,7 @@ export function addGatewayCommand(program: Command, io: CliIo): void {
         if (!(error instanceof FileError)) throw error;
         throw new CliError(exitCodes.usage, error.message, hint);
       });
-      await runGateway(loaded, io.interrupted()).catch((error: unknown) => {
+      await runGateway(loaded, io.interrupted('server')).catch((error: unknown) => {
         if (isListenError(error)) {
           const next = `free the port, or change the address in ${config}`;
           throw new CliError(exitCodes.other, listenErrorText(error), next, { reason: 'PORT_IN_USE' });

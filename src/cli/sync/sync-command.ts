@@ -43,7 +43,7 @@ export function addSyncCommand(program: Command, io: CliIo): void {
       const takesOver = flags.takeOver === true;
       const run = withClient(
         contextOf(sync, io),
-        (client) => runSync({ config, client, takesOver }, io.interrupted()),
+        (client) => runSync({ config, client, takesOver }, io.interrupted('server')),
         {
           patient: true,
         },
