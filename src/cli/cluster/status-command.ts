@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { clientLimits } from '../../client/limits.ts';
 import type { MemberReport } from '../../client/types.ts';
 import type { SurveyedMember, ClusterView } from './cluster-status.ts';
-import { kindOf, lagOf, peerOf, surveyCluster } from './cluster-status.ts';
+import { isReadReplica, kindOf, lagOf, peerOf, surveyCluster } from './cluster-status.ts';
 import type { CliContext, CliIo } from '../context.ts';
 import { contextOf, withClient } from '../context.ts';
 import { CliError, exitCodes, startHint } from '../exit-codes.ts';
@@ -99,13 +99,17 @@ function levelText({ featureLevel, featureLevelMax }: MemberReport): string {
   return featureLevelMax > featureLevel ? `${featureLevel} of ${featureLevelMax}` : String(featureLevel);
 }
 
-/** `leader`, `follower`, `learner`, `follower (leaving)`, `leader (fenced)`, `silent`. */
+/** `leader`, `follower`, `learner (read replica)`, `follower (leaving)`, `leader (fenced)`, `silent`. */
 export function roleText(asked: SurveyedMember): string {
   const { report } = asked;
   if (report === undefined) return 'silent';
   const kind = kindOf(asked);
   const role = kind === 'learner' && report.role === 'follower' ? 'learner' : report.role;
-  const notes = [...(report.fenced ? ['fenced'] : []), ...(kind === 'outgoing' ? ['leaving'] : [])];
+  const notes = [
+    ...(report.fenced ? ['fenced'] : []),
+    ...(kind === 'outgoing' ? ['leaving'] : []),
+    ...(isReadReplica(asked) ? ['read replica'] : []),
+  ];
   return notes.length === 0 ? role : `${role} (${notes.join(', ')})`;
 }
 

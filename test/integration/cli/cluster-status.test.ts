@@ -63,7 +63,14 @@ describe('cluster status', () => {
       { memberId: 'a', clientAddress: a, reachable: true, kind },
       { memberId: 'b', clientAddress: dead, matchIndex: 460, lastContactMs: 8_000, kind },
       { memberId: 'c', reachable: true, matchIndex: 500, lastContactMs: 20, kind: MEMBER_KIND_OUTGOING },
-      { memberId: 'd', clientAddress: d, reachable: true, lastContactMs: 40, kind: MEMBER_KIND_LEARNER },
+      {
+        memberId: 'd',
+        clientAddress: d,
+        reachable: true,
+        lastContactMs: 40,
+        kind: MEMBER_KIND_LEARNER,
+        readReplica: true,
+      },
       { memberId: 'e', reachable: true, lastContactMs: uptimeMs, kind },
     );
     const { exitCode, rows, stderr } = await statusAt(a);
@@ -76,7 +83,7 @@ describe('cluster status', () => {
       `a leader 7 500 500 0 90 - - 5.0 GiB - 1 of 2 ${a}`,
       `b silent - - - 40 - - 8s - - - ${dead}`,
       'c silent - - - 0 - - 20ms - - - -',
-      `d learner 7 480 350 150 0 - 40ms 900 B 0.2.0 1 ${d}`,
+      `d learner (read replica) 7 480 350 150 0 - 40ms 900 B 0.2.0 1 ${d}`,
       'e silent - - - - - - never - - - -',
     ]);
     expect(stderr).toContain(`${dead}: no connection`);
