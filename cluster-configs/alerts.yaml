@@ -89,9 +89,12 @@ groups:
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} refuses calls because it has reached a limit." }
       - alert: RollcallCertificateExpires
-        expr: 0 < rollcall_certificate_expires_timestamp_seconds < time() + 30 * 86400
+        expr: >-
+          0 < rollcall_certificate_expires_timestamp_seconds < time() + 30 * 86400
+          unless rollcall_certificate_expires_timestamp_seconds - time()
+          > (rollcall_certificate_expires_timestamp_seconds - rollcall_certificate_valid_from_timestamp_seconds) / 4
         labels: { severity: warning }
-        annotations: { summary: "The certificate of {{ $labels.instance }} expires within 30 days. Renew it." }
+        annotations: { summary: "The certificate of {{ $labels.instance }} expires soon. Renew it." }
       - alert: RollcallMassExpiry
         expr: quantile by (job) (0.5, rollcall_mass_expiry_services) > 0
         for: 1m

@@ -96,6 +96,9 @@ auth:
   # Identities that may do everything, whatever the rules are: cert:NAME, token:NAME, jwt:ISSUER:SUBJECT or anonymous.
   # Default: []
   administrators: []
+  # Always enforce permissions, also after a loss of all data. Needs an administrator with a certificate or JWT.
+  # Default: false
+  enforce: false
   # Issuers whose tokens (JWT) identify callers, such as Kubernetes. Default: []
   jwt: []
 #    # Required. The claim `iss` of its tokens.

@@ -238,6 +238,8 @@ export function fromStatus(message: rollcall.v1.StatusResponse): MemberReport {
     featureLevel: message.featureLevel,
     featureLevelMax: message.featureLevelMax,
     certificateExpiresMs: message.certificateExpiresMs,
+    certificateValidFromMs: message.certificateValidFromMs,
+    unenforced: message.unenforced,
   };
 }
 

@@ -676,6 +676,7 @@ export function requestTables(max: CountsMax) {
       value: { number: 3, type: 'bytes' },
       flags: { number: 4, type: 'uint64' },
       secret: { number: 5, type: 'bool' },
+      keep_secret: { number: 10, type: 'bool', present: 'explicit' },
       if_version: { number: 6, type: 'uint64' },
       if_absent: { number: 7, type: 'bool' },
       reason: { number: 8, type: 'string' },
@@ -708,6 +709,7 @@ export function requestTables(max: CountsMax) {
       flags: { number: 4, type: 'uint64', isOpaque: true },
       secret: { number: 5, type: 'bool' },
       exact_flags: { number: 6, type: 'bool' },
+      keep_secret: { number: 7, type: 'bool', present: 'explicit' },
     },
   } as const;
   const TxnConfigRequest = {

@@ -561,6 +561,8 @@ export interface StatusResponse {
   readonly memoryUsedBytes: Uint64;
   readonly memoryBudgetBytes: Uint64;
   readonly memoryLimited: boolean;
+  readonly certificateValidFromMs: number;
+  readonly unenforced: boolean;
 }
 
 export function writeStatusResponse(writer: WireWriter, message: StatusResponse): void {
@@ -609,6 +611,8 @@ export function writeStatusResponse(writer: WireWriter, message: StatusResponse)
   writer.uint64(60, message.memoryUsedBytes);
   writer.uint64(61, message.memoryBudgetBytes);
   writer.bool(62, message.memoryLimited);
+  writer.uint(70, Math.ceil(message.certificateValidFromMs));
+  writer.bool(71, message.unenforced);
 }
 
 export interface ListMembersResponse {

@@ -5047,6 +5047,12 @@ export namespace rollcall {
             /** StatusResponse certificateExpiresMs. */
             certificateExpiresMs: number;
 
+            /** StatusResponse certificateValidFromMs. */
+            certificateValidFromMs: number;
+
+            /** StatusResponse unenforced. */
+            unenforced: boolean;
+
             /** StatusResponse configKeys. */
             configKeys: number;
 
@@ -5213,6 +5219,12 @@ export namespace rollcall {
 
                 /** StatusResponse certificateExpiresMs */
                 certificateExpiresMs?: (number|null);
+
+                /** StatusResponse certificateValidFromMs */
+                certificateValidFromMs?: (number|null);
+
+                /** StatusResponse unenforced */
+                unenforced?: (boolean|null);
 
                 /** StatusResponse configKeys */
                 configKeys?: (number|null);
@@ -7157,6 +7169,9 @@ export namespace rollcall {
             /** PutConfigRequest secret. */
             secret: boolean;
 
+            /** PutConfigRequest keepSecret. */
+            keepSecret?: (boolean|null);
+
             /** PutConfigRequest ifVersion. */
             ifVersion: number;
 
@@ -7215,6 +7230,9 @@ export namespace rollcall {
 
                 /** PutConfigRequest secret */
                 secret?: (boolean|null);
+
+                /** PutConfigRequest keepSecret */
+                keepSecret?: (boolean|null);
 
                 /** PutConfigRequest ifVersion */
                 ifVersion?: (number|null);
@@ -7581,6 +7599,9 @@ export namespace rollcall {
             /** ConfigOperation exactFlags. */
             exactFlags: boolean;
 
+            /** ConfigOperation keepSecret. */
+            keepSecret?: (boolean|null);
+
             /**
              * Creates a new ConfigOperation instance using the specified properties.
              * @param [properties] Properties to set
@@ -7630,6 +7651,9 @@ export namespace rollcall {
 
                 /** ConfigOperation exactFlags */
                 exactFlags?: (boolean|null);
+
+                /** ConfigOperation keepSecret */
+                keepSecret?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

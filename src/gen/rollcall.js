@@ -6919,6 +6919,8 @@ export const rollcall = $root.rollcall = (() => {
             StatusResponse.prototype.featureLevel = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             StatusResponse.prototype.featureLevelMax = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             StatusResponse.prototype.certificateExpiresMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            StatusResponse.prototype.certificateValidFromMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            StatusResponse.prototype.unenforced = false;
             StatusResponse.prototype.configKeys = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             StatusResponse.prototype.configBytes = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             StatusResponse.prototype.lastTerm = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
@@ -7041,6 +7043,10 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(488).uint64(message.memoryBudgetBytes);
                 if (message.memoryLimited != null && $Object.hasOwnProperty.call(message, "memoryLimited") && message.memoryLimited !== false)
                     writer.uint32(496).bool(message.memoryLimited);
+                if (message.certificateValidFromMs != null && $Object.hasOwnProperty.call(message, "certificateValidFromMs") && (typeof message.certificateValidFromMs === "object" ? message.certificateValidFromMs.low || message.certificateValidFromMs.high : message.certificateValidFromMs !== 0))
+                    writer.uint32(560).uint64(message.certificateValidFromMs);
+                if (message.unenforced != null && $Object.hasOwnProperty.call(message, "unenforced") && message.unenforced !== false)
+                    writer.uint32(568).bool(message.unenforced);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -7350,6 +7356,24 @@ export const rollcall = $root.rollcall = (() => {
                                 message.certificateExpiresMs = value;
                             else
                                 delete message.certificateExpiresMs;
+                            continue;
+                        }
+                    case 70: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.certificateValidFromMs = value;
+                            else
+                                delete message.certificateValidFromMs;
+                            continue;
+                        }
+                    case 71: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.unenforced = value;
+                            else
+                                delete message.unenforced;
                             continue;
                         }
                     case 32: {
@@ -10172,10 +10196,19 @@ export const rollcall = $root.rollcall = (() => {
             PutConfigRequest.prototype.value = $util.newBuffer([]);
             PutConfigRequest.prototype.flags = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             PutConfigRequest.prototype.secret = false;
+            PutConfigRequest.prototype.keepSecret = null;
             PutConfigRequest.prototype.ifVersion = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             PutConfigRequest.prototype.ifAbsent = false;
             PutConfigRequest.prototype.reason = "";
             PutConfigRequest.prototype.requestId = "";
+
+            let $oneOfFields;
+
+            // Virtual OneOf for proto3 optional field
+            $Object.defineProperty(PutConfigRequest.prototype, "_keepSecret", {
+                get: $util.oneOfGetter($oneOfFields = ["keepSecret"]),
+                set: $util.oneOfSetter($oneOfFields)
+            });
 
             PutConfigRequest.create = function(properties) {
                 return new PutConfigRequest(properties);
@@ -10206,6 +10239,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(66).string(message.reason);
                 if (message.requestId != null && $Object.hasOwnProperty.call(message, "requestId") && message.requestId !== "")
                     writer.uint32(74).string(message.requestId);
+                if (message.keepSecret != null && $Object.hasOwnProperty.call(message, "keepSecret"))
+                    writer.uint32(80).bool(message.keepSecret);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -10282,6 +10317,13 @@ export const rollcall = $root.rollcall = (() => {
                                 message.secret = value;
                             else
                                 delete message.secret;
+                            continue;
+                        }
+                    case 10: {
+                            if (wireType !== 0)
+                                break;
+                            message.keepSecret = reader.bool();
+                            message._keepSecret = "keepSecret";
                             continue;
                         }
                     case 6: {
@@ -10789,6 +10831,15 @@ export const rollcall = $root.rollcall = (() => {
             ConfigOperation.prototype.flags = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             ConfigOperation.prototype.secret = false;
             ConfigOperation.prototype.exactFlags = false;
+            ConfigOperation.prototype.keepSecret = null;
+
+            let $oneOfFields;
+
+            // Virtual OneOf for proto3 optional field
+            $Object.defineProperty(ConfigOperation.prototype, "_keepSecret", {
+                get: $util.oneOfGetter($oneOfFields = ["keepSecret"]),
+                set: $util.oneOfSetter($oneOfFields)
+            });
 
             ConfigOperation.create = function(properties) {
                 return new ConfigOperation(properties);
@@ -10813,6 +10864,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(40).bool(message.secret);
                 if (message.exactFlags != null && $Object.hasOwnProperty.call(message, "exactFlags") && message.exactFlags !== false)
                     writer.uint32(48).bool(message.exactFlags);
+                if (message.keepSecret != null && $Object.hasOwnProperty.call(message, "keepSecret"))
+                    writer.uint32(56).bool(message.keepSecret);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -10898,6 +10951,13 @@ export const rollcall = $root.rollcall = (() => {
                                 message.exactFlags = value;
                             else
                                 delete message.exactFlags;
+                            continue;
+                        }
+                    case 7: {
+                            if (wireType !== 0)
+                                break;
+                            message.keepSecret = reader.bool();
+                            message._keepSecret = "keepSecret";
                             continue;
                         }
                     }

@@ -1,4 +1,4 @@
-import type { AccessChange, AccessDenial } from '../registry/auth/access.ts';
+import type { AccessChange, AccessDenial, SecretRead } from '../registry/auth/access.ts';
 import type { Clock } from '../base/clock.ts';
 import { AuditLog } from './telemetry/audit-log.ts';
 import { LogThrottle } from './telemetry/log-throttle.ts';
@@ -14,7 +14,7 @@ export interface AuditOptions {
 
 const refusalsEveryMs = 10_000;
 
-/** Records changes and permission denials in the audit log. Denials also go to the member's log. */
+/** Records changes, reads of secrets and permission denials in the audit log. Denials also go to the member's log. */
 export class Audit {
   readonly #log: AuditLog | undefined;
   readonly #clock: Clock;
@@ -35,8 +35,14 @@ export class Audit {
     this.#log?.open();
   }
 
-  changed({ actor, method, origin, reason, revision, target }: AccessChange): void {
-    this.#log?.write({ actor, origin, method, outcome: 'OK', target, revision, reason });
+  changed(change: AccessChange): void {
+    this.#log?.write({ outcome: 'OK', ...change });
+  }
+
+  /** Undefined without an audit log, so that reads do not look for secrets. */
+  get onSecretRead(): ((read: SecretRead) => void) | undefined {
+    const log = this.#log;
+    return log && ((read) => log.write({ outcome: 'OK', ...read }));
   }
 
   refused({ actor, error, isEnforced, method, origin, target }: AccessDenial): void {

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { jwtAlgorithms } from '../registry/auth/jwt-verifier.ts';
 import { clientIn, clientUri } from '../base/security/certificate-names.ts';
 import { listOf } from '../base/checked-list.ts';
-import { choice, file, needsQuotes } from '../daemon/config/config-fields.ts';
+import { choice, file, flag, needsQuotes } from '../daemon/config/config-fields.ts';
 import { addressProblem, type ConfiguredIssuer, keysAddress } from './jwt-keys.ts';
 
 const textUnitsMax = 1_024;
@@ -56,7 +56,7 @@ const issuer = z.strictObject({
   tokenFile: file().default(''),
 });
 
-/** The `auth` section of the configuration: administrators and trusted token issuers. */
+/** The `auth` section of the configuration: administrators, enforcement and trusted token issuers. */
 export const authSchema = z
   .strictObject({
     administrators: listOf(text(identities, identityProblem), {
@@ -64,6 +64,7 @@ export const authSchema = z
       max: administratorsMax,
       tooMany: `has more than ${administratorsMax} identities; a few are enough`,
     }).default([]),
+    enforce: flag().default(false),
     jwt: listOf(issuer, {
       other: 'write a list with issuer, audience, algorithms and keys of each issuer',
       max: issuersMax,
@@ -114,4 +115,19 @@ export function issuersOf({ jwt }: CheckedAuth, absolute: (path: string) => stri
     const from = keysAddress(keys) === undefined ? absolute(keys) : keys;
     return { ...rest, keys: { from, ca: named(ca), tokenFile: named(tokenFile) } };
   });
+}
+
+/** Logged at each start of a member that `mayLosePermissions`. */
+export const enforceAdvice =
+  'auth.enforce is not set, so a cluster that is new or has lost its data enforces no permissions; ' +
+  'see docs/operating/access.md';
+
+/** Whether a member identifies callers, but only stored data makes it enforce their permissions. */
+export function mayLosePermissions(config: {
+  readonly administrators: readonly string[];
+  readonly alwaysEnforces: boolean;
+  readonly tls: object | undefined;
+}): boolean {
+  const { administrators, alwaysEnforces, tls } = config;
+  return !alwaysEnforces && (tls !== undefined || administrators.some((name) => name !== 'anonymous'));
 }

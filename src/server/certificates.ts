@@ -1,9 +1,10 @@
-import { expiryWarning } from '../base/security/certificate-age.ts';
+import { expiryWarning, renewalMs, type Validity } from '../base/security/certificate-age.ts';
 import type { Clock } from '../base/clock.ts';
 import type { MemberMetrics } from './telemetry/metrics.ts';
 import type { LogLine } from './replica-log.ts';
 import { TlsFiles, type TlsPaths } from './tls-files.ts';
 
+const minuteMs = 60_000;
 const dayMs = 86_400_000;
 
 export interface CertificateOptions {
@@ -17,9 +18,10 @@ export interface CertificateOptions {
 /** Loads a member's certificates. Reports renewals and upcoming expiry in the log and metrics. */
 export async function openCertificates(options: CertificateOptions): Promise<TlsFiles> {
   const { clock, memberId, metrics, paths, tell } = options;
-  const expires = (expiresMs: number): void => {
-    metrics.certificateExpires.set(expiresMs / 1_000);
-    const trouble = expiryWarning(expiresMs, clock.wallMs());
+  const expires = (validity: Validity): void => {
+    metrics.certificateValidFrom.set(validity.validFromMs / 1_000);
+    metrics.certificateExpires.set(validity.expiresMs / 1_000);
+    const trouble = expiryWarning(validity, clock.wallMs());
     if (trouble === undefined) return;
     const message = `the certificate of this member ${trouble.problem}; ${trouble.next}`;
     tell({ level: trouble.hasExpired ? 'error' : 'warn', message, fields: { certificate: paths.certificate } });
@@ -28,10 +30,10 @@ export async function openCertificates(options: CertificateOptions): Promise<Tls
     paths,
     memberId,
     clock,
-    onRenewed: (expiresMs) => {
-      const until = new Date(expiresMs).toISOString();
+    onRenewed: (validity) => {
+      const until = new Date(validity.expiresMs).toISOString();
       tell({ level: 'info', message: 'uses renewed certificates', fields: { until } });
-      expires(expiresMs);
+      expires(validity);
     },
     onRefused: (error) => {
       const message = `renewed certificates cannot be used, keeping the previous ones: ${error.message}`;
@@ -39,8 +41,10 @@ export async function openCertificates(options: CertificateOptions): Promise<Tls
     },
   });
   const look = (): void => {
-    expires(files.expiresMs);
-    clock.setTimer(dayMs, look, { unref: true });
+    expires(files.validity);
+    // Often enough to warn before a short-lived certificate expires.
+    const everyMs = Math.max(minuteMs, Math.min(dayMs, renewalMs(files.validity) / 4));
+    clock.setTimer(everyMs, look, { unref: true });
   };
   look();
   return files;

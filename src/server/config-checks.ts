@@ -8,6 +8,7 @@ import { formatHostPort } from '../daemon/config/config-fields.ts';
 export interface PartialConfig {
   readonly memberId?: string;
   readonly insecure?: boolean;
+  readonly auth: CheckedConfig['auth'] | undefined;
   readonly initialMembers: readonly Partial<CheckedConfig['initialMembers'][number]>[];
   readonly listen: Partial<CheckedConfig['listen']>;
   readonly raft: Partial<CheckedConfig['raft']>;
@@ -22,13 +23,42 @@ export function checkCrossFields(config: PartialConfig): ConfigProblem[] {
     ...listeners(config),
     ...openListeners(config),
     ...tlsFiles(config),
+    ...enforcement(config),
     ...raftTimes(config),
   ];
 }
 
 /** Settings that are valid but probably mistakes. */
 export function warningsOf(config: CheckedConfig): ConfigProblem[] {
-  return [...uselessPlaintextRule(config), ...memberWarnings(config), ...unheardAddresses(config)];
+  return [
+    ...uselessPlaintextRule(config),
+    ...memberWarnings(config),
+    ...unheardAddresses(config),
+    ...wildcardAdministrators(config),
+  ];
+}
+
+function wildcardAdministrators({ auth }: CheckedConfig): ConfigProblem[] {
+  const text = 'has a "*", but an identity has no wildcard; name each administrator in full';
+  return auth.administrators.flatMap((name, i) =>
+    name.includes('*') ? [{ path: ['auth', 'administrators', i], text }] : [],
+  );
+}
+
+/** Tokens are lost with the data, so somebody else must be able to create the roles again. */
+function enforcement({ auth, tls }: PartialConfig): ConfigProblem[] {
+  if (auth?.enforce !== true) return [];
+  const path = ['auth', 'enforce'];
+  if (auth.administrators.includes('anonymous')) {
+    return [{ path, text: 'has no effect while anonymous is an administrator; remove that from auth.administrators' }];
+  }
+  const survives = (name: string): boolean =>
+    name.startsWith('cert:') ? tls.clientCa !== '' : name.startsWith('jwt:') && !name.includes('*');
+  if (auth.administrators.some(survives)) return [];
+  const text =
+    'needs an administrator who can call after a loss of all data; ' +
+    'add cert:NAME (with tls.clientCa) or jwt:ISSUER:SUBJECT to auth.administrators';
+  return [{ path, text }];
 }
 
 /** An IPv4 listener does not accept IPv6 connections, even on the wildcard address. */

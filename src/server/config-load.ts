@@ -37,11 +37,12 @@ export function parseConfig(text: string, file: string, hostName: string = hostn
 /** The individually valid keys, for cross-field validation. */
 function wellFormedParts(raw: unknown): PartialConfig {
   const { shape } = configSchema;
-  const { memberId, insecure, initialMembers, listen, raft, tls } = raw as Readonly<Record<string, unknown>>;
+  const { auth, memberId, insecure, initialMembers, listen, raft, tls } = raw as Readonly<Record<string, unknown>>;
   const top = partsOf(configSchema.pick({ memberId: true, insecure: true }), { memberId, insecure });
   const members: readonly unknown[] = Array.isArray(initialMembers) ? initialMembers : [];
   return {
     ...top,
+    auth: shape.auth.safeParse(auth).data,
     initialMembers: members.map((member) => partsOf(shape.initialMembers.def.element, member)),
     listen: partsOf(shape.listen, listen),
     raft: partsOf(shape.raft.def.innerType, raft ?? {}),

@@ -54,6 +54,8 @@ export interface MemberConfig {
   readonly insecure: boolean;
   /** Identities that may do everything. */
   readonly administrators: readonly string[];
+  /** Enforce permissions whatever the cluster has stored. */
+  readonly alwaysEnforces: boolean;
   /** Trusted external JWT issuers. */
   readonly issuers: readonly ConfiguredIssuer[];
   readonly checks: CheckedConfig['checks'];
@@ -128,6 +130,7 @@ export function memberConfigOf(
     remoteTokens: absolute(config.remoteTokens),
     tls: tlsPathsOf(config.tls, absolute),
     administrators: config.auth.administrators,
+    alwaysEnforces: config.auth.enforce,
     issuers: issuersOf(config.auth, absolute),
     audit: { ...config.audit, file: written(config.audit.file) },
     backup: { ...config.backup, directory: written(config.backup.directory) },

@@ -13,11 +13,12 @@ import { RetriedWrites } from '../registry/api/retried-writes.ts';
 import { SessionHub } from '../registry/api/sessions/session-hub.ts';
 import { ServiceView } from '../registry/api/traffic/service-view.ts';
 import { ReplicatedTrafficApi } from '../registry/api/traffic/traffic-api.ts';
-import { Access, type AccessChange, type AccessDenial } from '../registry/auth/access.ts';
+import { Access, type AccessChange, type AccessDenial, type SecretRead } from '../registry/auth/access.ts';
 import type { Clock } from '../base/clock.ts';
 import { RollcallError } from '../base/errors.ts';
 import { certifies } from '../base/member-ids.ts';
 import type { Random } from '../base/random.ts';
+import type { Validity } from '../base/security/certificate-age.ts';
 import { Quotas } from '../base/limits/shared-quota.ts';
 import { checkLimitationsIn, consulHealth } from '../frontends/consul/consul-health.ts';
 import type { Listener } from '../registry/health/check-messages.ts';
@@ -57,9 +58,12 @@ export interface MemberServicesOptions {
   /** How this member checks instances, and where it listens itself. Default: it checks none. */
   readonly health?: { readonly probe: Probe | undefined; readonly listeners: () => readonly Listener[] };
   /** Default: the member has no certificate. */
-  readonly tls?: { readonly expiresMs: () => number } | undefined;
+  readonly tls?: { readonly validity: () => Validity } | undefined;
   /** Identities that may do everything. Default: none. */
   readonly administrators?: readonly string[];
+  /** See AccessOptions. */
+  readonly alwaysEnforces?: boolean;
+  readonly onSecretRead?: ((read: SecretRead) => void) | undefined;
   /** Called when a call is denied for lack of permission, or would be in trial mode. */
   readonly onRefused?: (refusal: AccessDenial) => void;
   /** Called after a client makes a change. */
@@ -127,7 +131,7 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
     sessionStreams: () => sessions.streams,
     serviceOutages: (isVisible) => traffic.outages.list(isVisible, health.failing.all()),
     checkLimitations: (isVisible) => checkLimitationsIn(replica, isVisible),
-    certificateExpiresMs: options.tls?.expiresMs,
+    certificateValidity: options.tls?.validity,
   });
   const { listeners = () => [], probe } = options.health ?? {};
   const writes = new RetriedWrites({ access, admission, clock, random, replica });
@@ -164,11 +168,14 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
   };
 }
 
-function accessOf({ administrators = [], clock, onChanged, onRefused, replica }: MemberServicesOptions): Access {
+function accessOf(options: MemberServicesOptions): Access {
+  const { administrators = [], alwaysEnforces, clock, onChanged, onRefused, onSecretRead, replica } = options;
   return new Access({
     permissions,
     state: () => replica.state,
     administrators,
+    alwaysEnforces,
+    onSecretRead,
     isBehind: () => replica.ageMs() === unknownAgeMs,
     isRemoved: (memberId) => isRemoved(replica, memberId),
     wallMs: () => clock.wallMs(),

@@ -11,7 +11,7 @@ import type { SessionHub } from '../registry/api/sessions/session-hub.ts';
 import type { ServiceView } from '../registry/api/traffic/service-view.ts';
 import type { ReplicatedTrafficApi } from '../registry/api/traffic/traffic-api.ts';
 import type { RegistryApi } from '../registry/api/types.ts';
-import type { Access, AccessChange, AccessDenial } from '../registry/auth/access.ts';
+import type { Access, AccessChange, AccessDenial, SecretRead } from '../registry/auth/access.ts';
 import type { JwtVerifier } from '../registry/auth/credentials.ts';
 import type { SpanSource } from '../base/call-span.ts';
 import { isLoopback } from '../base/net/loopback.ts';
@@ -52,6 +52,7 @@ import { ownListeners } from './own-listeners.ts';
 import { composeServices } from './member-services.ts';
 import { consensusStorage, openServingStorage } from './member-storage.ts';
 import { type MemoryShares, memoryShares } from './memory/shares.ts';
+import type { Validity } from '../base/security/certificate-age.ts';
 import type { TlsPaths } from './tls-files.ts';
 import { threadReader } from './reader-thread.ts';
 import { hasThreads } from './worker-start.ts';
@@ -65,8 +66,8 @@ export interface ListenAddress {
 /** The certificates of a member, and who may call without one. */
 export interface MemberTls extends ClientTlsOptions {
   readonly paths: TlsPaths;
-  /** When its own certificate expires, Unix ms. */
-  readonly expiresMs: () => number;
+  /** Of its own certificate. */
+  readonly validity: () => Validity;
 }
 
 /** A member's settings and dependencies. See MemberConfig for the configuration file. */
@@ -94,6 +95,9 @@ export interface MemberOptions
   readonly tls?: MemberTls | undefined;
   /** Identities that may do everything. */
   readonly administrators: readonly string[];
+  /** See AccessOptions. */
+  readonly alwaysEnforces?: boolean;
+  readonly onSecretRead?: ((read: SecretRead) => void) | undefined;
   /** If undefined, external JWTs are not accepted. */
   readonly jwt?: JwtVerifier | undefined;
   /** Called when a call is denied for lack of permission, or would be in trial mode. */

@@ -1,13 +1,11 @@
 import { remoteCounts } from '../registry/api/traffic/fallback-reports.ts';
 import { countOverdueRoutes } from '../registry/api/traffic/policies.ts';
-import { StorageError } from '../base/errors.ts';
 import { supportedLevels } from '../base/feature-levels.ts';
 import { formatFileProblem } from '../base/text/file-text.ts';
 import type { JwtVerifier } from '../registry/auth/credentials.ts';
 import { SystemClock } from '../base/system-clock.ts';
 import { letPoolRest } from '../base/system-pool.ts';
 import { duplicateSignalMs, isTerminalClosed, withoutDuplicateSignals } from '../base/system-signals.ts';
-import { isListenError, listenErrorText } from '../base/net/listen-error.ts';
 import { SystemRandom } from '../base/system-random.ts';
 import type { DnsServer } from '../frontends/dns/dns-server.ts';
 import { type HealthReport, healthOf, isReady, waitingHealth } from '../frontends/http/health-report.ts';
@@ -15,7 +13,6 @@ import { HttpServer } from '../daemon/http/http-server.ts';
 import { operatingRoutes } from '../daemon/http/operating-routes.ts';
 import type { RecordedMembership } from '../core/replica/membership/cluster-admin.ts';
 import type { ReplicaEvent } from '../core/replica/events.ts';
-import { UnappliedEntryError } from '../core/replica/serving/skipped-entries.ts';
 import { GrpcTelemetry } from './telemetry/grpc-telemetry.ts';
 import { type Log, openLog } from '../daemon/telemetry/logger.ts';
 import { LoopMonitor } from './telemetry/loop-monitor.ts';
@@ -27,11 +24,13 @@ import { isTracingEnabled } from '../daemon/telemetry/tracing-environment.ts';
 import type { SpanExport } from '../daemon/telemetry/span-export.ts';
 import { AgentDrain } from './agent-drain.ts';
 import { Audit } from './audit.ts';
+import { enforceAdvice, mayLosePermissions } from './auth-config.ts';
 import { BackupDirectory } from './backup-directory.ts';
 import type { MemberConfig } from './config.ts';
 import { formatHostPort, type HostPort } from '../daemon/config/config-fields.ts';
 import { checkAccess } from './directory-owner.ts';
 import { type MemberDns, memberDns } from './dns-listener.ts';
+import { logFatal } from './fatal-log.ts';
 import { openJwtVerifier } from './jwt-keys.ts';
 import { openCertificates } from './certificates.ts';
 import { Member, type MemberTls } from './member.ts';
@@ -178,6 +177,7 @@ class MemberRun {
   async #start(): Promise<void> {
     const { clientAddress, peerAddress, dataDirectory, listen, memberId } = this.#config;
     this.#log.logger.info({ dataDirectory, clientAddress, peerAddress }, `member ${memberId} starts`);
+    if (mayLosePermissions(this.#config)) this.#log.logger.warn(enforceAdvice);
     await checkAccess(dataDirectory);
     this.#tls = await this.#openTls();
     if (this.#stopping) return this.#finish(0);
@@ -241,9 +241,8 @@ class MemberRun {
     if (paths === undefined) return undefined;
     const tell = (line: LogLine): void => this.#tell(line);
     const source = await openCertificates({ paths, memberId, clock: this.#clock, metrics: this.#metrics, tell });
-    const expiresMs = (): number => source.expiresMs;
     const allowed = { allowsAnonymous: anonymousClients, allowsLocalPlaintext: localPlaintext };
-    return { source, paths, expiresMs, allowsPlaintext: insecure, ...allowed };
+    return { source, paths, validity: () => source.validity, allowsPlaintext: insecure, ...allowed };
   }
 
   async #open(): Promise<Member> {
@@ -282,6 +281,8 @@ class MemberRun {
       memory: openMemory(config.limits.memoryBytes, this.#clock, (line) => this.#tell(line)),
       tls: this.#tls,
       administrators: config.administrators,
+      alwaysEnforces: config.alwaysEnforces,
+      onSecretRead: this.#audit.onSecretRead,
       jwt: this.#jwt,
       onRefused: (refusal) => this.#audit.refused(refusal),
       onChanged: (change) => this.#audit.changed(change),
@@ -485,18 +486,7 @@ class MemberRun {
     // One failure may be reported several times, for example if a stop waits for the start.
     if (this.#failed) return;
     this.#failed = true;
-    if (error instanceof StorageError) {
-      const { file, offset, kind } = error;
-      // Shows the full path: with a relative one, another working directory looks like an emptied data directory.
-      const place = file === 'identity' ? `. The data directory is ${this.#config.dataDirectory}.` : '';
-      const message = place === '' ? error.message : error.message.replace(/\.?$/, () => place);
-      this.#log.logger.fatal({ file, offset, kind }, message);
-    } else if (error instanceof UnappliedEntryError) {
-      const { cause, commands, hash, index } = error;
-      this.#log.logger.fatal({ index, hash, commands, err: cause }, error.message);
-    } else if (isListenError(error)) {
-      this.#log.logger.fatal({ code: error.code }, listenErrorText(error));
-    } else this.#log.logger.fatal({ err: error }, 'fatal error; the member exits immediately');
+    logFatal(this.#log, error, this.#config.dataDirectory);
     this.#finish(1);
   }
 }

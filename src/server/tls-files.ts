@@ -1,6 +1,7 @@
 import { memberIn, memberUri } from '../base/security/certificate-names.ts';
 import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
+import type { Validity } from '../base/security/certificate-age.ts';
 import type { Clock } from '../base/clock.ts';
 import { StorageError } from '../base/errors.ts';
 import { pemParts } from '../base/security/pem.ts';
@@ -21,7 +22,7 @@ export interface TlsFilesOptions {
   readonly clock: Clock;
   /** Called once for each version of the files that cannot be used. The last good ones stay in use. */
   readonly onRefused: (error: Error) => void;
-  readonly onRenewed: (expiresMs: number) => void;
+  readonly onRenewed: (validity: Validity) => void;
 }
 
 /** The files are polled, since change notifications do not work on every file system. */
@@ -32,16 +33,16 @@ export class TlsFiles implements TlsSource {
   readonly #options: TlsFilesOptions;
   readonly #listeners: (() => void)[] = [];
   #material: TlsMaterial;
-  #expiresMs: number;
+  #validity: Validity;
   #seen: string;
   /** Why the files cannot be used; '': they can. */
   #refusal = '';
 
   private constructor(options: TlsFilesOptions, texts: Texts) {
-    const { material, expiresMs } = checked(texts, options);
+    const { material, validity } = checked(texts, options);
     this.#options = options;
     this.#material = material;
-    this.#expiresMs = expiresMs;
+    this.#validity = validity;
     this.#seen = digestOf(texts);
     this.#arm();
   }
@@ -55,9 +56,9 @@ export class TlsFiles implements TlsSource {
     return this.#material;
   }
 
-  /** When the certificate of this member expires, Unix ms. */
-  get expiresMs(): number {
-    return this.#expiresMs;
+  /** Of the certificate of this member. */
+  get validity(): Validity {
+    return this.#validity;
   }
 
   onChange(listener: () => void): void {
@@ -76,11 +77,11 @@ export class TlsFiles implements TlsSource {
       this.#refusal = '';
       if (digest === this.#seen) return;
       this.#seen = digest;
-      const { material, expiresMs } = checked(texts, this.#options);
+      const { material, validity } = checked(texts, this.#options);
       this.#material = material;
-      this.#expiresMs = expiresMs;
+      this.#validity = validity;
       for (const listener of this.#listeners) listener();
-      onRenewed(expiresMs);
+      onRenewed(validity);
     } catch (error) {
       // The renewal may be half done; the next poll picks up the remaining files.
       const refused = error instanceof Error ? error : new Error(String(error));
@@ -92,12 +93,12 @@ export class TlsFiles implements TlsSource {
   }
 }
 
-/** When the certificate expires, Unix ms. Rejects with StorageError where a member could not use the files. */
-export async function expiryOf(paths: TlsPaths, memberId: string): Promise<number> {
-  const { expiresMs, material } = checked(await read(paths), { paths, memberId });
+/** Rejects with StorageError where a member could not use the files. */
+export async function validityOf(paths: TlsPaths, memberId: string): Promise<Validity> {
+  const { validity, material } = checked(await read(paths), { paths, memberId });
   rejectIncompleteChain(material.memberAuthorities, paths.memberCa);
   if (paths.clientCa !== undefined) rejectIncompleteChain(material.clientAuthorities, paths.clientCa);
-  return expiresMs;
+  return validity;
 }
 
 /** OpenSSL trusts a CA only with its full chain up to a self-signed root. */
@@ -138,7 +139,7 @@ function digestOf(texts: Texts): string {
 function checked(
   texts: Texts,
   { memberId, paths }: Pick<TlsFilesOptions, 'memberId' | 'paths'>,
-): { readonly material: TlsMaterial; readonly expiresMs: number } {
+): { readonly material: TlsMaterial; readonly validity: Validity } {
   const memberAuthorities = certificatesIn(texts.memberCa, paths.memberCa);
   const clientAuthorities = paths.clientCa === undefined ? [] : certificatesIn(texts.clientCa, paths.clientCa);
   const [own = ''] = certificatesIn(texts.certificate, paths.certificate);
@@ -164,7 +165,10 @@ function checked(
     refuse(paths.certificate, `is not signed by any CA in ${paths.memberCa}; add the CA ${issuer} there`);
   }
   const material = { certificate: texts.certificate, key: texts.key, memberAuthorities, clientAuthorities };
-  return { material, expiresMs: Date.parse(certificate.validTo) };
+  return {
+    material,
+    validity: { validFromMs: Date.parse(certificate.validFrom), expiresMs: Date.parse(certificate.validTo) },
+  };
 }
 
 /** Splits and validates a PEM file, since OpenSSL silently accepts a truncated or empty one. */

@@ -63,6 +63,8 @@ export function addRoleCommand(program: Command, io: CliIo): void {
       }
       await withRetryNotices(context, (client) => client.access.enforce(mode));
       context.output.message(enforcementText(mode));
+      if (mode === 'on')
+        context.output.message('To keep this after a loss of all data, set auth.enforce on each member.');
     });
 }
 

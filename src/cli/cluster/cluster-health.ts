@@ -209,7 +209,8 @@ function problemsOf(asked: SurveyedMember, nowMs: number): Problem[] {
     const next = 'check the free space and permissions of its backup.directory; it retries within 5 minutes';
     add('backup-failed', `failed to write its scheduled backup: ${report.backupError}`, next);
   }
-  const trouble = report.certificateExpiresMs === 0 ? undefined : expiryWarning(report.certificateExpiresMs, nowMs);
+  const { certificateExpiresMs: expiresMs, certificateValidFromMs: validFromMs = 0 } = report;
+  const trouble = expiresMs === 0 ? undefined : expiryWarning({ expiresMs, validFromMs }, nowMs);
   if (trouble !== undefined) add('certificate-expires', `has a certificate that ${trouble.problem}`, trouble.next);
   return found;
 }

@@ -10,7 +10,7 @@ import { exitCodes } from '../exit-codes.ts';
 import type { Output } from '../output/output.ts';
 import { counted } from '../output/render.ts';
 import { requireLeader } from './status-command.ts';
-import { limitationNotes, type Note, notesOf, omissionNotes, outageNotes } from './status-notes.ts';
+import { limitationNotes, type Note, notesOf, omissionNotes, outageNotes, permissionNotes } from './status-notes.ts';
 
 const examples = `
 Examples:
@@ -57,6 +57,7 @@ export function addHealthCommand(program: Command, io: CliIo, done: (exitCode: n
             ...replicaNotes(last),
             ...omissionNotes(reports),
             ...limitationNotes(reports),
+            ...permissionNotes(reports),
           ],
         ] as const;
       });

@@ -1,6 +1,6 @@
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
-import type { TrafficPolicy } from '../../client/types.ts';
+import type { MemberReport, TrafficPolicy } from '../../client/types.ts';
 import type { JsonFields } from '../output/json-documents.ts';
 import { fallbackLines, remoteProblems } from '../../format/remote-text.ts';
 import { isOverdue, reviewText } from '../../format/route-text.ts';
@@ -62,6 +62,23 @@ export function limitationNotes(reports: readonly { readonly checkLimitations: r
     message,
     next: 'change the check, or run an agent on its machine; see docs/guides/consul.md',
   }));
+}
+
+/** Members with TLS are meant to be protected. Those that do not serve yet have not read the stored mode. */
+export function permissionNotes(reports: readonly MemberReport[]): Note[] {
+  const serving = reports.filter(({ role }) => role !== 'forming' && role !== 'starting');
+  const open = serving.filter(
+    ({ certificateExpiresMs, unenforced }) => certificateExpiresMs > 0 && unenforced === true,
+  );
+  if (open.length === 0) return [];
+  const where = open.length === serving.length ? '' : ` on ${open.map(({ memberId }) => memberId).join(', ')}`;
+  return [
+    {
+      kind: 'permissions-off',
+      message: `permissions are not enforced${where}: every client may change every service and setting`,
+      next: 'create roles, run `rollcall role enforce on`, and set auth.enforce; see docs/operating/access.md',
+    },
+  ];
 }
 
 export function outageNotes(outages: readonly ServiceOutage[]): Note[] {

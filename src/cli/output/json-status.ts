@@ -41,6 +41,7 @@ const note = part('note', {
       'mass-expiry',
       'fail-open',
       'replica-behind',
+      'permissions-off',
     ])
     .describe('the subject'),
   message: text('human-readable text'),

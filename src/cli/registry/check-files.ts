@@ -102,10 +102,10 @@ async function checkCertificate(
   file: string,
 ): Promise<Pick<Checked, 'problems' | 'warnings'>> {
   if (tls === undefined) return { problems: [], warnings: [] };
-  const { expiryOf } = await import('../../server/tls-files.ts');
+  const { validityOf } = await import('../../server/tls-files.ts');
   const told = (text: string): FileProblem[] => [{ file, line: 0, field: 'tls', text }];
   try {
-    const trouble = expiryWarning(await expiryOf(tls, memberId), new SystemClock().wallMs());
+    const trouble = expiryWarning(await validityOf(tls, memberId), new SystemClock().wallMs());
     return {
       problems: [],
       warnings: trouble === undefined ? [] : told(`the certificate ${trouble.problem}; ${trouble.next}`),

@@ -1,17 +1,12 @@
 import { clientIn, clientUri, memberIn, memberUri } from '../../base/security/certificate-names.ts';
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pemParts } from '../../base/security/pem.ts';
 import { type Issued, issue, createCa } from './certificate-authority.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-
-/** The address of a member. It uses three consecutive ports: client, peer and HTTP. */
-export interface PlannedMember {
-  readonly id: string;
-  readonly host: string;
-  readonly port: number;
-}
+import { MemberFiles } from './member-files.ts';
+import { configurationOf, type PlannedMember } from './member-template.ts';
 
 /** A certificate in the folder. */
 export interface KnownCertificate {
@@ -98,8 +93,28 @@ export class ClusterFolder {
     }
   }
 
-  /** @param members The initial members. @param join Client addresses of the cluster that it joins. */
-  async addMember(member: PlannedMember, members: readonly PlannedMember[], join_: readonly string[]): Promise<string> {
+  /** Resolves with its folder. @param enforces Sets `auth.enforce`. */
+  addInitialMember(
+    member: PlannedMember,
+    members: readonly PlannedMember[],
+    enforces: boolean = false,
+  ): Promise<string> {
+    return this.#addMember(member, configurationOf(member, members, [], enforces));
+  }
+
+  /** Resolves with notes for the operator. @param servers Client addresses of the cluster that it joins. */
+  async addJoiningMember(member: PlannedMember, servers: readonly string[]): Promise<readonly string[]> {
+    const { files, notes, text } = new MemberFiles(this.#path).share(
+      member,
+      configurationOf(member, [member], servers),
+    );
+    const folder = await this.#addMember(member, text);
+    for (const [name, source] of files) cpSync(source, join(folder, name), { recursive: true, dereference: true });
+    this.#nameToClients(member);
+    return notes;
+  }
+
+  async #addMember(member: PlannedMember, configuration: string): Promise<string> {
     const folder = join(this.#path, member.id);
     this.#rejectExisting(folder);
     const { id, host } = member;
@@ -109,9 +124,7 @@ export class ClusterFolder {
     makeFolder(folder);
     writePair(folder, 'member', issued);
     for (const each of kinds) this.#copyAuthority(each, join(folder, `${authorities[each]}.crt`));
-    writeFileSync(join(folder, 'member.yaml'), configurationOf(member, members, join_));
-    // The initial members are already listed in each client.env.
-    if (join_.length > 0) this.#nameToClients(member);
+    writeFileSync(join(folder, 'member.yaml'), configuration);
     return folder;
   }
 
@@ -129,8 +142,19 @@ export class ClusterFolder {
     }
   }
 
-  /** @param servers Addresses for its client.env. */
-  async addClient(name: string, servers: readonly string[]): Promise<string> {
+  /** Prefers the operator's client.env, which names all members even if their folders were moved to their machines. */
+  #servers(): readonly string[] {
+    const path = join(this.#path, 'clients/operator/client.env');
+    const [, named] = /^ROLLCALL_SERVER=(.+)$/m.exec(existsSync(path) ? readFileSync(path, 'utf8') : '') ?? [];
+    const servers = named?.split(',') ?? new MemberFiles(this.#path).clientAddresses();
+    if (servers.length > 0) return servers;
+    throw new CliError(exitCodes.usage, `${this.#path} names no member`, 'name the members with --server', {
+      field: 'server',
+    });
+  }
+
+  /** @param servers Addresses for its client.env. Default: the members in this folder. */
+  async addClient(name: string, servers?: readonly string[]): Promise<string> {
     const folder = join(this.#path, 'clients', name);
     this.#rejectExisting(folder);
     const issued = await issue(this.#authority('client'), {
@@ -139,11 +163,12 @@ export class ClusterFolder {
       hosts: [],
       nowMs: this.#nowMs,
     });
+    const addresses = servers ?? this.#servers();
     makeFolder(folder);
     writePair(folder, 'client', issued);
     this.#copyAuthority('member', join(folder, 'ca.crt'));
     const variables = {
-      ROLLCALL_SERVER: servers.join(','),
+      ROLLCALL_SERVER: addresses.join(','),
       ROLLCALL_CA: join(folder, 'ca.crt'),
       ROLLCALL_CERTIFICATE: join(folder, 'client.crt'),
       ROLLCALL_KEY: join(folder, 'client.key'),
@@ -275,49 +300,4 @@ function replaceFile(path: string, text: string, mode: number): void {
 /** CAs need unique names, because two are in use during a rotation. */
 function randomTag(): string {
   return Buffer.from(crypto.getRandomValues(new Uint8Array(4))).toString('hex');
-}
-
-function at(host: string, port: number): string {
-  return host.includes(':') ? `"[${host}]:${port}"` : `${host}:${port}`;
-}
-
-function configurationOf(
-  { id, host, port }: PlannedMember,
-  members: readonly PlannedMember[],
-  join_: readonly string[],
-): string {
-  // Listen on all interfaces, unless the host is a loopback address.
-  const all = host.includes(':') ? '::' : '0.0.0.0';
-  const own = host === 'localhost' || host.startsWith('127.') || host === '::1' ? host : all;
-  const listed = members.map(
-    (member) => `  - id: ${member.id}
-    peer: ${at(member.host, member.port + 1)}
-    client: ${at(member.host, member.port)}
-`,
-  );
-  const joins =
-    join_.length === 0 ? '' : `# The running cluster that this member joins.\njoin: ${JSON.stringify(join_)}\n`;
-  return `# Member ${id}. Start it with: rollcall serve --config member.yaml
-# cluster-configs/single.yaml in the package explains every key.
-memberId: ${id}
-# The log and state of this member. Relative to the working directory.
-dataDirectory: .rollcall/${id}
-# The same in the file of every member.
-initialMembers:
-${listed.join('')}${joins}listen:
-  client: ${at(own, port)}
-  peer: ${at(own, port + 1)}
-  http: ${at(own, port + 2)}
-  # The web UI, the HTTP API and metrics of services: docs/operating/web-ui.md
-  # web: ${at(own, port + 3)}
-# Relative to this file. The member takes renewed files within seconds.
-tls:
-  certificate: member.crt
-  key: member.key
-  memberCa: members-ca.crt
-  clientCa: clients-ca.crt
-# Your own certificate may do everything: docs/operating/access.md.
-auth:
-  administrators: [cert:operator]
-`;
 }

@@ -3,7 +3,8 @@ import { domainToASCII } from 'node:url';
 import type { Command } from 'commander';
 import { InvalidArgumentError, Option } from 'commander';
 import { SystemClock } from '../../base/system-clock.ts';
-import type { KnownCertificate, PlannedMember } from './cluster-folder.ts';
+import type { KnownCertificate } from './cluster-folder.ts';
+import type { PlannedMember } from './member-template.ts';
 import { type CliContext, type CliIo, contextOf } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { parseServers } from '../values.ts';
@@ -17,7 +18,7 @@ const directoryFlag = ['--directory <path>', 'folder with the CAs and certificat
 
 const initExamples = `
 Examples:
-  rollcall init --members a=10.0.0.1,b=10.0.0.2,c=10.0.0.3
+  rollcall init --enforce --members a=10.0.0.1,b=10.0.0.2,c=10.0.0.3
   rollcall init --members a=127.0.0.1:7410,b=127.0.0.1:7420,c=127.0.0.1:7430`;
 
 const examples = {
@@ -58,6 +59,11 @@ interface Located {
   readonly directory: string;
 }
 
+interface InitFlags extends Located {
+  readonly members: readonly PlannedMember[];
+  readonly enforce?: true;
+}
+
 export function addInitCommand(program: Command, io: CliIo): void {
   program
     .command('init')
@@ -72,9 +78,10 @@ export function addInitCommand(program: Command, io: CliIo): void {
         `members and HTTP; without a port, it is ${defaultPort}`,
       parseMembers,
     )
+    .option('--enforce', 'enforce permissions from the first start, and after a loss of all data: sets auth.enforce')
     .option(...directoryFlag)
     .addHelpText('after', initExamples)
-    .action(async (flags: Located & { readonly members: readonly PlannedMember[] }, command: Command) => {
+    .action(async (flags: InitFlags, command: Command) => {
       const context = contextOf(command, io);
       const { members } = flags;
       const folder = await folderOf(flags, context);
@@ -83,7 +90,7 @@ export function addInitCommand(program: Command, io: CliIo): void {
         throw new CliError(exitCodes.conflict, `${flags.directory} already exists`, hint);
       }
       await folder.addAuthorities();
-      for (const member of members) await folder.addMember(member, members, []);
+      for (const member of members) await folder.addInitialMember(member, members, flags.enforce === true);
       const client = await folder.addClient('operator', members.map(clientAddress));
       if (context.output.format === 'json') await show(context, folder.certificates());
       else {
@@ -97,6 +104,9 @@ export function addInitCommand(program: Command, io: CliIo): void {
           '3. Move the folder "authority" to a safe place. It signs further certificates; no member needs it.',
           '4. Keep each stateless service callable if its instances lose contact with the members:',
           '   rollcall fail-open SERVICE full',
+          flags.enforce
+            ? '5. Give each client a role, since only you have permissions: docs/operating/access.md'
+            : '5. Enforce permissions, since every client may change everything: docs/operating/access.md',
         ]);
       }
     });
@@ -165,7 +175,7 @@ function addMakingCommands(certs: Command, io: CliIo): void {
     .summary('issue a certificate for a client')
     .description(
       'Issues a certificate and its key for a client. Its folder also has a client.env, with the variables that ' +
-        'the command line and the client libraries read.',
+        'the command line and the client libraries read. It names the members in the folder, or those of --server.',
     )
     .argument('<name>', 'the name that members see: letters, digits, ".", "_", "@" and "-"', parseName)
     .option(...directoryFlag)
@@ -173,7 +183,9 @@ function addMakingCommands(certs: Command, io: CliIo): void {
     .action(async (name: string, flags: Located, command: Command) => {
       const context = contextOf(command, io);
       const folder = await folderOf(flags, context);
-      await folder.addClient(name, context.servers);
+      // A stored login may be for another cluster.
+      const isGiven = command.getOptionValueSourceWithGlobals('server') !== 'default';
+      await folder.addClient(name, isGiven ? context.servers : undefined);
       await show(
         context,
         folder.certificates().filter((each) => each.kind === 'client' && each.name === name),
@@ -182,7 +194,10 @@ function addMakingCommands(certs: Command, io: CliIo): void {
   certs
     .command('member')
     .summary('create the configuration and certificate of a new member')
-    .description('Creates the folder of a new member. Copy it to its machine, and start it there: the member joins.')
+    .description(
+      'Creates the folder of a new member, with the shared keys of the members in the folder, such as auth and ' +
+        'audit. Copy it to its machine, and start it there: the member joins.',
+    )
     .argument('<member>', 'ID=HOST or ID=HOST:PORT', parseMembers)
     .option(...directoryFlag)
     .requiredOption(
@@ -202,7 +217,7 @@ function addMakingCommands(certs: Command, io: CliIo): void {
         const [member] = members;
         if (member === undefined || members.length > 1)
           throw new CliError(exitCodes.usage, 'name one member', 'ID=HOST');
-        await folder.addMember(member, members, flags.join);
+        for (const note of await folder.addJoiningMember(member, flags.join)) context.output.message(note);
         await show(
           context,
           folder.certificates().filter((each) => each.kind === 'member' && each.name === member.id),

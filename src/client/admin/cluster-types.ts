@@ -65,6 +65,10 @@ export interface MemberReport {
   readonly featureLevelMax: number;
   /** Unix ms; 0: the member has no certificate. */
   readonly certificateExpiresMs: number;
+  /** Unix ms; 0: the member has no certificate, or is too old to report it. */
+  readonly certificateValidFromMs?: number;
+  /** The member does not enforce permissions. False if it is too old to report it. */
+  readonly unenforced?: boolean;
 }
 
 export interface PeerReport {

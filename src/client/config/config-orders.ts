@@ -93,9 +93,17 @@ export class ConfigOrders {
     checkArguments.name('key', key);
     checkArguments.configValue('value', value);
     checkArguments.putConfig('', options);
-    const { flags = 0, ifAbsent = false, ifVersion = 0, secret = false, signal } = options;
+    const { flags = 0, ifAbsent = false, ifVersion = 0, secret, signal } = options;
     await this.#check([{ key, value: toBytes(value) }], options);
-    const change = { key, value: toBytes(value), flags, secret, ifVersion, ifAbsent, ...this.#cause(options) };
+    const change = {
+      key,
+      value: toBytes(value),
+      flags,
+      ...secrecyOf(secret),
+      ifVersion,
+      ifAbsent,
+      ...this.#cause(options),
+    };
     const answer = await this.#send('putConfig', withWholeNumbers(change), { write: true, signal });
     const { changed, header, version } = answer;
     return { header: fromHeader(header), version, changed };
@@ -254,10 +262,14 @@ export class ConfigOrders {
   }
 }
 
+function secrecyOf(secret: boolean | undefined): { readonly secret: boolean; readonly keepSecret: boolean } {
+  return { secret: secret ?? false, keepSecret: secret === undefined };
+}
+
 function toOperation(operation: types.ConfigOperation): rollcall.v1.ConfigOperation.$Properties {
   if ('delete' in operation) return { key: operation.delete, delete: true };
-  const { flags = 0, put, secret = false, value } = operation;
-  const written = { key: put, value: toBytes(value), secret };
+  const { flags = 0, put, secret, value } = operation;
+  const written = { key: put, value: toBytes(value), ...secrecyOf(secret) };
   if (typeof flags !== 'bigint') return withWholeNumbers({ flags, ...written });
   // protobufjs writes two halves exactly, but its generated types know only numbers.
   const halves = { low: Number(flags & 0xffff_ffffn), high: Number(flags >> 32n) };

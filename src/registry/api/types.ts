@@ -421,6 +421,9 @@ export interface ClusterStatus {
   readonly serviceOutages: readonly ServiceOutage[];
   /** Unix ms; 0: the member has no certificate. */
   readonly certificateExpiresMs: number;
+  readonly certificateValidFromMs: number;
+  /** The member does not enforce permissions. */
+  readonly unenforced: boolean;
 }
 
 /** The cluster admin API. */

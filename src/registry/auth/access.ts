@@ -26,6 +26,17 @@ export interface AccessChange {
   readonly target: string;
   readonly revision: number;
   readonly reason: string;
+  /** What a role allows, as `VERBS=NAME`, and who has it. */
+  readonly rules?: readonly string[];
+  readonly identities?: readonly string[];
+  /** A fact that the other fields do not give, such as a token's expiry. */
+  readonly message?: string;
+}
+
+/** A response with the values of secret keys. */
+export interface SecretRead extends Pick<AccessChange, 'method' | 'actor' | 'origin'> {
+  /** `namespace/key` each, or `*` for all. */
+  readonly secrets: readonly string[];
 }
 
 /** A call that was denied, or would be under enforcement. */
@@ -45,6 +56,8 @@ export interface AccessOptions {
   readonly state: () => Registry;
   /** Identities that may do everything, whatever the rules are. */
   readonly administrators: readonly string[];
+  /** Enforces permissions whatever the cluster has stored, and thus also after a loss of all data. Default: false. */
+  readonly alwaysEnforces?: boolean | undefined;
   /** This member has just started, and may lack rules and tokens of its cluster. Default: never. */
   readonly isBehind?: () => boolean;
   /** Whether the cluster has removed the member that a certificate names. Default: never. */
@@ -53,6 +66,12 @@ export interface AccessOptions {
   readonly wallMs: () => number;
   readonly onRefused: (refusal: AccessDenial) => void;
   readonly onChanged: (change: AccessChange) => void;
+  readonly onSecretRead?: ((read: SecretRead) => void) | undefined;
+}
+
+interface ReadKey {
+  readonly key: string;
+  readonly isSecret: boolean;
 }
 
 interface Rules {
@@ -89,6 +108,10 @@ export class Access {
 
   get enforcement(): Enforcement {
     return this.#present().enforcement;
+  }
+
+  get alwaysEnforces(): boolean {
+    return this.#options.alwaysEnforces === true;
   }
 
   /** Changes whenever a permission, a role or a token does. */
@@ -204,6 +227,23 @@ export class Access {
     this.#options.onChanged(change);
   }
 
+  get auditsReads(): boolean {
+    return this.#options.onSecretRead !== undefined;
+  }
+
+  /** For the audit log: the caller gets the values of these keys. */
+  readKeys(method: MethodName, { actor, origin = '' }: Identity, namespace: string, keys: readonly ReadKey[]): void {
+    const { onSecretRead } = this.#options;
+    if (onSecretRead === undefined) return;
+    const secrets = new Set(keys.filter(({ isSecret }) => isSecret).map(({ key }) => `${namespace}/${key}`));
+    if (secrets.size > 0) onSecretRead({ method, actor, origin, secrets: [...secrets] });
+  }
+
+  /** For the audit log: the caller gets the whole state. */
+  readAll(method: MethodName, { actor, origin = '' }: Identity): void {
+    this.#options.onSecretRead?.({ method, actor, origin, secrets: [everything] });
+  }
+
   /** Returns the rejection message if the certificate belongs to a removed member. */
   removalOf({ actor }: Identity): string | undefined {
     const memberId = actor.startsWith(memberPrefix) ? actor.slice(memberPrefix.length) : undefined;
@@ -299,7 +339,8 @@ export class Access {
         else known.push(...rules);
       }
     }
-    this.#rules = { revision, enforcement: enforcementIn(table), byIdentity, validTokens: new Set() };
+    const enforcement = this.alwaysEnforces ? 'on' : enforcementIn(table);
+    this.#rules = { revision, enforcement, byIdentity, validTokens: new Set() };
     return this.#rules;
   }
 

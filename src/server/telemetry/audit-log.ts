@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { type FileHandle, open, rename, stat } from 'node:fs/promises';
 import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -18,6 +19,10 @@ export interface AuditEvent {
   readonly revision?: number | undefined;
   readonly reason?: string | undefined;
   readonly message?: string | undefined;
+  readonly rules?: readonly string[] | undefined;
+  readonly identities?: readonly string[] | undefined;
+  /** The keys that were read. */
+  readonly secrets?: readonly string[] | undefined;
 }
 
 export interface AuditLogOptions {
@@ -39,10 +44,21 @@ export const auditLimits = {
   waitingUnitsMax: 4 * 1_024 * 1_024,
   /** Distinct rejections logged per minute. The rest are only counted, so that callers cannot flood the file. */
   refusalsMax: 256,
+  /** Distinct reads whose repeats are counted. Further reads get a line each. */
+  readsMax: 1_024,
+  /** Maximum characters of the lists in one line, so that it fits in one write even if all are escaped. */
+  listUnitsMax: 4 * 1_024,
 } as const;
 
 const repeatMs = 60_000;
 const fields = ['actor', 'origin', 'method', 'outcome', 'target', 'revision', 'reason', 'message'] as const;
+const lists = ['rules', 'identities', 'secrets'] as const;
+
+interface Repeats {
+  readonly event: Partial<AuditEvent>;
+  /** Those not yet written. */
+  count: number;
+}
 
 interface Line {
   readonly text: string;
@@ -51,14 +67,16 @@ interface Line {
 }
 
 /**
- * Writes JSON lines to a size-limited file, promptly but without fsync. The first of several identical rejections is
- * written immediately; a line with the `count` of the repeats follows a minute later.
+ * Writes JSON lines to a size-limited file, promptly but without fsync. The first of several identical rejections or
+ * reads is written immediately; a line with the `count` of the repeats follows a minute later.
  */
 export class AuditLog {
   readonly #options: AuditLogOptions;
   readonly #file: RotatingFile;
-  /** Keyed by actor, method, target and outcome. `count` is the number of repeats not yet written. */
-  readonly #refusals = new Map<string, { readonly event: Partial<AuditEvent>; count: number }>();
+  /** Keyed by actor, method, target and outcome. */
+  readonly #refusals = new Map<string, Repeats>();
+  /** Keyed by a hash of actor, method and secrets. */
+  readonly #reads = new Map<string, Repeats>();
   readonly #waiting: Line[] = [];
   #waitingUnits = 0;
   #dropped = 0;
@@ -84,7 +102,11 @@ export class AuditLog {
       return [name, typeof value === 'string' ? shortened(value, auditLimits.textUnitsMax) : value];
     });
     const brief = Object.fromEntries(entries) as AuditEvent;
-    if (brief.outcome === 'OK' || this.#isNew(brief)) this.#add(brief);
+    for (const part of partsOf(event)) {
+      const line = { ...brief, ...part };
+      const isNew = line.outcome === 'OK' ? line.secrets === undefined || this.#isNewRead(line) : this.#isNew(line);
+      if (isNew) this.#add(line);
+    }
   }
 
   /** Resolves when all lines so far are in the file, or are lost. */
@@ -94,7 +116,7 @@ export class AuditLog {
 
   /** Also writes pending repeat counts. Has no timeout. */
   async close(): Promise<void> {
-    for (const key of this.#refusals.keys()) this.#endMinute(key);
+    for (const all of [this.#refusals, this.#reads]) for (const key of all.keys()) this.#endMinute(all, key);
     await this.flush();
     await this.#file.close();
   }
@@ -109,14 +131,29 @@ export class AuditLog {
       return false;
     }
     const message = `other refusals, after ${auditLimits.refusalsMax} different ones within a minute`;
-    this.#refusals.set(key, isTold ? { event, count: 0 } : { event: { outcome: 'REFUSED', message }, count: 1 });
-    this.#options.clock.setTimer(repeatMs, () => this.#endMinute(key), { unref: true });
+    const repeats = isTold ? { event, count: 0 } : { event: { outcome: 'REFUSED', message }, count: 1 };
+    this.#beginMinute(this.#refusals, key, repeats);
     return isTold;
   }
 
-  #endMinute(key: string): void {
-    const { event, count } = this.#refusals.get(key) ?? { event: {}, count: 0 };
-    this.#refusals.delete(key);
+  #isNewRead(event: AuditEvent): boolean {
+    const key = createHash('sha256')
+      .update(JSON.stringify([event.actor, event.method, event.secrets]))
+      .digest('base64');
+    const known = this.#reads.get(key);
+    if (known !== undefined) known.count += 1;
+    else if (this.#reads.size < auditLimits.readsMax) this.#beginMinute(this.#reads, key, { event, count: 0 });
+    return known === undefined;
+  }
+
+  #beginMinute(all: Map<string, Repeats>, key: string, repeats: Repeats): void {
+    all.set(key, repeats);
+    this.#options.clock.setTimer(repeatMs, () => this.#endMinute(all, key), { unref: true });
+  }
+
+  #endMinute(all: Map<string, Repeats>, key: string): void {
+    const { event, count } = all.get(key) ?? { event: {}, count: 0 };
+    all.delete(key);
     if (count > 0) this.#add(event, count);
   }
 
@@ -163,6 +200,27 @@ export class AuditLog {
     this.#dropped = 0;
     if (count > 0) this.#add({ outcome: 'DROPPED', message: 'the disk was too slow, or could not be written' }, count);
   }
+}
+
+type Lists = Partial<Record<(typeof lists)[number], string[]>>;
+
+/** Spreads long lists over several lines. Cutting them would let a long role hide what it grants. */
+function partsOf(event: AuditEvent): Lists[] {
+  let part: Lists = {};
+  let units = 0;
+  const parts = [part];
+  for (const name of lists) {
+    for (const item of event[name] ?? []) {
+      const text = shortened(item, auditLimits.textUnitsMax);
+      if (units + text.length > auditLimits.listUnitsMax) {
+        parts.push((part = {}));
+        units = 0;
+      }
+      units += text.length;
+      (part[name] ??= []).push(text);
+    }
+  }
+  return parts;
 }
 
 /**

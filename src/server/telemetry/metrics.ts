@@ -212,6 +212,10 @@ export class MemberMetrics {
     '1 while the state differs from the majority and nothing is served.',
   );
   readonly hashComparisons = this.#counter('rollcall_state_hash_comparisons_total', 'State hashes compared.');
+  readonly certificateValidFrom = this.#gauge(
+    'rollcall_certificate_valid_from_timestamp_seconds',
+    'When the certificate of this member became valid; 0 without TLS.',
+  );
   readonly certificateExpires = this.#gauge(
     'rollcall_certificate_expires_timestamp_seconds',
     'When the certificate of this member expires; 0 without TLS.',

@@ -1,3 +1,4 @@
+import { expiryWarning } from '../../base/security/certificate-age.ts';
 import { formatAge } from '../../base/text/duration.ts';
 import { isDenied } from '../data/api.ts';
 import type { Live } from '../data/hooks.ts';
@@ -16,6 +17,7 @@ export interface StatusJson {
   readonly waitingFor: string;
   readonly version: string;
   readonly certificateExpiresMs: string;
+  readonly certificateValidFromMs?: string;
   readonly diskFreeBytes: string;
   readonly members: readonly {
     readonly memberId: string;
@@ -29,7 +31,6 @@ export interface StatusJson {
 }
 
 const diskFreeMin = 1024 ** 3;
-const certificateMsMin = 14 * 86_400_000;
 
 export function memberProblems(status: StatusJson | undefined): readonly Problem[] {
   if (status === undefined) return [];
@@ -45,7 +46,8 @@ export function memberProblems(status: StatusJson | undefined): readonly Problem
   add(fenced, `Member ${memberId} has diverged from the majority.`, 'Wait while it copies the state from the leader.');
   add(waitingFor !== '', `Member ${memberId} waits for ${waitingFor}.`, 'Start the members that do not respond.');
   const expiresMs = Number(certificateExpiresMs);
-  const isOld = expiresMs > 0 && expiresMs < Date.now() + certificateMsMin;
+  const validFromMs = Number(status.certificateValidFromMs ?? 0);
+  const isOld = expiresMs > 0 && expiryWarning({ expiresMs, validFromMs }, Date.now()) !== undefined;
   add(isOld, `The certificate of member ${memberId} expires soon.`, 'Renew it.');
   add(Number(diskFreeBytes) < diskFreeMin, `The disk of member ${memberId} is nearly full.`, 'Free some space.');
   add(status.memoryLimited, 'The memory budget is used up: new data is rejected.', 'Remove data, or raise the budget.');

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { memberUri } from '../../../src/base/security/certificate-names.ts';
 import { caDays, issue, createCa } from '../../../src/cli/serve/certificate-authority.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
+import { loadConfig } from '../../../src/server/config.ts';
 import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
 import { cli } from '../../kit/support/cli/run-cli.ts';
 
@@ -93,6 +94,61 @@ it('adding a member adds its address to client.env', async () => {
   await cli('certs', 'member', 'b=[fd00::2]', '--join', '10.0.0.1:7400', '--directory', folder);
   const variables = readFileSync(join(folder, 'clients/operator/client.env'), 'utf8');
   expect(variables).toContain('ROLLCALL_SERVER=10.0.0.1:7400,[fd00::2]:7400\n');
+});
+
+describe('`certs client`', () => {
+  it('names the members of the folder, unless --server names others', async () => {
+    const directory = ['--directory', scratch.file('addresses')];
+    const serversOf = async (name: string, ...flags: string[]): Promise<string | undefined> => {
+      await cli('certs', 'client', name, ...directory, ...flags);
+      return /^ROLLCALL_SERVER=(.*)$/m.exec(scratch.read(`addresses/clients/${name}/client.env`))?.[1];
+    };
+    await cli('init', '--members', 'a=10.0.0.1:8400,b=[fd00::2]', ...directory);
+    await cli('certs', 'member', 'c=10.0.0.3', '--join', '10.0.0.1:8400', ...directory);
+    const all = '10.0.0.1:8400,[fd00::2]:7400,10.0.0.3:7400';
+    expect(await serversOf('web')).toBe(all);
+    expect(await serversOf('far', '--server', 'registry.test:443')).toBe('registry.test:443');
+    renameSync(scratch.file('addresses/clients/operator'), scratch.file('operator'));
+    expect(await serversOf('late')).toBe(all);
+  });
+});
+
+describe('`certs member`', () => {
+  it('copies the keys and files that most members share, and reports differences', async () => {
+    const folder = scratch.file('shared');
+    const edit = (id: string, change: (text: string) => string): void =>
+      writeFileSync(join(folder, id, 'member.yaml'), change(scratch.read(`shared/${id}/member.yaml`)));
+    await cli('init', '--enforce', '--members', 'a=10.0.0.1,b=10.0.0.2,c=10.0.0.3', '--directory', folder);
+    const jwt = '  jwt: [{ issuer: "https://k", audience: rollcall, algorithms: [RS256], keys: keys.json }]\n';
+    for (const id of ['a', 'b']) {
+      edit(id, (text) => `${text.replace('# web:', 'web:')}${jwt}clusterName: eu\naudit: { file: audit.jsonl }\n`);
+      writeFileSync(join(folder, id, 'keys.json'), '{"keys":[]}');
+    }
+    edit('c', (text) => `${text}insecure: true\nrejoin: true\n`);
+    const added = await cli('certs', 'member', 'd=10.0.0.4:8400', '--join', '10.0.0.1:7400', '--directory', folder);
+    expect(added.stderr).toContain('note: the members differ in insecure; d follows a\n');
+    expect(await loadConfig(join(folder, 'd/member.yaml'), folder)).toMatchObject({
+      memberId: 'd',
+      join: ['10.0.0.1:7400'],
+      clusterName: 'eu',
+      alwaysEnforces: true,
+      issuers: [{ issuer: 'https://k', keys: { from: join(folder, 'd/keys.json') } }],
+      audit: { file: expect.stringMatching(/\/d\/audit\.jsonl$/) as string },
+      listen: { web: { host: '0.0.0.0', port: 8_403 } },
+      insecure: false,
+      rejoin: false,
+    });
+    expect(scratch.read('shared/d/keys.json')).toBe('{"keys":[]}');
+  });
+
+  it("writes nothing if a member's file is not YAML", async () => {
+    const directory = ['--directory', scratch.file('broken')];
+    await cli('init', '--members', 'a=10.0.0.1', ...directory);
+    writeFileSync(scratch.file('broken/a/member.yaml'), 'auth: [');
+    const { exitCode, stderr } = await cli('certs', 'member', 'd=10.0.0.4', '--join', '10.0.0.1:7400', ...directory);
+    expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining('broken/a/member.yaml: ')]);
+    expect(scratch.read('broken/d/member.crt')).toBe('');
+  });
 });
 
 it('a certificate never outlives its CA', async () => {

@@ -30,7 +30,7 @@ beforeAll(async () => {
   here = await startPlace('home');
   const folder = new ClusterFolder(join(here.directory, 'tls'), Date.now());
   await folder.addAuthorities();
-  const files = await folder.addMember({ id: 'a', host: '127.0.0.1', port: 7_400 }, [], []);
+  const files = await folder.addInitialMember({ id: 'a', host: '127.0.0.1', port: 7_400 }, []);
   const [cert, key] = ['member.crt', 'member.key'].map((name) => readFileSync(join(files, name)));
   caFile = join(files, 'members-ca.crt');
   const plain = createServer(({ url = '' }, response) => {

@@ -100,7 +100,7 @@ it('reports a remote that hangs', async () => {
 it('reports a remote whose certificate has expired', async () => {
   const folder = new ClusterFolder(join(here.directory, 'old'), Date.now() - 3 * 365 * 86_400_000);
   await folder.addAuthorities();
-  const files = await folder.addMember({ id: 'a', host: '127.0.0.1', port: 7_400 }, [], []);
+  const files = await folder.addInitialMember({ id: 'a', host: '127.0.0.1', port: 7_400 }, []);
   const [cert, key, ca] = ['member.crt', 'member.key', 'members-ca.crt'].map((name) =>
     readFileSync(join(files, name), 'utf8'),
   );

@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { ClusterFolder, type PlannedMember } from '../../../src/cli/serve/cluster-folder.ts';
+import { ClusterFolder } from '../../../src/cli/serve/cluster-folder.ts';
+import type { PlannedMember } from '../../../src/cli/serve/member-template.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { ClientTls } from '../../../src/client/connection/client-tls.ts';
 import { type MemberPlan, planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
@@ -39,7 +40,7 @@ beforeAll(async () => {
   // The folder gives a member three ports in a row; here they are whichever are free.
   const planned = plans.map(({ id, client }): PlannedMember => ({ id, host: '127.0.0.1', port: client }));
   for (const member of planned) {
-    const path = join(await folder.addMember(member, planned, []), 'member.yaml');
+    const path = join(await folder.addInitialMember(member, planned), 'member.yaml');
     let text = readFileSync(path, 'utf8');
     for (const { client, peer, http, web } of plans) {
       text = text.replaceAll(`127.0.0.1:${client + 1}\n`, `127.0.0.1:${peer}\n`);
@@ -63,7 +64,8 @@ describe('a cluster with TLS', () => {
   it('serves a client with a certificate, and tells a client without one what it needs', async () => {
     const own = new RollcallClient({ servers: cluster.clientAddresses, tls: filesOf('operator') });
     await own.register({ instance: instance('a'), lifetime });
-    const { certificateExpiresMs } = await own.status();
+    const { certificateExpiresMs, certificateValidFromMs = 0 } = await own.status();
+    expect(Math.round((certificateExpiresMs - certificateValidFromMs) / 86_400_000)).toBe(365);
     expect(Math.round((certificateExpiresMs - Date.now()) / 86_400_000)).toBe(365);
     const { ca } = filesOf('operator');
     const anonymous = new RollcallClient({ servers: cluster.clientAddresses, tls: { ca: ca ?? '' } });

@@ -80,6 +80,7 @@ describe('the health of a cluster', () => {
     ['is behind', { appliedIndex: 3_000 }, ['behind b']],
     ['needs a new certificate', { certificateExpiresMs: 29 * 86_400_000 }, ['certificate-expires b']],
     ['has a good certificate', { certificateExpiresMs: 31 * 86_400_000 }, []],
+    ['has a new certificate for a week', { certificateValidFromMs: 1, certificateExpiresMs: 7 * 86_400_000 }, []],
     ['has hardly any disk left', { diskFreeBytes: 2 ** 28 }, ['disk-nearly-full b']],
     ['refuses writes that need room', { writesLimited: true }, ['writes-limited b']],
     ['is near its memory budget', { memoryUsedBytes: 900, memoryBudgetBytes: 1_000 }, ['memory-nearly-full b']],

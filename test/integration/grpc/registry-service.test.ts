@@ -194,6 +194,8 @@ describe('the unary methods', () => {
       configKeys: 7,
       configBytes: 700,
       certificateExpiresMs: 1_800_000_000_000,
+      certificateValidFromMs: 1_700_000_000_000,
+      unenforced: true,
       watches: 1,
       diskFreeBytes: 2 ** 40,
       memoryUsedBytes: 2 ** 27,

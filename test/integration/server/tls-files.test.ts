@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { memberUri } from '../../../src/base/security/certificate-names.ts';
 import { issue, createCa } from '../../../src/cli/serve/certificate-authority.ts';
-import { expiryOf, TlsFiles } from '../../../src/server/tls-files.ts';
+import { TlsFiles, validityOf } from '../../../src/server/tls-files.ts';
 import { until } from '../../kit/doubles/grpc-harness.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 
@@ -42,7 +42,7 @@ it('a missing certificate is reported once each time it disappears', async () =>
 it('`rollcall check` rejects a CA without its issuer', async () => {
   const clientCa = fileOf('clients.crt');
   writeFileSync(clientCa, own.certificate);
-  const expiry = (): Promise<number> => expiryOf({ ...paths, clientCa }, 'a');
+  const expiry = async (): Promise<number> => (await validityOf({ ...paths, clientCa }, 'a')).expiresMs;
   await expect(expiry()).rejects.toThrow('has the CA CN=a without its issuer; add CN=members');
   writeFileSync(clientCa, own.certificate + authority.certificate);
   expect(await expiry()).toBeGreaterThan(nowMs);

@@ -55,6 +55,28 @@ describe('the audit log', () => {
     ]);
   });
 
+  it('spreads a long role over several lines, and omits nothing', async () => {
+    const identities = Array.from({ length: 200 }, (_, i) => `jwt:issuer:${'x'.repeat(200)}${i}`);
+    log.write({ ...change, rules: ['admin=*'], identities });
+    const lines = await linesIn();
+    expect(lines.length).toBeGreaterThan(1);
+    expect(lines.map(({ revision }) => revision)).toEqual(lines.map(() => 7));
+    expect(lines.flatMap((line) => line['rules'] ?? [])).toEqual(['admin=*']);
+    expect(lines.flatMap((line) => line['identities'] ?? [])).toEqual(identities);
+  });
+
+  it('counts repeated reads of the same secrets', async () => {
+    const read = { actor: 'cert:web', origin: '127.0.0.1:50000', method: 'ConfigGet', outcome: 'OK' };
+    for (const key of ['a', 'a', 'b', 'a']) log.write({ ...read, secrets: [key] });
+    await log.close();
+    const lines = (await linesIn()).map(({ count, secrets }) => [secrets, count]);
+    expect(lines).toEqual([
+      [['a'], undefined],
+      [['b'], undefined],
+      [['a'], 2],
+    ]);
+  });
+
   it('truncates and escapes arbitrary strings, and stays parseable', async () => {
     const points = fc.array(fc.nat(0x10ffff), { maxLength: auditLimits.textUnitsMax });
     const text = points.map((each) => String.fromCodePoint(...each));

@@ -102,6 +102,8 @@ export const sampleStatus: ClusterStatus = {
   sessionStreams: 4,
   watches: 1,
   certificateExpiresMs: 1_800_000_000_000,
+  certificateValidFromMs: 1_700_000_000_000,
+  unenforced: true,
 };
 
 function clusterOf(admin: ScriptedAdmin, backup: () => ClusterApi['backup']): ClusterApi {

@@ -37,7 +37,9 @@ export async function deployWithSystemd(cluster: Cluster, run: (script: string) 
 export async function deployWithDocker(cluster: Cluster): Promise<void> {
   const { sandbox } = cluster;
   const docker = await buildImage(cluster);
-  await sandbox.outputOf(docker + asOperator(cluster) + block('rollcall certs') + block('sudo chown'));
+  await sandbox.outputOf(
+    docker + asOperator(cluster) + block('rollcall certs') + block('rollcall role') + block('sudo chown'),
+  );
   await expectServesUntilStopped(cluster, `${asOperator(cluster)}rollcall`, [dockerHost], async () => {
     expect(await sandbox.outputOf(`${docker}docker stop web; docker wait web`)).toBe('web\n0\n');
   });

@@ -151,6 +151,22 @@ const cases: readonly (readonly [string, Series, readonly string[]])[] = [
     { [`rollcall_certificate_expires_timestamp_seconds{${a}}`]: '86400x60' },
     ['RollcallCertificateExpires'],
   ],
+  [
+    'a certificate for a week is new',
+    {
+      [`rollcall_certificate_valid_from_timestamp_seconds{${a}}`]: '1x60',
+      [`rollcall_certificate_expires_timestamp_seconds{${a}}`]: '604800x60',
+    },
+    [],
+  ],
+  [
+    'a certificate for a week has a day left',
+    {
+      [`rollcall_certificate_valid_from_timestamp_seconds{${a}}`]: '-518400x60',
+      [`rollcall_certificate_expires_timestamp_seconds{${a}}`]: '86400x60',
+    },
+    ['RollcallCertificateExpires'],
+  ],
   ['most leases of a service expire', { [`rollcall_mass_expiry_services{${a}}`]: '1x60' }, ['RollcallMassExpiry']],
   ['instances stay missing', { [`rollcall_missing_instances{${a}}`]: '3x60' }, ['RollcallInstancesMissing']],
   ['half of a service can be called', web('abc', 4, 2), []],

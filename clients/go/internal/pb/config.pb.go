@@ -510,6 +510,7 @@ type PutConfigRequest struct {
 	Value         []byte                 `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
 	Flags         uint64                 `protobuf:"varint,4,opt,name=flags,proto3" json:"flags,omitempty"`
 	Secret        bool                   `protobuf:"varint,5,opt,name=secret,proto3" json:"secret,omitempty"`
+	KeepSecret    *bool                  `protobuf:"varint,10,opt,name=keep_secret,json=keepSecret,proto3,oneof" json:"keep_secret,omitempty"`
 	IfVersion     uint64                 `protobuf:"varint,6,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
 	IfAbsent      bool                   `protobuf:"varint,7,opt,name=if_absent,json=ifAbsent,proto3" json:"if_absent,omitempty"`
 	Reason        string                 `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
@@ -579,6 +580,13 @@ func (x *PutConfigRequest) GetFlags() uint64 {
 func (x *PutConfigRequest) GetSecret() bool {
 	if x != nil {
 		return x.Secret
+	}
+	return false
+}
+
+func (x *PutConfigRequest) GetKeepSecret() bool {
+	if x != nil && x.KeepSecret != nil {
+		return *x.KeepSecret
 	}
 	return false
 }
@@ -859,6 +867,7 @@ type ConfigOperation struct {
 	Flags         uint64                 `protobuf:"varint,4,opt,name=flags,proto3" json:"flags,omitempty"`
 	Secret        bool                   `protobuf:"varint,5,opt,name=secret,proto3" json:"secret,omitempty"`
 	ExactFlags    bool                   `protobuf:"varint,6,opt,name=exact_flags,json=exactFlags,proto3" json:"exact_flags,omitempty"`
+	KeepSecret    *bool                  `protobuf:"varint,7,opt,name=keep_secret,json=keepSecret,proto3,oneof" json:"keep_secret,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -931,6 +940,13 @@ func (x *ConfigOperation) GetSecret() bool {
 func (x *ConfigOperation) GetExactFlags() bool {
 	if x != nil {
 		return x.ExactFlags
+	}
+	return false
+}
+
+func (x *ConfigOperation) GetKeepSecret() bool {
+	if x != nil && x.KeepSecret != nil {
+		return *x.KeepSecret
 	}
 	return false
 }
@@ -1538,19 +1554,23 @@ const file_rollcall_goclient_config_proto_rawDesc = "" +
 	"\x12ListConfigResponse\x129\n" +
 	"\x06header\x18\x01 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x128\n" +
 	"\aentries\x18\x02 \x03(\v2\x1e.rollcall.goclient.ConfigEntryR\aentries\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\"\xf9\x01\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\"\xaf\x02\n" +
 	"\x10PutConfigRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x12\x14\n" +
 	"\x05flags\x18\x04 \x01(\x04R\x05flags\x12\x16\n" +
-	"\x06secret\x18\x05 \x01(\bR\x06secret\x12\x1d\n" +
+	"\x06secret\x18\x05 \x01(\bR\x06secret\x12$\n" +
+	"\vkeep_secret\x18\n" +
+	" \x01(\bH\x00R\n" +
+	"keepSecret\x88\x01\x01\x12\x1d\n" +
 	"\n" +
 	"if_version\x18\x06 \x01(\x04R\tifVersion\x12\x1b\n" +
 	"\tif_absent\x18\a \x01(\bR\bifAbsent\x12\x16\n" +
 	"\x06reason\x18\b \x01(\tR\x06reason\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\t \x01(\tR\trequestId\"\x82\x01\n" +
+	"request_id\x18\t \x01(\tR\trequestIdB\x0e\n" +
+	"\f_keep_secret\"\x82\x01\n" +
 	"\x11PutConfigResponse\x129\n" +
 	"\x06header\x18\x01 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x18\n" +
@@ -1568,7 +1588,7 @@ const file_rollcall_goclient_config_proto_rawDesc = "" +
 	"\aexisted\x18\x02 \x01(\bR\aexisted\">\n" +
 	"\x10ConfigComparison\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\xa0\x01\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\xd6\x01\n" +
 	"\x0fConfigOperation\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x16\n" +
 	"\x06delete\x18\x02 \x01(\bR\x06delete\x12\x14\n" +
@@ -1576,7 +1596,10 @@ const file_rollcall_goclient_config_proto_rawDesc = "" +
 	"\x05flags\x18\x04 \x01(\x04R\x05flags\x12\x16\n" +
 	"\x06secret\x18\x05 \x01(\bR\x06secret\x12\x1f\n" +
 	"\vexact_flags\x18\x06 \x01(\bR\n" +
-	"exactFlags\"\xa0\x02\n" +
+	"exactFlags\x12$\n" +
+	"\vkeep_secret\x18\a \x01(\bH\x00R\n" +
+	"keepSecret\x88\x01\x01B\x0e\n" +
+	"\f_keep_secret\"\xa0\x02\n" +
 	"\x10TxnConfigRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12=\n" +
 	"\acompare\x18\x02 \x03(\v2#.rollcall.goclient.ConfigComparisonR\acompare\x126\n" +
@@ -1729,6 +1752,8 @@ func file_rollcall_goclient_config_proto_init() {
 	}
 	file_rollcall_goclient_registry_proto_init()
 	file_rollcall_goclient_config_proto_msgTypes[0].OneofWrappers = []any{}
+	file_rollcall_goclient_config_proto_msgTypes[5].OneofWrappers = []any{}
+	file_rollcall_goclient_config_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -12,6 +12,7 @@ import {
   text,
   variant,
   varint,
+  word,
 } from '../../../base/encoding/record-shape.ts';
 import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
 import type { Uint64 } from '../../../base/encoding/wire-writer.ts';
@@ -59,13 +60,16 @@ export interface ConfigKey extends ConfigVersion {
   readonly modifyRevision: number;
 }
 
+/** 'keep': as the key is now. Needs 'kept-secrets'. */
+export type Secrecy = boolean | 'keep';
+
 export type ConfigOperation =
   | {
       readonly kind: 'put';
       readonly key: string;
       readonly value: Uint8Array;
       readonly flags: number;
-      readonly isSecret: boolean;
+      readonly isSecret: Secrecy;
     }
   /** As `put`, but the flags may have 64 bits, and 0 clears those of Consul's clients. Needs 'exact-flags'. */
   | {
@@ -73,7 +77,7 @@ export type ConfigOperation =
       readonly key: string;
       readonly value: Uint8Array;
       readonly flags: Uint64;
-      readonly isSecret: boolean;
+      readonly isSecret: Secrecy;
     }
   | { readonly kind: 'delete'; readonly key: string }
   /** Restores the value of this version. 0 means the previous version. */
@@ -126,13 +130,22 @@ export const wideNumber: Shape<Uint64> = {
     return value > BigInt(Number.MAX_SAFE_INTEGER) ? value : Number(value);
   },
 };
+const secrecyWord = word(['plain', 'secret', 'keep'], 'secrecy');
+/** The first two values are those of a flag. */
+const secrecy: Shape<Secrecy> = {
+  write: (writer, value) => (value === 'keep' ? secrecyWord.write(writer, value) : flag.write(writer, value)),
+  read: (reader) => {
+    const value = secrecyWord.read(reader);
+    return value === 'keep' ? value : value === 'secret';
+  },
+};
 const operations = checked(
   listOf(
     variant<ConfigOperation>('change of a key', {
-      put: fields({ key: keyShape, value: bytes, flags: varint, isSecret: flag }),
+      put: fields({ key: keyShape, value: bytes, flags: varint, isSecret: secrecy }),
       delete: fields({ key: keyShape }),
       restore: fields({ key: keyShape, version: varint }),
-      'put-exact': fields({ key: keyShape, value: bytes, flags: wideNumber, isSecret: flag }),
+      'put-exact': fields({ key: keyShape, value: bytes, flags: wideNumber, isSecret: secrecy }),
     }),
     operationsMax,
   ),
@@ -266,7 +279,7 @@ export function configVersionOf(value: Uint8Array): ConfigVersion {
 
 function operate(turn: TableTurn, within: string, operation: ConfigOperation): KeyOutcome {
   const before = configKeyIn(turn, within, operation.key);
-  const content = contentOf(operation, before, () => formerVersions(turn, within, operation.key));
+  const content = contentOf(turn, within, operation, before);
   return content === undefined ? { version: 0, isChanged: false } : writeKey(turn, within, operation.key, content);
 }
 
@@ -358,29 +371,32 @@ export const deletedKey: KeyContent = { value: nothing, flags: 0, isSecret: fals
 
 /** Returns the key's new content, or undefined if there is nothing to delete or restore. Keeps any lock. */
 function contentOf(
+  turn: TableTurn,
+  within: string,
   operation: ConfigOperation,
   before: ConfigVersion | undefined,
-  former: () => readonly FormerVersion[],
 ): KeyContent | undefined {
   const hold = before?.hold;
+  const isSecret = (wanted: Secrecy): boolean => (wanted === 'keep' ? before?.isSecret === true : wanted);
   if (operation.kind === 'put') {
     // Preserve flags set by Consul clients, which other writers rarely know about.
     const flags = hold !== undefined && operation.flags === 0 ? (before?.flags ?? 0) : operation.flags;
-    return { ...operation, flags, hold, isDeleted: false };
+    return { ...operation, flags, hold, isSecret: isSecret(operation.isSecret), isDeleted: false };
   }
   if (operation.kind === 'put-exact') {
     // Only the record of a key with a hold has room for large flags.
     const needed = typeof operation.flags === 'bigint' ? { leaseId: 0, lockIndex: 0 } : undefined;
-    return { ...operation, hold: hold ?? needed, isDeleted: false };
+    return { ...operation, hold: hold ?? needed, isSecret: isSecret(operation.isSecret), isDeleted: false };
   }
   if (operation.kind === 'delete') return before && deletedKey;
   const { version } = operation;
   if (version > 0 && before?.version === version) return before;
-  const versions = former()
+  const versions = formerVersions(turn, within, operation.key)
     .map((each) => configVersionOf(each.former.version))
     .filter((each) => !each.isDeleted);
   const found = version === 0 ? versions.at(-1) : versions.find((each) => each.version === version);
-  return found && { ...found, hold: hold ?? found.hold };
+  const staysSecret = turn.allows('kept-secrets') && (before ?? versions.at(-1))?.isSecret === true;
+  return found && { ...found, hold: hold ?? found.hold, isSecret: found.isSecret || staysSecret };
 }
 
 export function isEqual(before: KeyContent, { flags, hold, isDeleted, isSecret, value }: KeyContent): boolean {

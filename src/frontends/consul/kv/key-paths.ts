@@ -7,6 +7,7 @@ import { visibleRecords } from '../../../registry/api/visible-records.ts';
 import type { Access } from '../../../registry/auth/access.ts';
 import type { Clock } from '../../../base/clock.ts';
 import {
+  type ConfigKey,
   configKeyOf,
   configScope,
   configTableName,
@@ -82,6 +83,7 @@ export class KeyPaths implements PathHandler {
     });
     const record = replica.state.table(configTableName).get(scope, key);
     if (record === undefined) return { status: 404, body: '', index };
+    if (access.auditsReads) access.readKeys('ConfigGet', caller, namespace, [configKeyOf(record)]);
     if (parameters.has('raw')) return { index, body: configVersionOf(record.value).value };
     await work.reserve(record.value.length);
     return this.#response([record], this.#waiting.at(record.modifyRevision));
@@ -106,13 +108,16 @@ export class KeyPaths implements PathHandler {
       });
     const hasValues = !parameters.has('keys');
     let valueBytes = 0;
+    const secrets: ConfigKey[] = [];
     const rowOf = (record: TableRecord): TableRecord => {
       if (!hasValues) return { ...record, value: noValue };
+      if (access.auditsReads && configVersionOf(record.value).isSecret) secrets.push(configKeyOf(record));
       valueBytes += record.value.length;
       if (valueBytes <= countedValueBytesMax) work.retain(record.value.length);
       return record;
     };
     const records = await this.#snapshot({ scope, read, matches, rowOf }, asked);
+    access.readKeys('ConfigList', caller, namespace, secrets);
     const [first] = records;
     if (first === undefined) return { status: 404, body: '', index };
     if (!hasValues) return { index, body: foldersOf(records, prefix, parameters.text('separator')) };

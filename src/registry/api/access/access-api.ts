@@ -1,4 +1,4 @@
-import type { Access } from '../../auth/access.ts';
+import type { Access, AccessChange } from '../../auth/access.ts';
 import type { GuardedMethod } from '../../auth/permissions.ts';
 import { InvariantError, unreachable } from '../../../base/assert.ts';
 import { invalidField, RollcallError } from '../../../base/errors.ts';
@@ -149,6 +149,10 @@ export class ReplicatedAccessApi implements AccessApi {
     const { actor, deadlineMs, origin } = caller;
     const allowedAt = this.#access.check(method, caller);
     const target = 'name' in change ? change.name : change.enforcement;
+    if (change.kind === 'enforce' && change.enforcement !== 'on' && this.#access.alwaysEnforces) {
+      const next = "remove that key from each member's configuration, and restart the members";
+      throw invalidField('enforcement', `is ${change.enforcement}, but this member has auth.enforce; first ${next}`);
+    }
     await needFeature(this.#replica, 'name' in change ? 'name' : 'enforcement', 'access-rules');
     if (change.kind === 'renew-token') await needFeature(this.#replica, 'renew', 'token-renewal');
     if (change.kind === 'revoke-one-token') await needFeature(this.#replica, 'id', 'token-renewal');
@@ -166,7 +170,9 @@ export class ReplicatedAccessApi implements AccessApi {
     if (result.kind !== 'table-changed') throw new InvariantError(`${method} answered with ${result.kind}`);
     const { outcome } = decodeAccessResult(result.result);
     const { revision } = result;
-    if (outcome === 'changed') this.#access.changed({ method, actor, origin, target, revision, reason: '' });
+    if (outcome === 'changed') {
+      this.#access.changed({ method, actor, origin, target, revision, reason: '', ...grantOf(change) });
+    }
     return outcome;
   }
 
@@ -184,6 +190,20 @@ export class ReplicatedAccessApi implements AccessApi {
     const problem = `would make ${bytes} bytes of all roles together, at most ${rolesBytesMax} are allowed`;
     throw invalidField('role', `${problem}; remove some first`);
   }
+}
+
+/** What a change grants, for the audit log. */
+function grantOf(change: AccessCommand): Pick<AccessChange, 'rules' | 'identities' | 'message'> {
+  if (change.kind === 'put-role') {
+    const rules = change.rules.map(
+      ({ kind, name, verbs }) => `${verbs.join(',')}=${kind === 'service' ? '' : `${kind}:`}${name}`,
+    );
+    return { rules, identities: change.identities };
+  }
+  if (!('expiresMs' in change)) return {};
+  return {
+    message: change.expiresMs === 0 ? 'never expires' : `expires at ${new Date(change.expiresMs).toISOString()}`,
+  };
 }
 
 function tooMany(max: number, what: string): RollcallError {

@@ -89,6 +89,9 @@ function checkedName(field: string, name: string): string {
 function checkIdentity(field: string, identity: string): void {
   checkPresent(field, identity);
   checkBytesMax(field, identity, identityBytesMax);
+  if (identity.includes('*')) {
+    throw invalidField(field, `is ${quoted(identity)}, but an identity has no wildcard; name each one in full`);
+  }
   if (identityPattern.test(identity)) return;
   const allowed = 'cert:NAME, token:NAME, jwt:ISSUER:SUBJECT, anonymous or dns';
   throw invalidField(field, `is ${quoted(identity)}, must be ${allowed}`);

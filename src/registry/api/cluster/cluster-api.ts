@@ -1,5 +1,6 @@
 import type { Access } from '../../auth/access.ts';
 import type { GuardedMethod } from '../../auth/permissions.ts';
+import type { Validity } from '../../../base/security/certificate-age.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { RollcallError } from '../../../base/errors.ts';
 import { configuredIdOf } from '../../../base/member-ids.ts';
@@ -24,8 +25,8 @@ export interface ClusterApiOptions {
   /** Likewise for the parts of Consul checks that members do not honour. */
   readonly checkLimitations?: ClusterApiOptions['omittedInstances'];
   readonly serviceOutages?: (isVisible: (target: string) => boolean) => readonly ServiceOutage[];
-  /** Unix ms. Default: the member has no certificate. */
-  readonly certificateExpiresMs?: (() => number) | undefined;
+  /** Default: the member has no certificate. */
+  readonly certificateValidity?: (() => Validity) | undefined;
   readonly clock: Clock;
   readonly version: string;
   /** This member's address for other members. */
@@ -68,6 +69,7 @@ export class ReplicaClusterApi implements ClusterApi {
     const counts = { instances, services, leases, sessions, watches, sessionStreams };
     const { bytes: configBytes, followed: configKeys } = sizeOfKeys(replica.state.table(configTableName));
     const isVisible = (target: string): boolean => !caller || (this.#options.access?.sees(caller, target) ?? true);
+    const validity = this.#options.certificateValidity?.();
     return {
       replica: status,
       members: members.toSorted((a, b) => (a.memberId < b.memberId ? -1 : 1)),
@@ -78,7 +80,9 @@ export class ReplicaClusterApi implements ClusterApi {
       serviceOutages: this.#options.serviceOutages?.(isVisible) ?? [],
       checkLimitations: this.#options.checkLimitations?.(isVisible) ?? [],
       omittedInstances: this.#options.omittedInstances?.(isVisible) ?? [],
-      certificateExpiresMs: this.#options.certificateExpiresMs?.() ?? 0,
+      certificateExpiresMs: validity?.expiresMs ?? 0,
+      certificateValidFromMs: validity?.validFromMs ?? 0,
+      unenforced: this.#options.access?.enforcement !== 'on',
     };
   }
 
@@ -108,7 +112,8 @@ export class ReplicaClusterApi implements ClusterApi {
 
   async *backup(caller?: Caller, isStale: boolean = false): AsyncGenerator<BackupPart, void, undefined> {
     this.#check('Backup', caller);
-    const { replica, version } = this.#options;
+    const { access, replica, version } = this.#options;
+    if (caller !== undefined) access?.readAll('Backup', caller);
     yield* replica.backup(version, isStale);
   }
 

@@ -1,6 +1,7 @@
 import type { GuardedMethod } from '../../auth/permissions.ts';
 import { InvariantError } from '../../../base/assert.ts';
 import { invalidField, RollcallError } from '../../../base/errors.ts';
+import { levelAllows } from '../../../base/feature-levels.ts';
 import type { Quotas } from '../../../base/limits/shared-quota.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import {
@@ -142,13 +143,37 @@ export class ReplicatedConfigApi implements ConfigApi {
   }
 
   watch(request: WatchConfigRequest, caller: Caller, signal: AbortSignal): AsyncGenerator<ConfigBatch, void> {
-    const { instance } = request;
-    if (instance === undefined) return this.#watches.open(watchedKeys(request), request, caller, signal);
-    return inParts(this.#watches.open(watchedSettings(request, instance), request, caller, signal));
+    const { instance, namespace } = request;
+    const batches =
+      instance === undefined
+        ? this.#watches.open(watchedKeys(request), request, caller, signal)
+        : inParts(this.#watches.open(watchedSettings(request, instance), request, caller, signal));
+    return this.#options.access?.auditsReads === true ? this.#audited(batches, namespace, caller) : batches;
   }
 
   get #table(): ReturnType<Replica['state']['table']> {
     return this.#options.replica.state.table(configTableName);
+  }
+
+  /** Below 'kept-secrets', this member decides by its own state whether a key stays secret. */
+  #forLevel(namespace: string, operations: readonly ConfigOperation[]): readonly ConfigOperation[] {
+    if (levelAllows(this.#options.replica.state.featureLevel, 'kept-secrets')) return operations;
+    return operations.map((each) =>
+      'isSecret' in each && each.isSecret === 'keep'
+        ? { ...each, isSecret: configKeyIn(this.#table, namespace, each.key)?.isSecret === true }
+        : each,
+    );
+  }
+
+  async *#audited(
+    batches: AsyncIterable<ConfigBatch>,
+    namespace: string,
+    caller: Caller,
+  ): AsyncGenerator<ConfigBatch, void> {
+    for await (const batch of batches) {
+      this.#options.access?.readKeys('ConfigWatch', caller, namespace, batch.entries);
+      yield batch;
+    }
   }
 
   async #changeOne(
@@ -177,16 +202,18 @@ export class ReplicatedConfigApi implements ConfigApi {
 
   #read(
     method: GuardedMethod,
-    freshness: Freshness,
+    request: Freshness & { readonly namespace: string; readonly keysOnly?: boolean },
     caller: Caller,
     target: string,
     read: () => Omit<KeysResponse, 'header'>,
   ): Promise<KeysResponse> {
     const { access, admission, replica } = this.#options;
     return admission.run('read', caller, async () => {
-      await untilFresh(replica, freshness);
+      await untilFresh(replica, request);
       access?.check(method, caller, () => [target]);
-      return { header: readHeader(replica, freshness.consistency), ...read() };
+      const found = read();
+      if (request.keysOnly !== true) access?.readKeys(method, caller, request.namespace, found.keys);
+      return { header: readHeader(replica, request.consistency), ...found };
     });
   }
 
@@ -208,7 +235,12 @@ export class ReplicatedConfigApi implements ConfigApi {
       await checkKeyLevel(replica, keys);
       const targets = keys.map((key) => `${namespace}/${key}`);
       const [first = '', ...others] = targets;
-      const command = encodeConfigCommand({ namespace, compare, then, otherwise });
+      const command = encodeConfigCommand({
+        namespace,
+        compare,
+        then: this.#forLevel(namespace, then),
+        otherwise: this.#forLevel(namespace, otherwise),
+      });
       const written = await writeAllowed(access, replica, {
         body: tableChange(configTableName, command, 'then'),
         caller,

@@ -11,7 +11,12 @@ import {
   encodeKeyCommand,
   type KeyCommand,
 } from '../../../core/state-machine/tables/config-commands.ts';
-import { configTableName, heldScope } from '../../../core/state-machine/tables/config-table.ts';
+import {
+  configKeyIn,
+  configVersionsIn,
+  configTableName,
+  heldScope,
+} from '../../../core/state-machine/tables/config-table.ts';
 import {
   type KeySession,
   keySessionIn,
@@ -93,7 +98,22 @@ export class ReplicatedKeysApi implements KeysApi {
     options.access.permit(sessionPermissions);
   }
 
-  async make({ namespace, steps }: StepsRequest, caller: Caller): Promise<StepsResponse> {
+  async make(request: StepsRequest, caller: Caller): Promise<StepsResponse> {
+    const { access } = this.#options;
+    const { namespace } = request;
+    const response = await this.#make(request, caller);
+    if (!access.auditsReads) return response;
+    // A row does not say whether its key is secret. A key that the transaction has deleted still has its versions.
+    const table = this.#table;
+    const read = response.rows.filter(({ value }) => value.length > 0);
+    const keys = read.flatMap(
+      ({ key }) => configKeyIn(table, namespace, key) ?? configVersionsIn(table, namespace, key).at(-2) ?? [],
+    );
+    access.readKeys('ConfigTxn', caller, namespace, keys);
+    return response;
+  }
+
+  async #make({ namespace, steps }: StepsRequest, caller: Caller): Promise<StepsResponse> {
     checkSteps(steps);
     const { access, admission, replica } = this.#options;
     const { restored } = replica.state;

@@ -1,5 +1,9 @@
 import { invalidField } from '../../../base/errors.ts';
-import { configTableLimits, type ConfigOperation } from '../../../core/state-machine/tables/config-table.ts';
+import {
+  configTableLimits,
+  type ConfigOperation,
+  type Secrecy,
+} from '../../../core/state-machine/tables/config-table.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { checkKey, checkKeyPrefix, checkKeyValue } from './key-checks.ts';
 import type {
@@ -55,13 +59,13 @@ export function parseListConfig(bytes: Uint8Array): ListConfigRequest {
 
 export function parsePutConfig(bytes: Uint8Array): PutConfigRequest {
   const values = decodeRequest(tables.PutConfigRequest, bytes).values;
-  const { flags, if_absent: ifAbsent, if_version: ifVersion, secret, value } = values;
+  const { flags, if_absent: ifAbsent, if_version: ifVersion, value } = values;
   const { key, namespace } = nameOf(values);
   checkKeyValue('value', value);
   if (ifAbsent && ifVersion !== 0) throw invalidField('if_absent', 'must not be set together with if_version');
   return {
     namespace,
-    operation: { kind: 'put', key, value, flags, isSecret: secret },
+    operation: { kind: 'put', key, value, flags, isSecret: secrecyOf(values, ifVersion !== 0) },
     ifVersion: ifAbsent ? 0 : ifVersion || undefined,
     ...causeOf(values),
   };
@@ -78,14 +82,15 @@ export function parseTxnConfig(bytes: Uint8Array): TxnConfigRequest {
   const count = compare.length + Math.max(then.length, otherwise.length);
   const { operationsMax } = configTableLimits;
   if (count > operationsMax) throw invalidField('then', `makes ${count} steps, at most ${operationsMax} are allowed`);
+  const compared = new Set(compare.map((each) => each.values.key));
   return {
     namespace: checkedNamespace('namespace', namespace),
     compare: compare.map((each, i) => ({
       key: checkedKey(`compare[${i}].key`, each.values.key),
       version: each.values.version,
     })),
-    then: operationsOf('then', then),
-    otherwise: operationsOf('otherwise', otherwise),
+    then: operationsOf('then', then, compared),
+    otherwise: operationsOf('otherwise', otherwise, new Set()),
     ...causeOf(values),
   };
 }
@@ -114,7 +119,19 @@ export function parseRollbackConfig(bytes: Uint8Array): RollbackConfigRequest {
 
 type Operation = Decoded<MessageTable & (typeof tables.TxnConfigRequest.fields.then)['table']>;
 
-function operationsOf(field: string, operations: readonly Operation[]): ConfigOperation[] {
+/** @param hasRead The write depends on the key's version. Released commands make a key plain in that way. */
+function secrecyOf(
+  { keep_secret: keep, secret }: Pick<Operation['values'], 'keep_secret' | 'secret'>,
+  hasRead: boolean,
+): Secrecy {
+  return secret || ((keep ?? !hasRead) && 'keep');
+}
+
+function operationsOf(
+  field: string,
+  operations: readonly Operation[],
+  compared: ReadonlySet<string>,
+): ConfigOperation[] {
   const keys = new Set<string>();
   return operations.map(({ values }, i): ConfigOperation => {
     const path = `${field}[${i}]`;
@@ -127,9 +144,10 @@ function operationsOf(field: string, operations: readonly Operation[]): ConfigOp
       throw invalidField(joinPath(path, 'delete'), 'must not be set together with a value');
     if (values.delete) return { kind: 'delete', key };
     checkKeyValue(joinPath(path, 'value'), value);
-    if (values.exact_flags) return { kind: 'put-exact', key, value, flags, isSecret: secret };
+    const isSecret = secrecyOf(values, compared.has(key));
+    if (values.exact_flags) return { kind: 'put-exact', key, value, flags, isSecret };
     if (typeof flags === 'bigint') throw invalidField(joinPath(path, 'flags'), 'is above 2^53 - 1; set exact_flags');
-    return { kind: 'put', key, value, flags, isSecret: secret };
+    return { kind: 'put', key, value, flags, isSecret };
   });
 }
 

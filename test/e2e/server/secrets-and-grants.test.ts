@@ -1,0 +1,141 @@
+// Secret keys, roles and their audit log, on each interface of a real member.
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { supportedLevels } from '../../../src/base/feature-levels.ts';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
+import { cli } from '../../kit/support/cli/run-cli.ts';
+
+const scratch = new Scratch();
+let cluster: ProcessCluster;
+let client: RollcallClient;
+
+beforeAll(async () => {
+  const extraConfiguration = `auth: { administrators: [anonymous] }\naudit: { file: ${scratch.file('audit.jsonl')} }\n`;
+  cluster = new ProcessCluster({ directory: scratch.path, members: await planMembers(1, true), extraConfiguration });
+  cluster.startAll();
+  client = new RollcallClient({ servers: cluster.clientAddresses, callTimeoutMs: 60_000 });
+  await waitFor(
+    'the feature level',
+    60_000,
+    async () => (await cluster.statusOf('a'))?.featureLevel === supportedLevels.max || undefined,
+  );
+});
+
+afterAll(async () => {
+  client.close();
+  await cluster.stop();
+  scratch.remove();
+});
+
+const run = (...args: string[]) => cli(...args, '--server', cluster.clientAddresses.join(','));
+
+async function http(path: string, method: string = 'GET', message?: unknown): Promise<void> {
+  const body =
+    message === undefined ? {} : { body: JSON.stringify(message), headers: { 'content-type': 'application/json' } };
+  const response = await fetch(`http://127.0.0.1:${cluster.members[0]?.web}${path}`, { method, ...body });
+  if (!response.ok) throw new Error(await response.text());
+}
+
+function audited(): Record<string, unknown>[] {
+  const lines = scratch.read('audit.jsonl').split('\n').slice(0, -1);
+  return lines.map((line) => JSON.parse(line) as Record<string, unknown>);
+}
+
+describe('a secret key', () => {
+  const value = btoa('new');
+  let keys = 0;
+  it.each<[string, boolean, (key: string, version: number) => Promise<unknown>]>([
+    ['a put of the library', true, (key) => client.config.put(key, 'new')],
+    ['a conditional put of the library', true, (key, ifVersion) => client.config.put(key, 'new', { ifVersion })],
+    [
+      'a transaction of the library',
+      true,
+      (key, version) => client.config.txn({ compare: { [key]: version }, then: [{ put: key, value: 'new' }] }),
+    ],
+    ['a rollback', true, (key) => client.config.rollback(key)],
+    ['a put by HTTP', true, (key) => http('/api/v1/config/put', 'POST', { key, value })],
+    ['a transaction by HTTP', true, (key) => http('/api/v1/config/txn', 'POST', { then: [{ key, value }] })],
+    ["a put by Consul's API", true, (key) => http(`/v1/kv/${key}`, 'PUT', 'new')],
+    ['`secret: false`', false, (key) => client.config.put(key, 'new', { secret: false })],
+    ['--no-secret', false, (key) => run('config', 'set', key, 'new', '--no-secret')],
+    [
+      'the request of a released --no-secret',
+      false,
+      (key, ifVersion) => http('/api/v1/config/put', 'POST', { key, value, ifVersion }),
+    ],
+  ])('after %s is secret: %s', async (_name, secret, write) => {
+    const key = `mark/${keys++}`;
+    await client.config.put(key, 'plain');
+    const { version } = await client.config.put(key, 'hidden', { secret: true });
+    await write(key, version);
+    expect((await client.config.get(key)).entry).toMatchObject({ secret, version: version + 1 });
+  });
+});
+
+describe('the audit log', () => {
+  const watch = async (prefix: string): Promise<void> => {
+    for await (const _ of client.config.watch({ prefix })) return;
+  };
+  let keys = 0;
+  it.each<[string, string, (key: string) => Promise<unknown>]>([
+    ['config get --reveal', 'ConfigGet', (key) => run('config', 'get', key, '--reveal')],
+    ['a list', 'ConfigList', (prefix) => client.config.list({ prefix })],
+    ['a history', 'ConfigHistory', (key) => client.config.history(key)],
+    ['a watch', 'ConfigWatch', watch],
+    ['HTTP', 'ConfigGet', (key) => http(`/api/v1/config/get?key=${key}`)],
+    ["Consul's get", 'ConfigGet', (key) => http(`/v1/kv/${key}?raw`)],
+    ["Consul's list", 'ConfigList', (key) => http(`/v1/kv/${key}?recurse`)],
+    [
+      "Consul's transaction",
+      'ConfigTxn',
+      (Key) => http('/v1/txn', 'PUT', [{ KV: { Verb: 'get', Key } }, { KV: { Verb: 'delete', Key } }]),
+    ],
+  ])('names a secret that is read by %s', async (_name, method, read) => {
+    const key = `read/${keys++}/password`;
+    await client.config.put(key, 'hidden', { secret: true });
+    await client.config.put(`${key}-hint`, 'plain');
+    await client.config.list({ prefix: key, keysOnly: true });
+    await read(key);
+    const reads = () => audited().filter(({ secrets }) => String(secrets).includes(key));
+    await expect.poll(reads).toMatchObject([{ actor: 'anonymous', method, secrets: [`default/${key}`] }]);
+    expect(scratch.read('audit.jsonl')).not.toContain('hidden');
+  });
+
+  it('records a backup, what a role grants, and when a token expires', async () => {
+    await run('snapshot', 'save', scratch.file('backup.rollcall'));
+    await run(
+      'role',
+      'set',
+      'sre',
+      '--allow',
+      'admin=*',
+      '--allow',
+      'read,configure=key:default/a/*',
+      '--for',
+      'cert:sre',
+    );
+    await run('token', 'create', 'ci', '--days', '0');
+    await expect
+      .poll(() => audited().slice(-3))
+      .toMatchObject([
+        { method: 'Backup', secrets: ['*'] },
+        {
+          method: 'PutRole',
+          target: 'sre',
+          rules: ['admin=*', 'read,configure=key:default/a/*'],
+          identities: ['cert:sre'],
+        },
+        { method: 'CreateToken', target: 'ci', message: 'never expires' },
+      ]);
+  });
+});
+
+it.each(['jwt:https://issuer.test:*', 'jwt:*:alice', 'cert:web-*', 'token:*'])(
+  'a role rejects %s',
+  async (identity) => {
+    const { exitCode, stderr } = await run('role', 'set', 'wild', '--allow', 'read=*', '--for', identity);
+    expect([exitCode, stderr]).toEqual([2, expect.stringContaining('an identity has no wildcard')]);
+    expect((await client.access.roles()).roles.map(({ name }) => name)).not.toContain('wild');
+  },
+);
