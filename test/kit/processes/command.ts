@@ -4,8 +4,12 @@ import { text } from 'node:stream/consumers';
 import { launcher } from './process-cluster.ts';
 
 /** Runs `rollcall` in a child process. Rejects with its stderr if it fails. */
-export async function runCommand(args: readonly string[], timeoutMs: number): Promise<string> {
-  const child = spawn(process.execPath, [launcher, ...args], { stdio: ['ignore', 'pipe', 'pipe'], timeout: timeoutMs });
+export async function runCommand(
+  args: readonly string[],
+  timeoutMs: number,
+  program: string = launcher,
+): Promise<string> {
+  const child = spawn(process.execPath, [program, ...args], { stdio: ['ignore', 'pipe', 'pipe'], timeout: timeoutMs });
   const gone = once(child, 'exit') as Promise<[number | null]>;
   const [stdout, stderr, [code]] = await Promise.all([text(child.stdout), text(child.stderr), gone]);
   if (code !== 0) throw new Error(`rollcall ${args.join(' ')} ended with ${String(code)}: ${stderr.trim()}`);

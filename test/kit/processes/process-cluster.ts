@@ -33,6 +33,8 @@ export interface ProcessClusterOptions {
   readonly workingDirectory?: string;
   /** Gives each member its own process group, so that Ctrl-C reaches only the parent. Default: false. */
   readonly detached?: boolean;
+  /** Overrides `launcher` at each start of a member, for clusters of two versions. */
+  readonly launcherOf?: (id: string) => string;
   /** Further environment variables of a member. */
   readonly environmentOf?: (id: string) => NodeJS.ProcessEnv;
   /** Called whenever a member exits. */
@@ -128,7 +130,7 @@ export class ProcessCluster {
     const log = openSync(this.logFileOf(id), 'a');
     const configuration = this.#configurationOf(this.#plan(id));
     const command = commandOf(
-      this.#options.launcher ?? launcher,
+      this.#options.launcherOf?.(id) ?? this.#options.launcher ?? launcher,
       ['serve', '--config', configuration, ...flags],
       nodeFlags,
     );

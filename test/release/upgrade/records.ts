@@ -1,0 +1,43 @@
+/** Command lines that store one kind of record, and those that show it. */
+export interface Records {
+  /** The feature level of the first release that has these commands. */
+  readonly level: number;
+  readonly writes: readonly string[];
+  readonly reads: readonly string[];
+}
+
+const register = (id: string, rest: string): string => `register web --id ${id} --persistent --endpoint ${rest}`;
+
+const all: readonly Records[] = [
+  {
+    level: 2,
+    writes: [
+      register('web-1', 'main=http://127.0.0.1:8081 --meta rollcall-host=node-1'),
+      register('web-2', 'main=http://[::1]:8082 --endpoint admin=grpc://127.0.0.1:8083'),
+      register('web-3', 'main=http://127.0.0.1:8084'),
+      'deregister web --id web-3 --reason retired',
+    ],
+    reads: ['discover web'],
+  },
+  {
+    level: 7,
+    writes: [
+      'role set web --allow register=web --allow read=key:default/web/* --for token:ci --for cert:web',
+      'token create ci',
+      'role enforce on',
+    ],
+    reads: ['role list', 'token list'],
+  },
+  {
+    level: 7,
+    writes: ['config set web/timeout 1s', 'config set web/timeout 2s --reason slow', 'config set web/key k --secret'],
+    reads: ['config list --reveal', 'config history web/timeout'],
+  },
+  { level: 7, writes: ['drain web --id web-2 --reason disk'], reads: ['history web'] },
+  { level: 8, writes: ['route bulk 1.1.0=10 --reason canary', 'token renew ci'], reads: ['route'] },
+  { level: 9, writes: ['fail-open web full', 'drain --host node-1 --force --reason kernel'], reads: ['fail-open'] },
+];
+
+export function recordsAt(level: number): readonly Records[] {
+  return all.filter((records) => records.level <= level);
+}
