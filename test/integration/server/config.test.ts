@@ -471,7 +471,7 @@ describe.each(samples)('cluster-configs/%s', (name) => {
         expect([key.path, parsedAs(key.path, shown)]).toEqual([key.path, key.defaultValue]);
       }
     }
-    expect(defaults).toHaveLength(57);
+    expect(defaults).toHaveLength(58);
   });
 
   it('has each key at its default', async () => {

@@ -26,7 +26,7 @@ function problemsIn(text: string): string[] {
 
 describe('the auth section', () => {
   it('may be missing', () => {
-    expect(authSchema.parse(undefined)).toEqual({ administrators: [], jwt: [] });
+    expect(authSchema.parse(undefined)).toEqual({ administrators: [], enforce: false, jwt: [] });
   });
 
   it('resolves the paths of issuers', () => {
