@@ -60,8 +60,9 @@ export function addApplyCommand(program: Command, io: CliIo): void {
       const context = contextOf(apply, io);
       const declared = await readDeclared(files, context);
       const batches = batchesOf(declared);
+      // A member would find a mistake only after the batches before it.
+      await refuseAsMembers(declared);
       if (dryRun === true) {
-        await refuseAsMembers(declared);
         const plan = batches.map((batch) => batch.map(({ instance }) => instance));
         await context.output.json('rollcall.apply-request.v1', { dryRun: true, batches: plan });
       } else {

@@ -1,12 +1,19 @@
 // `rollcall apply` when only some of the declared instances can be applied.
 import { writeFileSync } from 'node:fs';
-import { afterAll, beforeAll, expect, inject, it, vi } from 'vitest';
+import { afterAll, beforeAll, expect, inject, it, onTestFinished, vi } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
 import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
 import { cli } from '../../kit/support/cli/run-cli.ts';
 
 const scratch = new Scratch();
+const member = vi.hoisted(() => ({ isStricter: true }));
+
+// A member of another version may reject what the command accepts.
+vi.mock(import('../../../src/server/member-rules.ts'), async (original) => {
+  const rules = await original();
+  return { ...rules, specRejectionOf: (spec) => (member.isStricter ? undefined : rules.specRejectionOf(spec)) };
+});
 
 beforeAll(() => {
   vi.stubEnv('ROLLCALL_SERVER', inject('members'));
@@ -28,8 +35,17 @@ function declared(service: string, count: number, last: string = ''): string {
   return file;
 }
 
-/** Exceeds the tag length limit, which only the server checks. */
+/** Exceeds the tag length limit. */
 const refusedTag = `, tags: [${'t'.repeat(129)}]`;
+
+it('applies nothing of a file whose last instance is invalid', async () => {
+  member.isStricter = false;
+  onTestFinished(() => void (member.isStricter = true));
+  const { exitCode, stderr, stdout } = await cli('apply', '-f', declared('invalid', 1_001, refusedTag));
+  expect([exitCode, stdout]).toEqual([exitCodes.usage, '']);
+  expect(stderr).toContain('instances[1000].tags[0]');
+  expect(JSON.parse((await cli('discover', 'invalid', '--output', 'json')).stdout)).toMatchObject({ known: false });
+});
 
 it('reports partial progress after a failure, and resumes when run again', async () => {
   const file = declared('table', 1_002, refusedTag);
