@@ -231,6 +231,7 @@ async function runAtChanges(client: RollcallClient, run: WatchRun): Promise<numb
     for await (const { watch, batch } of follow(client, run, ended.signal)) {
       const { member, clusterId } = batch.header;
       const of = { namespace, service, member, clusterId };
+      watch.keepsAckLimit = true;
       watch.ackLimit = Math.min(watch.ackLimit, batch.from);
       runner.changed({
         state: () => ({ ...of, revision: watch.revision, instances: sorted(watch) }),

@@ -1,5 +1,7 @@
 import { writeFileSync } from 'node:fs';
-import { afterAll, afterEach, describe, expect, inject, it } from 'vitest';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { pipeline } from 'node:stream';
+import { afterAll, afterEach, describe, expect, inject, it, onTestFinished } from 'vitest';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { until } from '../../kit/doubles/fake-member.ts';
@@ -125,6 +127,25 @@ describe('rollcall watch -- CMD', () => {
     finish(3, 0);
     const third = await register('acked', 'c');
     await expect.poll(acknowledged, { timeout: 50_000 }).toBeGreaterThanOrEqual(third);
+  });
+
+  it('acknowledges nothing by reconnecting after CMD has failed', async () => {
+    const [host = '', port = ''] = (address.split(',')[0] ?? '').split(':');
+    const sockets: Socket[] = [];
+    const proxy = createServer((socket) => {
+      sockets.push(socket);
+      pipeline(socket, connect(Number(port), host), socket, () => undefined);
+    });
+    onTestFinished(() => void proxy.close());
+    await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
+    const server = `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+    const revision = await register('reconnected', 'a');
+    const each = watch('reconnected', '--server', server, ...taking('reconnected', 'process.exit(1)'));
+    await each.says('exited with 1');
+    for (const socket of sockets) socket.destroy();
+    await until(() => told('reconnected').length === 2, 'the run after the reconnection', 50_000);
+    const { watchers } = await client.listWatchers('reconnected', { behindRevision: revision });
+    expect(watchers).toMatchObject([{ acknowledgedRevision: 0 }]);
   });
 
   it('exits with the code of CMD, given --exit-on-error or --once', async () => {
