@@ -26,7 +26,7 @@ const consulWeightMax = 65_535;
 export function sourceFields(registration: Registration): Pick<Choosable, 'owner' | 'source' | 'weight'> {
   const { consul, isCopy, leaseId, weight } = registration;
   if (isCopy && consul === '') return { source: 'copy', owner: undefined, weight };
-  if (consul === '') return { source: undefined, owner: leaseId || undefined, weight };
+  if (consul === '') return { source: undefined, owner: leaseId, weight };
   const { checks, node, warning, warningWeight = 1 } = parse(consul);
   const warns =
     Array.isArray(checks) && checks.some((check: { status?: unknown } | null) => check?.status === 'warning');

@@ -11,7 +11,10 @@ export interface Addressed {
   readonly incarnation?: number;
   /** Registered through Consul's API, or copied by a sync. Undefined: a native registration. */
   readonly source?: 'consul' | 'copy' | undefined;
-  /** Its Consul node or its lease. One owner may register a port several times, for example once for each role. */
+  /**
+   * Its Consul node or its lease, which is 0 for all persistent instances. One owner may register a port several times,
+   * for example once for each role.
+   */
   readonly owner?: string | number | undefined;
 }
 
@@ -40,7 +43,7 @@ export function replacedIds(all: readonly Addressed[]): ReadonlySet<string> {
   const isReplaced = (instance: Addressed): boolean => {
     const other = newest.get(addressKeyOf(instance)) ?? instance;
     // A registration that is leaving hands the port back to one that still has a lease.
-    if (other.status === statusDraining && typeof instance.owner === 'number') return false;
+    if (other.status === statusDraining && typeof instance.owner === 'number' && instance.owner > 0) return false;
     return compare(other, instance) > 0 && (other.owner === undefined || other.owner !== instance.owner);
   };
   return new Set(newest.size === all.length ? [] : all.filter(isReplaced).map(({ id }) => id));

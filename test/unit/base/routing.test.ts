@@ -35,14 +35,14 @@ describe('registrations with the same address and port', () => {
     const leaving = { port: 1, owner: 8, status: 3 };
     expect(targets(service({ owner: 7 }, leaving))).toEqual(['i1']);
     expect(targets(service({ source: 'consul', owner: 'node' }, leaving))).toEqual([]);
-    expect(targets(service({}, leaving))).toEqual([]);
+    expect(targets(service({ owner: 0 }, leaving))).toEqual([]);
   });
 
   it('are hidden by a native one of any age', () => {
     expect(targets(service({}, { port: 1, source: 'consul' }, { port: 1, source: 'copy' }))).toEqual(['i1']);
   });
 
-  it.each([{ source: 'consul', owner: 'node' }, { owner: 7 }, { incarnation: 1 }] as const)(
+  it.each([{ source: 'consul', owner: 'node' }, { owner: 7 }, { owner: 0 }, { incarnation: 1 }] as const)(
     'are merged after filter and health if they share %o',
     (shared) => {
       expect(targets(service(shared, { ...shared, port: 1 }))).toEqual(['i2']);

@@ -117,8 +117,8 @@ describe('undo', () => {
   });
 
   it('skips an address that another instance has taken', async () => {
-    await add('successor', 1);
     await addAndRemove('replaced', 1);
+    await add('successor', 1);
     await addAndRemove('reused', 2);
     await add('x', 2, { namespace: 'other', service: 'db' });
     await addAndRemove('first', 3);
@@ -132,6 +132,22 @@ describe('undo', () => {
     for (const service of ['web', 'admin']) await remove(service, service);
     await add('stays', 1, { service: 'stays', version: '2' });
     expect(await undo()).toEqual({ web: 'restored', admin: 'restored' });
+  });
+
+  it('restores the roles of a port', async () => {
+    for (const id of ['writer', 'reader', 'stays']) await add(id, 1);
+    for (const id of ['writer', 'reader']) await remove(id);
+    for (const ID of ['primary', 'replica']) await register(cluster, { ID, Port: 2 });
+    for (const id of ['primary', 'replica']) await put(cluster, `agent/service/deregister/${id}`);
+    expect(Object.values(await undo())).toEqual(['restored', 'restored', 'restored', 'restored']);
+    expect(await stored()).toHaveLength(5);
+  });
+
+  it('skips an instance that would hide another owner of its port', async () => {
+    await add('old', 1);
+    await cluster.outcome(client.register({ instance: instanceAt('leased', 1), lifetime: { ttlMs: 60_000 } }));
+    await remove('old');
+    expect(await undo()).toEqual({ old: 'occupied' });
   });
 
   it('restores more instances than fit one request', async () => {

@@ -1,3 +1,6 @@
+import { originOf } from '../../../base/instances/copy-marks.ts';
+import { sourceFields } from '../../../base/instances/registration-source.ts';
+import type { Addressed } from '../../../base/instances/shared-addresses.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
 import type { TimeSlices } from '../../../base/time-slices.ts';
 import type { Replica } from '../../../core/replica/types.ts';
@@ -13,13 +16,18 @@ export interface RemovedInstance extends Removal {
   readonly view: Uint8Array;
 }
 
+interface Holder {
+  readonly name: InstanceName;
+  readonly owner: Addressed['owner'];
+}
+
 const pageSize = 500;
 
 /** Finds the instances, in all namespaces, that have taken over the addresses of removed ones. */
 export class AddressHolders {
   readonly #replica: Pick<Replica, 'state'>;
   readonly #slices: TimeSlices;
-  readonly #byAddress = new Map<string, InstanceName[]>();
+  readonly #byAddress = new Map<string, Holder[]>();
 
   constructor(replica: Pick<Replica, 'state'>, slices: TimeSlices) {
     this.#replica = replica;
@@ -47,16 +55,19 @@ export class AddressHolders {
   }
 
   add(view: Uint8Array): void {
-    const { spec } = rollcall.v1.InstanceView.decode(view);
+    const decoded = rollcall.v1.InstanceView.decode(view);
+    const { spec } = decoded;
     const name = { namespace: spec?.namespace || 'default', service: spec?.service ?? '', id: spec?.id ?? '' };
-    for (const address of addressesIn(spec)) this.#byAddress.get(address)?.push(name);
+    for (const address of addressesIn(spec)) this.#byAddress.get(address)?.push({ name, owner: ownerOf(decoded) });
   }
 
-  /** One process may offer several services on one port, so another service counts only if it came later. */
+  /** One process may offer several services or roles on one port, so these count only if they came later. */
   async successorOf({ name, revision, view }: RemovedInstance): Promise<InstanceName | undefined> {
+    const own = ownerOf(rollcall.v1.InstanceView.decode(view));
     for (const address of addressesOf(view)) {
-      for (const holder of this.#byAddress.get(address) ?? []) {
-        if (serviceTarget(holder) === serviceTarget(name)) return holder;
+      for (const { name: holder, owner } of this.#byAddress.get(address) ?? []) {
+        // The restored instance would hide that of another owner.
+        if (serviceTarget(holder) === serviceTarget(name) && owner !== own) return holder;
         if (!(await this.#slices.run(() => this.#heldBefore(revision, holder, address)))) return holder;
       }
     }
@@ -88,6 +99,11 @@ export class AddressHolders {
       }
     }
   }
+}
+
+function ownerOf({ meta, spec }: rollcall.v1.InstanceView.$Properties): Addressed['owner'] {
+  const isCopy = originOf(spec?.metadata ?? {}) !== undefined;
+  return sourceFields({ consul: spec?.consul ?? '', isCopy, leaseId: meta?.leaseId ?? 0, weight: 0 }).owner;
 }
 
 function addressesOf(view: Uint8Array): readonly string[] {
