@@ -88,6 +88,10 @@ export const featureLevels = {
   'unicode-keys': 9,
   /** Each check of a Consul registration has its own state, and node checks count for services and sessions. */
   'separate-checks': 9,
+  /** A session that registers its instance again replaces an older incarnation from a restored backup. */
+  'restore-over-backup': 10,
+  /** Namespaces with few missing instances have a reserve beyond the cluster's limits. */
+  'missing-reserve': 10,
   /** A drain of a host may cover all services of all namespaces. */
   'whole-host-drain': 10,
   /** Services of one agent's node may have the same service and check ids. */

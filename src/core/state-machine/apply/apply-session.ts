@@ -137,6 +137,9 @@ function restore(
     const mayBeLost = isLost || turn.sessions.get(sessionId)?.moreLost === true;
     return mayBeLost ? refused('SUPERSEDED', undefined) : start(turn, sessionId, operation, undefined);
   }
+  // The client had replaced this instance before a restored backup brought it back.
+  const isOutdated = current.incarnation < ownIncarnation && current.incarnation <= turn.restoredAt && !isLost;
+  if (isOutdated && turn.allows('restore-over-backup')) return start(turn, sessionId, operation, current);
   if (current.leaseId === sessionId && Buffer.compare(specOf(view), spec) === 0) return unchanged(current);
   const isOwn = ownIncarnation > 0 && ownIncarnation === current.incarnation && !isLost;
   return isOwn ? start(turn, sessionId, operation, current) : refused('SUPERSEDED', current);

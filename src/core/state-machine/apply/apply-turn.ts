@@ -105,6 +105,11 @@ export class ApplyTurn {
     return this.#counters.revision;
   }
 
+  /** The revision at which the cluster was restored from a backup; 0: it never was. */
+  get restoredAt(): number {
+    return this.#counters.restored?.revision ?? 0;
+  }
+
   get replicatedMs(): number {
     return this.#counters.replicatedTimeMs;
   }
