@@ -24,6 +24,7 @@ type session struct {
 	retiring context.Context // Ends when the instance should drain.
 	ending   context.Context // Ends when the session should end at once.
 	drainEnd time.Time
+	retired  bool
 	sessionState
 }
 
@@ -69,11 +70,13 @@ func (s *session) run() {
 }
 
 // isFinished reports whether the session should end, and has nothing to deregister. An empty session just expires.
+// An expired instance still retires, in a new session, since callers may get it as a missing instance.
 func (s *session) isFinished() bool {
 	if s.err != nil && !s.held {
 		return true
 	}
-	return (s.ending.Err() != nil || s.retiring.Err() != nil) && !s.held && s.pending == nil
+	hasRetired := s.retiring.Err() != nil && (s.retired || s.Incarnation() == 0)
+	return (s.ending.Err() != nil || hasRetired) && !s.held && s.pending == nil
 }
 
 func (s *session) finish(err error) {
@@ -186,7 +189,7 @@ func (s *session) write(stream *stream[pb.SessionResponse]) <-chan time.Time {
 }
 
 func (s *session) nextOperation() *pb.SessionOperation {
-	if !s.held {
+	if !s.held && (s.retiring.Err() == nil || s.Incarnation() == 0) {
 		register := &pb.SessionRegister{Instance: s.spec, OwnIncarnation: s.Incarnation()}
 		if register.OwnIncarnation != 0 {
 			register.Mode = pb.SessionRegisterMode_SESSION_REGISTER_MODE_RESTORE
@@ -198,7 +201,8 @@ func (s *session) nextOperation() *pb.SessionOperation {
 	}
 	s.drainEnd = time.Now().Add(s.drainTimeout)
 	key := &pb.InstanceKey{Namespace: s.spec.Namespace, Service: s.spec.Service, Id: s.spec.Id}
-	return &pb.SessionOperation{Operation: &pb.SessionOperation_Retire{Retire: &pb.SessionRetire{Key: key}}}
+	retire := &pb.SessionRetire{Key: key, Incarnation: s.Incarnation()}
+	return &pb.SessionOperation{Operation: &pb.SessionOperation_Retire{Retire: retire}}
 }
 
 func (s *session) written(m *member, written *pb.SessionWritten) *Error {
@@ -217,7 +221,7 @@ func (s *session) written(m *member, written *pb.SessionWritten) *Error {
 		}
 		s.lose(ErrSuperseded)
 	case isRetire:
-		s.held = false
+		s.held, s.retired = false, true
 		if count := result.UnacknowledgedWatchers; count > 0 {
 			s.client.log.Warn("callers have not acknowledged the drain", "service", s.spec.Service, "callers", count)
 		}

@@ -196,13 +196,17 @@ func TestShutdownRetiresAcrossMembers(t *testing.T) {
 	})
 }
 
-func TestRetiringInstanceIsNotRestored(t *testing.T) {
+func TestExpiredInstanceRetiresWithoutBeingRestored(t *testing.T) {
 	scripted(t, Config{}, func(t *testing.T, n *Network, c *Client) {
 		call, r := registerWeb(n, c)
 		go r.Shutdown(t.Context())
 		nextWrite(call)
 		call.End(errExpired)
+		call, _ = openSession(n)
+		Equal(t, completeWrite(call, &pb.SessionResult{}).Operations[0].GetRetire().GetIncarnation(), 7)
+		Equal(t, endsWithHalfClose(call), true)
 		n.ExpectNone(pb.MethodSession)
+		Check(t, r.Err())
 	})
 }
 

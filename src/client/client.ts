@@ -137,7 +137,8 @@ export class RollcallClient {
     const onRegistered = reporter.registered.bind(reporter);
     const shared = { clock, random, failFast, defaults };
     const listWatchers = this.listWatchers.bind(this);
-    this.#sessions = new Sessions({ listWatchers, routes, preferred, spread, callTimeoutMs, onRegistered, ...shared });
+    const calls = { listWatchers, deregister: this.deregister.bind(this) };
+    this.#sessions = new Sessions({ ...calls, routes, preferred, spread, callTimeoutMs, onRegistered, ...shared });
     const writes = (this.#writes = new RepeatableWrites(this.#send, random));
     this.#keepers = new LeaseKeepers({ pool, routes, clock, random, clusterId: () => writes.clusterId });
     const { onRetry } = options;
@@ -266,6 +267,7 @@ export class RollcallClient {
   /**
    * Drains instances: they stay registered but receive no traffic. Also covers instances that register during the
    * drain. Every watcher has seen the drain once `listWatchers` with the response's revision returns none.
+   * The service and namespace '*' with a `host` selector drain a whole host, and need `operate` for everything.
    */
   async drain(service: string, options: types.DrainOptions): Promise<types.Drained> {
     return traffic.drain(this.#send, service, this.#defaults.scoped(options));

@@ -146,6 +146,8 @@ def test_retire_is_repeated_but_never_restores(client: Client, cluster: Cluster,
     assert call.take().write.sequence == 2
     assert not retired.done()
     call.fail("NOT_FOUND", "UNKNOWN_SESSION")
+    call, opening = cluster.open_session()
+    assert (opening.session_id, written(call).operations[0].retire.incarnation) == (0, 10)
     retired.result()
     assert cluster.calls["Session"].empty()
 

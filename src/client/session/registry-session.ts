@@ -16,7 +16,7 @@ import { SessionQueue } from './session-queue.ts';
 import { type ListWatchers, retire } from './session-retire.ts';
 import type * as session from './session-types.ts';
 import { SessionWrites } from './session-writes.ts';
-import type { InstanceKey, SessionInstance, WholeKey } from '../types.ts';
+import type { DeregisterOptions, InstanceKey, SessionInstance, WholeKey } from '../types.ts';
 
 export interface RegistrySessionOptions extends Omit<SessionLinkOptions, 'listener' | 'ttlMs'> {
   readonly session: session.SessionOptions;
@@ -25,6 +25,7 @@ export interface RegistrySessionOptions extends Omit<SessionLinkOptions, 'listen
   /** @internal */
   readonly defaults?: ClientDefaults;
   readonly listWatchers?: ListWatchers;
+  readonly deregister?: (options: DeregisterOptions) => Promise<unknown>;
   readonly onRegistered?: (name: { readonly namespace: string; readonly service: string }) => void;
   readonly onGone: (session: RegistrySession) => void;
 }
@@ -34,6 +35,8 @@ interface Closing {
   readonly resolve: () => void;
   readonly reject: (error: ClientError) => void;
   timer: Timer | undefined;
+  /** Some instances may belong to a session that has expired. */
+  hasExpired: boolean;
 }
 
 /** Progress of registering the instances of an ended session again. */
@@ -42,6 +45,8 @@ interface Restoring {
   restored: number;
   lost: number;
 }
+
+const removalsAtOnceMax = 32;
 
 /** The session that openSession returns: combines the stream, the waiting operations and the instances. */
 export class RegistrySession implements session.Session {
@@ -77,7 +82,7 @@ export class RegistrySession implements session.Session {
       onLost: (lost: rollcall.v1.SessionLost.$Properties) => this.#noticed(lost),
       onRefused: (error: ClientError) => this.#writes.refused(error),
       onGone: (error: ClientError) => this.#gone(error),
-      onClosed: () => this.#end(undefined),
+      onClosed: () => this.#closed(),
       onFailed: (error: ClientError) => this.#end(error),
       onTrouble: (error: ClientError) => this.#troubled(error),
       onChange: () => this.#tell(),
@@ -173,9 +178,10 @@ export class RegistrySession implements session.Session {
       await this.#closing.promise;
       return;
     }
-    // Do not restore instances only to remove them. Without an open session there is nothing to remove.
+    // Do not restore instances only to remove them.
+    const hasExpired = this.#link.sessionId === 0 || this.#restoring !== undefined;
     this.#dropInternal();
-    if (this.#link.sessionId === 0) {
+    if (this.#link.sessionId === 0 && this.#holdings.size === 0) {
       this.#end(undefined);
       return;
     }
@@ -189,7 +195,9 @@ export class RegistrySession implements session.Session {
       if (signal !== undefined) giveUp(ClientError.cancelled(signal, true));
     };
     signal?.addEventListener('abort', abort);
-    this.#pump();
+    closing.hasExpired = hasExpired;
+    if (this.#link.sessionId === 0) this.#closed();
+    else this.#pump();
     try {
       if (signal?.aborted === true) abort();
       await closing.promise;
@@ -327,7 +335,8 @@ export class RegistrySession implements session.Session {
   /** The session has ended: unless the caller wanted that, a new one continues. */
   #gone(error: ClientError): void {
     if (this.#closing !== undefined) {
-      this.#end(undefined);
+      this.#closing.hasExpired = true;
+      this.#closed();
       return;
     }
     if (this.#options.session.restore === false) {
@@ -340,6 +349,24 @@ export class RegistrySession implements session.Session {
     this.#dropInternal();
     this.#queue.unshift(sent);
     this.#restoring = undefined;
+  }
+
+  /** Under `fail-open full`, the instances of an expired session get calls until they are deregistered. */
+  #closed(): void {
+    const { deregister } = this.#options;
+    const expired = this.#closing?.hasExpired === true ? this.#holdings.all() : [];
+    if (deregister === undefined || expired.length === 0) {
+      this.#end(undefined);
+      return;
+    }
+    this.#link.stop();
+    const removeRest = async (): Promise<void> => {
+      for (let next = expired.pop(); next !== undefined && !this.#ended; next = expired.pop()) {
+        // The id may belong to another process by now. Whatever else fails, the registration has ended.
+        await deregister({ reason: 'the session was closed', ...next }).catch(() => undefined);
+      }
+    };
+    void Promise.all(Array.from({ length: removalsAtOnceMax }, removeRest)).then(() => this.#end(undefined));
   }
 
   #dropInternal(): void {
@@ -425,5 +452,5 @@ function newClosing(): Closing {
   const promise = new Promise<void>((resolve, reject) => {
     settleWith = { resolve, reject };
   });
-  return { promise, ...must(settleWith, 'executor of a promise'), timer: undefined };
+  return { promise, ...must(settleWith, 'executor of a promise'), timer: undefined, hasExpired: false };
 }

@@ -45,6 +45,11 @@ export class SessionHoldings {
     return this.#held.get(key)?.spec;
   }
 
+  /** The names and incarnations of all instances. */
+  all(): (WholeKey & { readonly incarnation: number })[] {
+    return Array.from(this.#held.values(), ({ incarnation, name }) => ({ incarnation, ...name }));
+  }
+
   /** Applies the result of one operation. */
   take(operation: Operation, { status, incarnation }: OperationResult): void {
     const { kind, key, name, spec } = operation;

@@ -11,7 +11,7 @@ import type { Session, SessionOptions } from './session-types.ts';
 export interface SessionsOptions
   extends Pick<
     RegistrySessionOptions,
-    'clock' | 'defaults' | 'failFast' | 'listWatchers' | 'onRegistered' | 'random' | 'routes' | 'spread'
+    'clock' | 'defaults' | 'deregister' | 'failFast' | 'listWatchers' | 'onRegistered' | 'random' | 'routes' | 'spread'
   > {
   readonly callTimeoutMs: number;
   /** Sessions start on, and return to, this many of the first routes. 0: any. */

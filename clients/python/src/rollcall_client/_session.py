@@ -74,6 +74,7 @@ class Session:
         self._attachment = 1
         self._sequence = 1
         self._registered = False
+        self._registering = False
         self._notices: list[wire.SessionLost] = []
 
     async def start(self) -> None:
@@ -118,7 +119,8 @@ class Session:
         self._gone.set()
 
     async def _run(self) -> None:
-        while self._opened is not None or not (self._ending or self._retire_until):
+        # An expired instance still retires, in a new session, since callers may get it as a missing instance.
+        while self._opened is not None or not self._ending:
             stream = self.engine.members.open(_SESSION)
             try:
                 await self._attach(stream)
@@ -189,14 +191,17 @@ class Session:
     def _write(self, stream: _SessionStream) -> float:
         """Sends the due write, which is the same on each stream until its result arrives. Returns its deadline."""
         duration = 0.0
-        if not self._registered:
+        if not self._registered and not (self._retire_until and self.incarnation):
+            self._registering = True
+        if self._registering:
             mode = wire.SESSION_REGISTER_MODE_RESTORE if self.incarnation else wire.SESSION_REGISTER_MODE_START
             register = wire.SessionRegister(instance=self.spec, mode=mode, own_incarnation=self.incarnation)
             operation = wire.SessionOperation(register=register)
         elif self._retire_until:
             duration = max(0.001, self._retire_until - monotonic())
             key = wire.InstanceKey(namespace=self.spec.namespace, service=self.spec.service, id=self.spec.id)
-            operation = wire.SessionOperation(retire=wire.SessionRetire(key=key, timeout_ms=round(duration * 1000)))
+            retire = wire.SessionRetire(key=key, incarnation=self.incarnation, timeout_ms=round(duration * 1000))
+            operation = wire.SessionOperation(retire=retire)
         else:
             return math.inf
         stream.send(wire.SessionRequest(write=wire.SessionWrite(sequence=self._sequence, operations=[operation])))
@@ -209,7 +214,8 @@ class Session:
         self._sequence += 1
         # An older incarnation comes from a restored backup. The id is free again when that expires.
         is_older = 0 < result.incarnation < self.incarnation
-        if self._registered:
+        was_registration, self._registering = self._registering, False
+        if not was_registration:
             self._gone.set()
             self.abandon()
         elif result.status != wire.SESSION_RESULT_STATUS_REFUSED:

@@ -52,6 +52,7 @@ import type {
   UpdateRequest,
   WatchSession,
 } from '../types.ts';
+import { dropMissingOfLease } from '../drop-missing.ts';
 import { WatchLimiter } from './watch-limiter.ts';
 import { HubWatchSession, type WatchSessionOptions } from './watch-session.ts';
 
@@ -172,12 +173,16 @@ export class ReplicatedRegistryApi implements RegistryApi {
   async revokeLease(request: RevokeLeaseRequest, caller: Caller): Promise<RevokeLeaseResponse> {
     const { leaseId, requestId, reason } = request;
     const body: CommandBody = { kind: 'revoke-lease', leaseId };
-    const result = await this.#write('lease-ended', body, caller, requestId, reason);
-    return {
-      header: writeHeader(this.#replica, result.revision),
-      existed: result.existed,
-      instances: result.instances,
-    };
+    const { existed, instances, revision } = await this.#write('lease-ended', body, caller, requestId, reason);
+    const dropped = existed ? undefined : await this.#dropMissing(request, caller, revision);
+    return { header: writeHeader(this.#replica, dropped ?? revision), existed, instances };
+  }
+
+  #dropMissing({ leaseId, reason }: RevokeLeaseRequest, caller: Caller, revision: number): Promise<number | undefined> {
+    return this.#admission.run('write', caller, async () => {
+      await this.#replica.waitForRevision(revision);
+      return dropMissingOfLease({ access: this.#access, caller, replica: this.#replica }, leaseId, reason);
+    });
   }
 
   isOfAnother(clusterId: string): boolean {

@@ -11,6 +11,7 @@ import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { isForeignCluster } from '../clusters.ts';
 import { rejectionError } from '../rejection.ts';
 import { LeaderLoss } from './leader-loss.ts';
+import { dropMissingInstances } from '../drop-missing.ts';
 import { Retirement } from './retirement.ts';
 import { withStoredDefaults } from './stored-defaults.ts';
 import { resultsOf, toOperations } from './session-operations.ts';
@@ -279,12 +280,28 @@ export class HubSession implements SessionCall {
     const result = await this.#execute(body, '');
     if (result === undefined || this.#over) return;
     if (result.kind !== 'session-written') throw new InvariantError(`${body.kind} answered with ${result.kind}`);
+    const absent = operations.flatMap((each, i) =>
+      each.kind === 'deregister' && result.outcomes[i]?.status === 'absent' ? [each] : [],
+    );
+    const revision = absent.length === 0 ? 0 : await this.#retry(() => this.#dropMissing(absent));
+    if (revision === undefined || this.#over) return;
     let results = resultsOf(operations, result.outcomes);
     if (retirement !== undefined) results = retirement.withWatchers(results);
     if (sequence === this.#inheritedSequence) {
       results = withStoredDefaults(this.#options.replica.state, this.#sessionId, operations, results);
     }
-    this.#options.sink.send({ kind: 'written', header: this.#header(result.revision), sequence, results });
+    const header = this.#header(Math.max(result.revision, revision));
+    this.#options.sink.send({ kind: 'written', header, sequence, results });
+  }
+
+  /** The client's former session may have expired. Resolves with 0 if it left none of these as missing. */
+  async #dropMissing(removals: Parameters<typeof dropMissingInstances>[1]): Promise<number | RollcallError> {
+    try {
+      return (await dropMissingInstances(this.#options, removals)) ?? 0;
+    } catch (error) {
+      if (error instanceof RollcallError) return error;
+      throw error;
+    }
   }
 
   async #closeSession(): Promise<void> {

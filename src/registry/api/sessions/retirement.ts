@@ -7,6 +7,7 @@ import type { InstanceName } from '../../../core/state-machine/types.ts';
 import type { Access } from '../../auth/access.ts';
 import { writeAllowed } from '../allowed-commands.ts';
 import { needFeature } from '../caught-up.ts';
+import { dropMissingInstances } from '../drop-missing.ts';
 import { listWatchers } from '../traffic/list-watchers.ts';
 import type { ListWatchersRequest } from '../traffic/traffic-types.ts';
 import type { Caller, CheckedOperation, SessionResult } from '../types.ts';
@@ -48,7 +49,7 @@ export class Retirement {
     return operations.every(isRetire) ? new Retirement(options, operations) : undefined;
   }
 
-  /** Sets the session's instances to DRAINING. May be repeated after an error. */
+  /** Sets the session's instances to DRAINING, and drops missing ones. May be repeated after an error. */
   async drain(sessionId: number, attachment: number, sequence: number): Promise<true | RollcallError> {
     const { replica } = this.#options;
     try {
@@ -83,26 +84,31 @@ export class Retirement {
     return results.map((result, i) => ({ unacknowledgedWatchers: counts[i] ?? 0, ...result }));
   }
 
-  async #drainOne(sessionId: number, { name, incarnation, reason }: Retire): Promise<void> {
-    const { access, caller, replica } = this.#options;
-    const { namespace, service, id } = name;
-    const view = replica.state.view(namespace, service, id);
-    if (view === undefined) return;
-    const meta = metaOf(view);
-    if (meta.leaseId !== sessionId || (incarnation !== 0 && incarnation !== meta.incarnation)) return;
-    let revision = specRevisionOf(meta);
-    if (statusOf(specOf(view)) !== statusDraining) {
-      const body = { kind: 'set-status', name, incarnation: meta.incarnation, status: statusDraining } as const;
-      try {
-        ({ revision } = await writeAllowed(access, replica, { body, caller, reason, requestId: '' }));
-      } catch (error) {
-        // The result of the write reports the loss.
-        if (error instanceof RollcallError && ['SUPERSEDED', 'UNKNOWN_INSTANCE'].includes(error.reason)) return;
-        throw error;
-      }
+  async #drainOne(sessionId: number, operation: Retire): Promise<void> {
+    const { name } = operation;
+    const { namespace, service } = name;
+    try {
+      const revision = await this.#takeCalls(sessionId, operation);
+      if (revision === undefined) return;
+      const behindRevision = Math.max(revision, this.#pending.get(serviceKey(name))?.behindRevision ?? 0);
+      this.#pending.set(serviceKey(name), { namespace, service, behindRevision });
+    } catch (error) {
+      // The result of the write reports the loss.
+      if (!(error instanceof RollcallError && ['SUPERSEDED', 'UNKNOWN_INSTANCE'].includes(error.reason))) throw error;
     }
-    const behindRevision = Math.max(revision, this.#pending.get(serviceKey(name))?.behindRevision ?? 0);
-    this.#pending.set(serviceKey(name), { namespace, service, behindRevision });
+  }
+
+  /** Returns the revision from which the instance gets no calls. Undefined: it is not the caller's. */
+  async #takeCalls(sessionId: number, operation: Retire): Promise<number | undefined> {
+    const { access, caller, replica } = this.#options;
+    const { name, incarnation, reason } = operation;
+    const view = replica.state.view(name.namespace, name.service, name.id);
+    if (view === undefined) return dropMissingInstances(this.#options, [operation]);
+    const meta = metaOf(view);
+    if (meta.leaseId !== sessionId || (incarnation !== 0 && incarnation !== meta.incarnation)) return undefined;
+    if (statusOf(specOf(view)) === statusDraining) return specRevisionOf(meta);
+    const body = { kind: 'set-status', name, incarnation: meta.incarnation, status: statusDraining } as const;
+    return (await writeAllowed(access, replica, { body, caller, reason, requestId: '' })).revision;
   }
 
   /** Ignores members that do not respond: they may have been down for a long time. */

@@ -69,6 +69,10 @@ export class VirtualNetwork {
     this.#disconnected.add(this.#lastClient);
   }
 
+  reconnectClients(): void {
+    this.#disconnected.clear();
+  }
+
   /** Lets virtual time pass. */
   elapse(ms: number): Promise<void> {
     return new Promise((resolve) => this.clock.setTimer(ms, resolve));

@@ -56,6 +56,7 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
   private boolean open;
   private boolean up = true;
   private boolean retiring;
+  private boolean retired;
   private boolean ending;
 
   Session(Context context, Instance instance) {
@@ -225,7 +226,8 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
     if (pending != null || ending) {
       return;
     }
-    if (retiring && !holding) {
+    // An expired instance still retires, since callers may get it as a missing instance.
+    if (retiring && (retired || incarnation == 0)) {
       end();
       return;
     }
@@ -242,6 +244,7 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
       operation
           .getRetireBuilder()
           .setTimeoutMs(DRAIN_MS)
+          .setIncarnation(incarnation)
           .getKeyBuilder()
           .setNamespace(spec.getNamespace())
           .setService(spec.getService())
@@ -283,7 +286,8 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
       return;
     }
     working();
-    holding = !operation.hasRetire();
+    retired = operation.hasRetire();
+    holding = !retired;
     if (operation.hasUpdate()) {
       spec = operation.getUpdate().getInstance();
     } else if (operation.hasRegister()) {

@@ -142,6 +142,19 @@ class SessionTest extends ClientFixture {
   }
 
   @Test
+  void retiresAnExpiredInstanceInANewSession() {
+    register();
+    long own = registration.incarnation();
+    var retired = CompletableFuture.runAsync(registration::retire);
+    eventually(() -> clock.hasTimerIn(8_000));
+    stream.fail(error(Status.NOT_FOUND, "UNKNOWN_SESSION"));
+    stream = member.next(RegistryGrpc.getSessionMethod());
+    stream.send(opened(8));
+    assertEquals(own, apply(stream, incarnation(0)).getRetire().getIncarnation());
+    result(retired);
+  }
+
+  @Test
   void reportsARejection() {
     stream.send(opened(7));
     apply(stream, refused(DENIED));
