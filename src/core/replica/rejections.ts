@@ -1,4 +1,5 @@
 import { RollcallError } from '../../base/errors.ts';
+import { fitsReserve } from '../../base/limits/reserve.ts';
 import { commandWeightMax, weightOf } from './entry-weight.ts';
 import { specOf, statusOf, statusUp } from '../state-machine/codecs/view-codec.ts';
 import { drainTableName } from '../state-machine/tables/drain-table.ts';
@@ -68,10 +69,13 @@ export function checkGrowthLimits(command: Command, state: Registry, bytesMax: n
   const { body } = command;
   const { leases, services } = state.counts();
   const { leasesMax, servicesMax } = growthLimits;
-  if (leases >= leasesMax && mayGrantLease(command)) {
+  const ownLeases = (): number => (command.actor === 'anonymous' ? leases : state.leasesOf(command.actor));
+  if (!fitsReserve(leasesMax, leases, ownLeases) && mayGrantLease(command)) {
     throw full(`there are ${leasesMax} leases, the maximum; revoke those that are not needed, or let them end`);
   }
-  if (services >= servicesMax && registered(command).some((name) => !state.isKnown(name.namespace, name.service))) {
+  const fits = ({ namespace, service }: InstanceName): boolean =>
+    state.isKnown(namespace, service) || fitsReserve(servicesMax, services, () => countServices(state, namespace));
+  if (services >= servicesMax && !registered(command).every(fits)) {
     throw full(`there are ${servicesMax} services, the maximum; deregister the instances of some first`);
   }
   const { storedBytes } = state;
@@ -126,6 +130,11 @@ export function rejectOnFullDisk(command: Command, state: Registry, members: rea
     `too few members have free space on their disks: ${each.join(', ')}; free space there, or enlarge the disks. ` +
       'Until then, the cluster accepts only writes that need no space, such as deregistrations',
   );
+}
+
+function countServices(state: Registry, namespace: string): number {
+  const [first] = state.namespaces(namespace, '', 1).namespaces;
+  return first?.namespace === namespace ? first.services : 0;
 }
 
 function registered({ body }: Command): readonly InstanceName[] {

@@ -189,6 +189,8 @@ export interface Registry {
   leaseInstances(leaseId: number, countMax: number): readonly InstanceName[];
   /** The identity that opened the lease, or '' if it is unowned or does not exist. */
   leaseOwner(leaseId: number): string;
+  /** The number of leases that an identity has opened. Anonymous callers own none. */
+  leasesOf(owner: string): number;
   /** Live leases, ascending by id, those above `afterLeaseId`; at most `countMax`. Changes may come between calls. */
   liveLeases(afterLeaseId: number, countMax: number): readonly LeaseInfo[];
   /** Undefined if the session has ended. */

@@ -326,6 +326,10 @@ export class RegistryState implements Registry {
     return this.#parts.leases.ownerOf(leaseId);
   }
 
+  leasesOf(owner: string): number {
+    return this.#parts.leases.countOf(owner);
+  }
+
   liveLeases(afterLeaseId: number, countMax: number): readonly LeaseInfo[] {
     return this.#parts.leases.live(afterLeaseId, countMax);
   }

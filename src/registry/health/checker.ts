@@ -1,6 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import type { Clock } from '../../base/clock.ts';
 import { type DueEntry, DueWheel } from '../../base/due-wheel.ts';
+import { fitsReserve } from '../../base/limits/reserve.ts';
 import type { Random } from '../../base/random.ts';
 import type { MemberId } from '../../core/raft/types.ts';
 import type { Probes } from './check.ts';
@@ -22,7 +23,7 @@ export interface CheckerOptions {
 }
 
 export const checkerLimits = {
-  /** Concurrent probes; further ones are queued. */
+  /** Concurrent probes; further ones are queued, unless their namespace may use the reserve. */
   probesMax: 500,
   /** Checks that begin in one turn of the event loop: about 8 ms. */
   startsPerTurnMax: 25,
@@ -55,8 +56,9 @@ export class Checker implements ChecksReport {
   readonly #wheel: DueWheel<Checking>;
   /** Keys of instances that another member finds failing. */
   readonly #doubted = new Set<string>();
-  /** Checks that are due and wait for a free slot. */
-  readonly #waiting = new Set<Checking>();
+  /** Checks that are due and wait for a free slot, by namespace. No set is empty. */
+  readonly #waiting = new Map<string, Set<Checking>>();
+  readonly #runningByNamespace = new Map<string, number>();
   #running = 0;
   #isStarting = false;
   #order = new CheckAssignment([]);
@@ -144,7 +146,7 @@ export class Checker implements ChecksReport {
     if (checking === undefined) return;
     this.#checkings.delete(instance);
     this.#wheel.remove(checking);
-    this.#waiting.delete(checking);
+    this.#dequeue(checking);
     checking.running?.abort();
     this.#options.onOpinion(instance, undefined);
   }
@@ -166,7 +168,8 @@ export class Checker implements ChecksReport {
 
   #due(checking: Checking): boolean {
     if (this.#isOwn(checking)) {
-      this.#waiting.add(checking);
+      const { namespace } = checking.instance.name;
+      this.#waiting.set(namespace, (this.#waiting.get(namespace) ?? new Set<Checking>()).add(checking));
       this.#startSoon();
       return false;
     }
@@ -183,30 +186,54 @@ export class Checker implements ChecksReport {
 
   /** Starts checks in batches, so that thousands of them do not block client calls. */
   #startSoon(): void {
-    if (this.#isStarting || this.#waiting.size === 0 || this.#running >= checkerLimits.probesMax) return;
+    if (this.#isStarting || this.#next() === undefined) return;
     this.#isStarting = true;
     this.#options.clock.nextTurn(() => {
       this.#isStarting = false;
-      let left = Math.min(checkerLimits.startsPerTurnMax, checkerLimits.probesMax - this.#running);
-      for (const checking of this.#waiting) {
-        if (left <= 0) break;
+      let left: number = checkerLimits.startsPerTurnMax;
+      for (let checking = this.#next(); checking !== undefined && left > 0; checking = this.#next()) {
         left -= checking.probes.targets.length;
-        this.#waiting.delete(checking);
+        this.#dequeue(checking);
         void this.#run(checking);
       }
       this.#startSoon();
     });
   }
 
+  /** The oldest check of the first namespace that may start one. Slow checks of one must not delay all others. */
+  #next(): Checking | undefined {
+    for (const [namespace, [first]] of this.#waiting) {
+      const own = (): number => this.#runningByNamespace.get(namespace) ?? 0;
+      if (fitsReserve(checkerLimits.probesMax, this.#running, own)) return first;
+    }
+    return undefined;
+  }
+
+  /** Its namespace moves to the end, so that namespaces take turns. */
+  #dequeue(checking: Checking): void {
+    const { namespace } = checking.instance.name;
+    const waiting = this.#waiting.get(namespace);
+    if (waiting?.delete(checking) !== true) return;
+    this.#waiting.delete(namespace);
+    if (waiting.size > 0) this.#waiting.set(namespace, waiting);
+  }
+
+  #countRunning({ instance: { name } }: Checking, probes: number): void {
+    this.#running += probes;
+    const own = (this.#runningByNamespace.get(name.namespace) ?? 0) + probes;
+    if (own === 0) this.#runningByNamespace.delete(name.namespace);
+    else this.#runningByNamespace.set(name.namespace, own);
+  }
+
   async #run(checking: Checking): Promise<void> {
     const { targets } = checking.probes;
-    this.#running += targets.length;
+    this.#countRunning(checking, targets.length);
     const running = new AbortController();
     // Avoids Node's MaxListenersExceededWarning.
     if (targets.length > 1) setMaxListeners(0, running.signal);
     checking.running = running;
     const found = await probeAll(this.#options, targets, running.signal);
-    this.#running -= targets.length;
+    this.#countRunning(checking, -targets.length);
     checking.running = undefined;
     checking.hasAnswered ||= hasHostResponded(found);
     // If another member reports a failure, the host has responded to that member before.

@@ -145,8 +145,10 @@ it('the policy limit lets even the largest policies fit in one response', async 
   }));
   const largest = { namespace: 'n'.repeat(128), reason: 'r'.repeat(256), route: { shares } };
   for (let i = 0; i < apiLimits.policiesMax; i++) await set(double, { ...largest, service: `${i}`.padEnd(128, 's') });
-  await expect(route(double, { v2: 1 })).rejects.toThrow('exceed the limit of 1000 policies');
+  await expect(set(double, largest)).rejects.toThrow('exceed the limit of 1000 policies');
   expect(await set(double, { ...largest, service: '0'.padEnd(128, 's') })).toMatchObject({ existed: true });
   const response = await responseOf('ListPolicies', { traffic: { listPolicies: () => list(double, {}) } });
-  expect(response.length).toBeLessThan(apiLimits.pageBytesMax);
+  // The shares of other callers may double their number.
+  expect(2.1 * response.length).toBeLessThan(apiLimits.pageBytesMax);
+  expect(await route(double, { v2: 1 })).toMatchObject({ existed: false });
 });

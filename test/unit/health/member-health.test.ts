@@ -3,7 +3,7 @@ import { rollcall } from '../../../src/gen/rollcall.js';
 import { checkerLimits } from '../../../src/registry/health/checker.ts';
 import { specOf, statusOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import type { MemoryClusterOptions } from '../../kit/doubles/memory-cluster.ts';
-import { CheckedCluster } from '../../kit/support/health/checked-cluster.ts';
+import { CheckedCluster, specOf as specWithCheck } from '../../kit/support/health/checked-cluster.ts';
 
 const { CheckFailure, CheckKind, InstanceStatus } = rollcall.v1;
 const tcp = { kind: CheckKind.CHECK_KIND_TCP, intervalMs: 1_000, timeoutMs: 500 };
@@ -35,6 +35,19 @@ describe('checks', () => {
     expect(new Set(probes.map(({ member }) => member)).size).toBe(3);
     const tenths = new Set(probes.map(({ atMs }) => Math.floor((atMs - fromMs) / 400)));
     expect(tenths.size).toBeGreaterThan(8);
+  });
+
+  it('of a namespace continue while slow ones of another use all slots', async () => {
+    await start({ ids: ['a'] });
+    cluster.answer = (_, { port }) => (port === 80 ? { failure: 0 } : undefined);
+    await cluster.addMany(checkerLimits.probesMax + 100, { ...tcp, intervalMs: 60_000, timeoutMs: 60_000 });
+    await cluster.run(2_000);
+    const name = { namespace: 'shop', service: 'db', id: 'a' };
+    const instance = { name, spec: specWithCheck('db', 'a', 80, tcp), ifAbsent: false, ifIncarnation: 0 };
+    await cluster.outcome(cluster.execute('a', { kind: 'register', ...instance, lifetime: { kind: 'persistent' } }));
+    await cluster.run(5_000);
+    expect(cluster.probes.filter(({ port }) => port !== 80)).toHaveLength(checkerLimits.probesMax);
+    expect(cluster.probes.filter(({ port }) => port === 80).length).toBeGreaterThan(2);
   });
 
   it('write nothing to the log while nothing changes, even if members disagree', async () => {

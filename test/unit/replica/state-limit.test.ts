@@ -32,11 +32,25 @@ function clusterOf(said: { leases?: number; services?: number }): MemoryCluster 
     override counts(): ReturnType<Registry['counts']> {
       return { ...super.counts(), ...said };
     }
+
+    /** The namespace `default` has all of these services. */
+    override namespaces(...query: Parameters<Registry['namespaces']>): ReturnType<Registry['namespaces']> {
+      const page = super.namespaces(...query);
+      const filled = page.namespaces.map((each) =>
+        each.namespace === 'default' ? { ...each, services: said.services ?? each.services } : each,
+      );
+      return { ...page, namespaces: filled };
+    }
+
+    /** The identity `token:small` has none of these leases. */
+    override leasesOf(owner: string): number {
+      return super.leasesOf(owner) + (owner === 'token:small' ? 0 : (said.leases ?? 0));
+    }
   }
   return new MemoryCluster({ createState: () => new FullState() });
 }
 
-it('a registry with leasesMax leases grants no further one, on every member, and accepts everything else', async () => {
+it('a registry with leasesMax leases grants further ones only to small users, and accepts everything else', async () => {
   const said = { leases: 0 };
   const cluster = clusterOf(said);
   const leader = await started(cluster);
@@ -60,7 +74,13 @@ it('a registry with leasesMax leases grants no further one, on every member, and
     said.leases = growthLimits.leasesMax;
     expect(await outcomes(member)).toEqual(granting.map(() => 'OVERLOADED'));
     expect(await refusalOf(cluster, cluster.register(member, 'persistent'))).toBe('no refusal');
+    const body = { kind: 'grant-lease', ttlMs: 60_000 } as const;
+    const small = cluster
+      .replica(member)
+      .execute({ actor: 'token:small', origin: '', reason: '', requestId: '', body });
+    expect(await refusalOf(cluster, small)).toBe('no refusal');
   }
+  expect(cluster.replica(leader).state.leasesOf('token:small')).toBe(2);
   await cluster.stop();
 });
 
@@ -68,8 +88,8 @@ it('a registry with servicesMax services rejects instances of a new service', as
   const said = { services: growthLimits.servicesMax - 1 };
   const cluster = clusterOf(said);
   const leader = await started(cluster);
-  const register = (service: string): Promise<string> => {
-    const name = { namespace: 'default', service, id: 'i' };
+  const register = (service: string, namespace: string = 'default'): Promise<string> => {
+    const name = { namespace, service, id: 'i' };
     const instance = { name, spec: new Uint8Array(1), ifAbsent: false, ifIncarnation: 0, keepEqual: false };
     const body = { kind: 'batch-register', items: [instance], lifetime: { kind: 'persistent' } } as const;
     return refusalOf(cluster, cluster.execute(leader, body));
@@ -78,5 +98,8 @@ it('a registry with servicesMax services rejects instances of a new service', as
   said.services = growthLimits.servicesMax;
   expect(await register('last')).toBe('no refusal');
   expect(await register('further')).toBe('OVERLOADED');
+  expect(await register('further', 'def')).toBe('no refusal');
+  said.services = 1.1 * growthLimits.servicesMax;
+  expect(await register('last', 'def')).toBe('OVERLOADED');
   await cluster.stop();
 });

@@ -174,3 +174,19 @@ it('is empty after a restore, and restored instances yield to a new one', () => 
   expect(calledAfter(1)).toEqual(['i1', 'i2', 'i3']);
   expect(calledAfter(4)).toEqual(['i1', 'i4']);
 });
+
+it.each([
+  [9, 0],
+  [10, 2],
+])('at level %i, a full table keeps %i more instances of a small namespace', (level, reserved) => {
+  const driver = started({ missingMax: 200 });
+  driver.raiseLevel(level);
+  const policy = { kind: 'fail-open', mode: v1.FailOpenMode.FAIL_OPEN_MODE_FULL } as const;
+  const set = encodePolicyCommand({ kind: 'set', namespace: 'shop', service: '*', policy });
+  driver.apply({ kind: 'change-table', table: policyTableName, command: set });
+  for (let port = 1; port <= 201; port++) expire(driver, port);
+  expect(ids(driver)).toHaveLength(200);
+  for (const port of [301, 302, 303]) expire(driver, port, { namespace: 'shop' });
+  expect(ids(driver)).toHaveLength(200 + reserved);
+  if (level === 10) golden('missing-reserve-v10.hex', new Map([['hash', Buffer.from(driver.state.stateHash())]]));
+});

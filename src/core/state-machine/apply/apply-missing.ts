@@ -9,7 +9,14 @@ import {
   specRevisionOf,
   storedConditionOf,
 } from '../codecs/view-codec.ts';
-import { addMissing, countMissing, dropMissing, findMissing, missingAtAddressOf } from '../tables/missing-table.ts';
+import {
+  addMissing,
+  countMissing,
+  dropMissing,
+  findMissing,
+  missingAtAddressOf,
+  missingViewsIn,
+} from '../tables/missing-table.ts';
 import { failOpenOf } from '../tables/policy-table.ts';
 import type { TableReader } from '../tables/table.ts';
 import type { StoredTable, TableEntry } from '../tables/table-store.ts';
@@ -37,10 +44,11 @@ export class MissingChanges {
   /** A check that only got no response does not exclude the instance: a partition can fail it before the lease ends. */
   expired(name: InstanceName, view: Uint8Array): void {
     const { bounds, missing, policies } = this.#parts;
-    if (!this.#entry.allows('missing-instances') || countMissing(missing) >= bounds.missingMax) return;
-    if (failOpenOf(policies, name).mode !== 'full') return;
+    if (!this.#entry.allows('missing-instances') || failOpenOf(policies, name).mode !== 'full') return;
     if (countMissing(missing, name) >= bounds.missingPerServiceMax) return;
-    if (missing.size.bytes + view.length > bounds.missingBytesMax) return;
+    const fits =
+      countMissing(missing) < bounds.missingMax && missing.size.bytes + view.length <= bounds.missingBytesMax;
+    if (!fits && !this.#fitsReserve(name.namespace, view)) return;
     const failure = storedConditionOf(view)?.failure ?? 0;
     if (!isOffered(view) || (failure !== 0 && !isSilence(failure)) || socketsOf(specOf(view)).length === 0) return;
     missing.amend(this.#entry, (turn) => addMissing(turn, name, view, failure === 0 ? 'unchecked' : 'silent'));
@@ -68,6 +76,22 @@ export class MissingChanges {
     if (found === undefined || (incarnation !== 0 && incarnation !== found.incarnation)) return;
     this.#entry.changeRecords(1);
     this.#drop(name);
+  }
+
+  /** A further tenth of both limits is for namespaces that use at most a hundredth of each. */
+  #fitsReserve(namespace: string, view: Uint8Array): boolean {
+    if (!this.#entry.allows('missing-reserve')) return false;
+    const { bounds, missing } = this.#parts;
+    const { missingBytesMax, missingMax } = bounds;
+    const fits = (count: number, bytes: number, percent: number): boolean =>
+      100 * (count + 1) <= percent * missingMax && 100 * (bytes + view.length) <= percent * missingBytesMax;
+    let [count, bytes] = [0, 0];
+    for (const other of missingViewsIn(missing, namespace)) {
+      if (!fits(count, bytes, 1)) return false;
+      count += 1;
+      bytes += other.length;
+    }
+    return fits(count, bytes, 1) && fits(countMissing(missing), missing.size.bytes, 110);
   }
 
   #drop(name: InstanceName): void {

@@ -14,6 +14,11 @@ export class LeaseOwners {
     return this.#names[this.#numbers.get(slot)] ?? '';
   }
 
+  /** Unowned leases are not counted. */
+  countOf(owner: string): number {
+    return this.#leases[this.#byName.get(owner) ?? 0] ?? 0;
+  }
+
   /** @param owner '' for an unowned lease. */
   set(slot: number, owner: string): void {
     const before = this.#numbers.get(slot);

@@ -92,6 +92,10 @@ export class LeaseTable {
     return slot === undefined ? '' : this.#owners.get(slot);
   }
 
+  countOf(owner: string): number {
+    return this.#owners.countOf(owner);
+  }
+
   /** Returns up to `countMax` live leases after `afterLeaseId`, ascending by id. */
   live(afterLeaseId: number, countMax: number): LeaseInfo[] {
     const found: LeaseInfo[] = [];

@@ -175,6 +175,13 @@ export function countLocks(table: { count(scope: string): number }): {
   return { held: table.count(heldScope), waiting: table.count(queueScope) };
 }
 
+/** Counts the held locks of a namespace, but stops at `countMax`. */
+export function countLocksIn(table: TableReader, namespace: string, countMax: number): number {
+  let count = 0;
+  for (const _ of recordsWith(table, heldScope, `${namespace}/`)) if (++count >= countMax) break;
+  return count;
+}
+
 /** A cursor over all holders and waiters. */
 export interface LockCursor {
   readonly scope: string;

@@ -84,6 +84,11 @@ export function countMissing(table: TableReader, service?: ServiceName): number 
   return table.count(service === undefined ? views : scopeOf(service));
 }
 
+/** Yields the last views of those in a namespace. */
+export function* missingViewsIn(table: TableReader, namespace: string): Generator<Uint8Array> {
+  for (const { value } of recordsWith(table, views, `${namespace}/`)) yield value;
+}
+
 export function findMissing(table: TableReader, name: InstanceName): MissingInstance | undefined {
   const record = table.get(scopeOf(name), name.id);
   return record && { name, expiryRevision: record.createRevision, ...statusIn(record.value) };

@@ -1,7 +1,8 @@
 import { invalidField, RollcallError } from '../../../base/errors.ts';
 import { hasKeyCharacters, isBasicKey, keyBytesMax } from '../../../base/key-names.ts';
+import { fitsReserve } from '../../../base/limits/reserve.ts';
 import type { Replica } from '../../../core/replica/types.ts';
-import { configKeyIn, configTableName } from '../../../core/state-machine/tables/config-table.ts';
+import { configKeyIn, configScope, configTableName } from '../../../core/state-machine/tables/config-table.ts';
 import { sizeOfKeys } from '../../../core/state-machine/tables/key-sessions.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { checkCaughtUp, needFeature } from '../caught-up.ts';
@@ -35,7 +36,7 @@ export function checkKeyValue(field: string, value: Uint8Array): void {
 }
 
 /**
- * Enforces the key limit. Concurrent writes on other members may exceed it slightly.
+ * Enforces the key limit, with a reserve for small namespaces. Concurrent writes on other members may exceed it slightly.
  *
  * @param written Keys that exist after the write.
  */
@@ -43,7 +44,7 @@ export function checkKeyLimit(replica: Replica, namespace: string, written: read
   return checkCaughtUp(replica, () => {
     const max = apiLimits.configKeysMax;
     const table = replica.state.table(configTableName);
-    if (sizeOfKeys(table).followed < max) return;
+    if (fitsReserve(max, sizeOfKeys(table).followed, () => table.count(configScope(namespace)))) return;
     if (written.every((key) => configKeyIn(table, namespace, key) !== undefined)) return;
     throw new RollcallError('OVERLOADED', `there are ${max} keys, the maximum; delete some first`, {
       retryAfterMs: 5_000,

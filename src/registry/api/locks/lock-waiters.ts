@@ -1,4 +1,5 @@
 import type { Clock } from '../../../base/clock.ts';
+import { fitsReserve } from '../../../base/limits/reserve.ts';
 import { quotaKeyOf, type QuotaUsage } from '../../../base/limits/shared-quota.ts';
 import type { Registry } from '../../../core/state-machine/interfaces.ts';
 import { allWaiters, countLocks, lockTableName } from '../../../core/state-machine/tables/lock-table.ts';
@@ -34,7 +35,7 @@ export class LockWaiters implements QuotaUsage {
     const { limit, used } = this;
     if (used < limit) return true;
     if (this.#clock.monotonicMs() - this.#countedMs >= recountMs) this.#recount();
-    return used < limit + limit / 10 && this.#count(quotaKeyOf(caller)) <= limit / 100;
+    return fitsReserve(limit, used, () => this.#count(quotaKeyOf(caller)) - 1);
   }
 
   #recount(): void {

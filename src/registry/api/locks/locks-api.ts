@@ -3,11 +3,13 @@ import { InvariantError } from '../../../base/assert.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { invalidField, type Reason, RollcallError } from '../../../base/errors.ts';
 import type { Random } from '../../../base/random.ts';
+import { fitsReserve } from '../../../base/limits/reserve.ts';
 import type { Quotas } from '../../../base/limits/shared-quota.ts';
 import { untilCalled } from '../../../base/until-called.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import {
   countLocks,
+  countLocksIn,
   decodeLockResult,
   encodeLockCommand,
   leaseScope,
@@ -93,7 +95,7 @@ export class ReplicatedLocksApi implements LocksApi {
     const { leaseId, name, namespace, reason, waitMs } = request;
     const endMs = clock.monotonicMs() + (waitMs ?? Infinity);
     await needFeature(replica, 'name', 'configuration');
-    await checkCaughtUp(replica, () => this.#checkCapacity(caller));
+    await checkCaughtUp(replica, () => this.#checkCapacity(namespace, caller));
     await checkOwner(access, { replica, caller, method: 'Lock' }, leaseId);
     const call = 1 + random.below('lock-call', 2 ** 48);
     const { actor: identity, origin } = caller;
@@ -252,10 +254,12 @@ export class ReplicatedLocksApi implements LocksApi {
     });
   }
 
-  #checkCapacity(caller: Caller): void {
+  #checkCapacity(namespace: string, caller: Caller): void {
     const { held } = countLocks(this.#table);
     const { locksMax, waitersMax } = lockLimits;
-    if (held >= locksMax) throw invalidField('name', `the cluster has ${locksMax} locks, the maximum; release some`);
+    if (!fitsReserve(locksMax, held, (countMax) => countLocksIn(this.#table, namespace, countMax))) {
+      throw invalidField('name', `the cluster has ${locksMax} locks, the maximum; release some`);
+    }
     if (this.#waiters.admit(caller)) return;
     this.#waiters.rejections += 1;
     const message = `${waitersMax} calls wait for locks already, the maximum; try again later`;

@@ -1,6 +1,7 @@
 import type { Access } from '../../auth/access.ts';
 import { InvariantError } from '../../../base/assert.ts';
 import { invalidField } from '../../../base/errors.ts';
+import { fitsShare } from '../../../base/limits/reserve.ts';
 import { markDrained } from '../../../core/replica/mark-drained.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { Registry, ServiceName } from '../../../core/state-machine/interfaces.ts';
@@ -34,7 +35,7 @@ export async function changePolicy(
   await (policy.kind === 'fail-open'
     ? needFeature(replica, 'fail_open', 'fail-open')
     : needFeature(replica, policy.kind, 'policies'));
-  if (!isEmptyPolicy(policy)) await checkCaughtUp(replica, () => checkRoom(replica.state, request));
+  if (!isEmptyPolicy(policy)) await checkCaughtUp(replica, () => checkRoom(replica.state, request, actor));
   const isRemote = policy.kind === 'remote';
   const target = isRemote ? service : serviceTarget(request);
   const result = await writeAllowed(access, replica, {
@@ -82,7 +83,7 @@ export function countOverdueRoutes(state: Registry, nowMs: number): number {
   return routes.filter(({ policy, timeMs }) => !isEmptyPolicy(policy) && timeMs + policy.reviewAfterMs < nowMs).length;
 }
 
-function checkRoom(state: Registry, request: SetPolicyRequest): void {
+function checkRoom(state: Registry, request: SetPolicyRequest, identity: string): void {
   const table = state.table(policyTableName);
   const { policy } = request;
   const { kind } = policy;
@@ -98,6 +99,8 @@ function checkRoom(state: Registry, request: SetPolicyRequest): void {
     throw invalidField('name', `would exceed the limit of ${apiLimits.remotesMax} remotes per cluster`);
   }
   if (table.size.followed < apiLimits.policiesMax || policyOf(table, kind, request) !== undefined) return;
+  const records = [...policyKinds, 'remote' as const].flatMap((each): PolicyRecord[] => [...policiesOf(table, each)]);
+  if (fitsShare(apiLimits.policiesMax, records, { identity, namespace: request.namespace })) return;
   const problem = `would exceed the limit of ${apiLimits.policiesMax} policies per cluster`;
   throw invalidField(kind.replace('-', '_'), `${problem}; remove some first`);
 }
