@@ -370,6 +370,8 @@ export interface SearchInstancesResponse {
   readonly services: readonly ServiceMatch[];
   readonly instances: readonly Uint8Array[];
   readonly truncated: boolean;
+  readonly hostDrain: Uint8Array | undefined;
+  readonly canDrainHost: boolean;
 }
 
 export function writeSearchInstancesResponse(writer: WireWriter, message: SearchInstancesResponse): void {
@@ -377,6 +379,8 @@ export function writeSearchInstancesResponse(writer: WireWriter, message: Search
   for (const item of message.services) { writeServiceMatch(writer.beginMessage(2), item); writer.endMessage(); }
   for (const item of message.instances) writer.bytesPresent(3, item);
   writer.bool(4, message.truncated);
+  if (message.hostDrain !== undefined) writer.bytesPresent(5, message.hostDrain);
+  writer.bool(6, message.canDrainHost);
 }
 
 export interface ListDrainsResponse {
@@ -1039,6 +1043,8 @@ export interface HostSummary {
   readonly callable: number;
   readonly failing: number;
   readonly drained: number;
+  readonly missing: number;
+  readonly drain: Uint8Array | undefined;
 }
 
 export function writeHostSummary(writer: WireWriter, message: HostSummary): void {
@@ -1049,6 +1055,8 @@ export function writeHostSummary(writer: WireWriter, message: HostSummary): void
   writer.uint(5, message.callable);
   writer.uint(6, message.failing);
   writer.uint(7, message.drained);
+  writer.uint(8, message.missing);
+  if (message.drain !== undefined) writer.bytesPresent(9, message.drain);
 }
 
 export interface ZoneSummary {
@@ -1074,6 +1082,7 @@ export interface ServiceMatch {
   readonly service: string;
   readonly instances: number;
   readonly otherCallable: number;
+  readonly missing: number;
 }
 
 export function writeServiceMatch(writer: WireWriter, message: ServiceMatch): void {
@@ -1081,6 +1090,7 @@ export function writeServiceMatch(writer: WireWriter, message: ServiceMatch): vo
   writer.string(2, message.service);
   writer.uint(3, message.instances);
   writer.uint(4, message.otherCallable);
+  writer.uint(5, message.missing);
 }
 
 export interface ServiceDrain {

@@ -15177,6 +15177,9 @@ export namespace rollcall {
             /** Drain expiresMs. */
             expiresMs: number;
 
+            /** Drain allServices. */
+            allServices: boolean;
+
             /**
              * Creates a new Drain instance using the specified properties.
              * @param [properties] Properties to set
@@ -15223,6 +15226,9 @@ export namespace rollcall {
 
                 /** Drain expiresMs */
                 expiresMs?: (number|null);
+
+                /** Drain allServices */
+                allServices?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -20673,6 +20679,12 @@ export namespace rollcall {
             /** HostSummary drained. */
             drained: number;
 
+            /** HostSummary missing. */
+            missing: number;
+
+            /** HostSummary drain. */
+            drain?: (rollcall.v1.Drain.$Properties|null);
+
             /**
              * Creates a new HostSummary instance using the specified properties.
              * @param [properties] Properties to set
@@ -20725,6 +20737,12 @@ export namespace rollcall {
 
                 /** HostSummary drained */
                 drained?: (number|null);
+
+                /** HostSummary missing */
+                missing?: (number|null);
+
+                /** HostSummary drain */
+                drain?: (rollcall.v1.Drain.$Properties|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -21026,6 +21044,9 @@ export namespace rollcall {
             /** ServiceMatch otherCallable. */
             otherCallable: number;
 
+            /** ServiceMatch missing. */
+            missing: number;
+
             /**
              * Creates a new ServiceMatch instance using the specified properties.
              * @param [properties] Properties to set
@@ -21070,6 +21091,9 @@ export namespace rollcall {
                 /** ServiceMatch otherCallable */
                 otherCallable?: (number|null);
 
+                /** ServiceMatch missing */
+                missing?: (number|null);
+
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
@@ -21108,6 +21132,12 @@ export namespace rollcall {
 
             /** SearchInstancesResponse truncated. */
             truncated: boolean;
+
+            /** SearchInstancesResponse hostDrain. */
+            hostDrain?: (rollcall.v1.Drain.$Properties|null);
+
+            /** SearchInstancesResponse canDrainHost. */
+            canDrainHost: boolean;
 
             /**
              * Creates a new SearchInstancesResponse instance using the specified properties.
@@ -21152,6 +21182,12 @@ export namespace rollcall {
 
                 /** SearchInstancesResponse truncated */
                 truncated?: (boolean|null);
+
+                /** SearchInstancesResponse hostDrain */
+                hostDrain?: (rollcall.v1.Drain.$Properties|null);
+
+                /** SearchInstancesResponse canDrainHost */
+                canDrainHost?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

@@ -21555,6 +21555,7 @@ export const rollcall = $root.rollcall = (() => {
             Drain.prototype.identity = "";
             Drain.prototype.timeMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             Drain.prototype.expiresMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            Drain.prototype.allServices = false;
 
             Drain.create = function(properties) {
                 return new Drain(properties);
@@ -21577,6 +21578,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(32).uint64(message.timeMs);
                 if (message.expiresMs != null && $Object.hasOwnProperty.call(message, "expiresMs") && (typeof message.expiresMs === "object" ? message.expiresMs.low || message.expiresMs.high : message.expiresMs !== 0))
                     writer.uint32(40).uint64(message.expiresMs);
+                if (message.allServices != null && $Object.hasOwnProperty.call(message, "allServices") && message.allServices !== false)
+                    writer.uint32(48).bool(message.allServices);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -21650,6 +21653,15 @@ export const rollcall = $root.rollcall = (() => {
                                 message.expiresMs = value;
                             else
                                 delete message.expiresMs;
+                            continue;
+                        }
+                    case 6: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.allServices = value;
+                            else
+                                delete message.allServices;
                             continue;
                         }
                     }
@@ -29623,6 +29635,8 @@ export const rollcall = $root.rollcall = (() => {
             HostSummary.prototype.callable = 0;
             HostSummary.prototype.failing = 0;
             HostSummary.prototype.drained = 0;
+            HostSummary.prototype.missing = 0;
+            HostSummary.prototype.drain = null;
 
             HostSummary.create = function(properties) {
                 return new HostSummary(properties);
@@ -29649,6 +29663,10 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(48).uint32(message.failing);
                 if (message.drained != null && $Object.hasOwnProperty.call(message, "drained") && message.drained !== 0)
                     writer.uint32(56).uint32(message.drained);
+                if (message.missing != null && $Object.hasOwnProperty.call(message, "missing") && message.missing !== 0)
+                    writer.uint32(64).uint32(message.missing);
+                if (message.drain != null && $Object.hasOwnProperty.call(message, "drain"))
+                    $root.rollcall.v1.Drain.encode(message.drain, writer.uint32(74).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -29743,6 +29761,21 @@ export const rollcall = $root.rollcall = (() => {
                                 message.drained = value;
                             else
                                 delete message.drained;
+                            continue;
+                        }
+                    case 8: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.missing = value;
+                            else
+                                delete message.missing;
+                            continue;
+                        }
+                    case 9: {
+                            if (wireType !== 2)
+                                break;
+                            message.drain = $root.rollcall.v1.Drain.decode(reader, reader.size(), $undefined, _depth + 1, message.drain);
                             continue;
                         }
                     }
@@ -30167,6 +30200,7 @@ export const rollcall = $root.rollcall = (() => {
             ServiceMatch.prototype.service = "";
             ServiceMatch.prototype.instances = 0;
             ServiceMatch.prototype.otherCallable = 0;
+            ServiceMatch.prototype.missing = 0;
 
             ServiceMatch.create = function(properties) {
                 return new ServiceMatch(properties);
@@ -30187,6 +30221,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(24).uint32(message.instances);
                 if (message.otherCallable != null && $Object.hasOwnProperty.call(message, "otherCallable") && message.otherCallable !== 0)
                     writer.uint32(32).uint32(message.otherCallable);
+                if (message.missing != null && $Object.hasOwnProperty.call(message, "missing") && message.missing !== 0)
+                    writer.uint32(40).uint32(message.missing);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -30256,6 +30292,15 @@ export const rollcall = $root.rollcall = (() => {
                                 delete message.otherCallable;
                             continue;
                         }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.missing = value;
+                            else
+                                delete message.missing;
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -30291,6 +30336,8 @@ export const rollcall = $root.rollcall = (() => {
             SearchInstancesResponse.prototype.services = $util.emptyArray;
             SearchInstancesResponse.prototype.instances = $util.emptyArray;
             SearchInstancesResponse.prototype.truncated = false;
+            SearchInstancesResponse.prototype.hostDrain = null;
+            SearchInstancesResponse.prototype.canDrainHost = false;
 
             SearchInstancesResponse.create = function(properties) {
                 return new SearchInstancesResponse(properties);
@@ -30313,6 +30360,10 @@ export const rollcall = $root.rollcall = (() => {
                         $root.rollcall.v1.InstanceView.encode(message.instances[i], writer.uint32(26).fork(), _depth + 1).ldelim();
                 if (message.truncated != null && $Object.hasOwnProperty.call(message, "truncated") && message.truncated !== false)
                     writer.uint32(32).bool(message.truncated);
+                if (message.hostDrain != null && $Object.hasOwnProperty.call(message, "hostDrain"))
+                    $root.rollcall.v1.Drain.encode(message.hostDrain, writer.uint32(42).fork(), _depth + 1).ldelim();
+                if (message.canDrainHost != null && $Object.hasOwnProperty.call(message, "canDrainHost") && message.canDrainHost !== false)
+                    writer.uint32(48).bool(message.canDrainHost);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -30375,6 +30426,21 @@ export const rollcall = $root.rollcall = (() => {
                                 message.truncated = value;
                             else
                                 delete message.truncated;
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 2)
+                                break;
+                            message.hostDrain = $root.rollcall.v1.Drain.decode(reader, reader.size(), $undefined, _depth + 1, message.hostDrain);
+                            continue;
+                        }
+                    case 6: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.canDrainHost = value;
+                            else
+                                delete message.canDrainHost;
                             continue;
                         }
                     }

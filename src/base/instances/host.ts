@@ -1,6 +1,13 @@
 /** The metadata key that names the machine of an instance whose address does not, such as a container. */
 export const hostKey = 'rollcall-host';
 
+/** Stands for all services of all namespaces, in the drain of a whole host. No service can have this name. */
+export const everyService = { namespace: '*', service: '*' } as const;
+
+export function isEveryService({ service }: { readonly service: string }): boolean {
+  return service === everyService.service;
+}
+
 /** The length of the longest DNS name. */
 export const hostBytesMax = 253;
 

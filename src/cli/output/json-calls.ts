@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { count, document, flag, instance, list, part, responseFields, text } from './json-parts.ts';
+import { count, drain, document, flag, instance, list, part, responseFields, text } from './json-parts.ts';
 
 const callFigures = {
   callsPerMinute: count('each attempt counts'),
@@ -49,10 +49,12 @@ export const callDocuments = {
         host: text('the metadata value `rollcall-host` of its instances, or else their first address'),
         zone: text('of its first instance'),
         services: count('services with an instance on it'),
-        registered: count('all its instances'),
+        registered: count('its registered instances'),
         callable: count('those that can be called'),
         failing: count('those that fail a check or are down, and are not drained'),
         drained: count('those that are drained'),
+        missing: count('instances that have expired, and that `fail-open full` keeps'),
+        drain: drain.describe('the drain of the whole host').optional(),
       }),
       'at most 10,000, those with the most failing instances first',
     ),
@@ -61,7 +63,9 @@ export const callDocuments = {
   }),
   'rollcall.host-instances.v1': document('rollcall.host-instances.v1', {
     instances: list(instance, 'the first 1,000 matches, or 1 MiB'),
-    total: count('all matches'),
+    total: count('all registered matches'),
+    missing: count('matches that have expired, and that `fail-open full` keeps'),
+    drain: drain.describe('the drain of the whole host').optional(),
     ...responseFields,
   }),
   'rollcall.host-drain.v1': document('rollcall.host-drain.v1', {
@@ -70,15 +74,18 @@ export const callDocuments = {
       part('drained-service', {
         namespace: text('its namespace'),
         service: text('its name'),
-        instances: count('its instances on the host'),
+        instances: count('its registered instances on the host'),
+        missing: count('its missing instances on the host'),
         otherCallable: count('its callable instances on other hosts'),
       }),
-      'each has a drain now',
+      'each is drained now',
     ),
+    allServices: flag('the drain also covers services that arrive later'),
     acknowledged: z.boolean().nullable().describe('every watcher has acknowledged it; null: without `--wait`'),
   }),
   'rollcall.host-undrain.v1': document('rollcall.host-undrain.v1', {
     host: text('as requested'),
     services: list(z.string(), 'those whose drain has ended, as `namespace/service`'),
+    allServices: flag('a drain of the whole host has ended'),
   }),
 };

@@ -57,6 +57,7 @@ export const selector = part('drain-selector', {
 export const drain = part('drain', {
   selector: selector.optional(),
   host: text('the drained host; such a drain has no selector').optional(),
+  allServices: z.literal(true).describe('it covers all services on that host').optional(),
   reason: text('as the operator gave it; may be empty'),
   identity: text('who did it'),
   timeMs: count('when, Unix milliseconds'),

@@ -47,7 +47,7 @@ export function addDrainCommand(program: Command, io: CliIo): void {
     .option('--id <id>', 'this instance', single)
     .option('--version, --version-label <text>', 'all instances of this version', single)
     .option('--zone <name>', 'all instances in this zone', single)
-    .option('--host <host>', 'all instances on this host; without a service, of all services there now', single)
+    .option('--host <host>', 'all instances on this host; without a service, of all services', single)
     .option('--all', 'the whole service')
     .optionsGroup('How:')
     .option('--reason <text>', 'reason for the change, visible to all readers')
@@ -59,7 +59,9 @@ export function addDrainCommand(program: Command, io: CliIo): void {
     .addOption(
       durationOption('--wait <duration>', 'wait up to this long for all watchers to acknowledge').conflicts('undo'),
     )
-    .addOption(new Option('--force', 'drain a host even if a service has no callable instance left').conflicts('undo'))
+    .addOption(
+      new Option('--force', 'drain a host that is empty, or has the last instance of a service').conflicts('undo'),
+    )
     .option('--undo', 'end the drain')
     .addHelpText('after', examples)
     .action(async (service: string | undefined, flags: DrainFlags) => {
@@ -192,4 +194,18 @@ async function end(
     await output.json('rollcall.undrain.v1', { namespace, service, selector, existed, ...writtenBy(header) });
   } else if (existed) await output.lines([`ended the drain of ${covered}: revision ${header.revision}`]);
   if (!existed) output.message(`there was no drain of ${covered}; nothing changed`);
+  if ('host' in selector && (await isWholeHostDrained(client, selector.host))) {
+    const undo = `\`rollcall drain ${selectorOption(selector)} --undo\``;
+    output.message(`the whole host is still drained, until ${undo}`);
+  }
+}
+
+async function isWholeHostDrained(client: RollcallClient, host: string): Promise<boolean> {
+  try {
+    return (await client.listDrains()).drains.some((each) => each.allServices && each.host === host);
+  } catch (error) {
+    // The caller may have permission to drain but not to read.
+    if (error instanceof ClientError) return false;
+    throw error;
+  }
 }

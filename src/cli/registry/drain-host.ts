@@ -1,3 +1,4 @@
+import { everyService, isEveryService } from '../../base/instances/host.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { ServiceMatch } from '../../client/types.ts';
@@ -8,10 +9,10 @@ import { tableLines } from '../output/output.ts';
 import { counted } from '../output/render.ts';
 import { syncsBehind } from '../sync/read-syncs.ts';
 import { knowAll, notAcknowledged, watchersBehind } from './acknowledgement.ts';
-import { unknownHost } from './hosts-command.ts';
+import { isUnknown, unknownHost } from './hosts-command.ts';
 import { printRecentCallers } from './recent-callers.ts';
 
-// A host is drained with one drain for each of its services, so permissions and acknowledgements work as for a service.
+// A caller who may operate everything drains a host as a whole. Others create one drain for each of its services.
 
 export interface HostDrainFlags {
   readonly reason?: string;
@@ -22,6 +23,8 @@ export interface HostDrainFlags {
 
 type ServiceName = Pick<ServiceMatch, 'namespace' | 'service'>;
 
+type Drained = ServiceName & { readonly revision: number };
+
 const nameOf = ({ namespace, service }: ServiceName): string => shortName(`${namespace}/${service}`);
 
 export async function drainHost(
@@ -31,26 +34,41 @@ export async function drainHost(
   { for: ttlMs, force, reason, wait: timeoutMs }: HostDrainFlags,
 ): Promise<void> {
   const { output } = context;
-  const { services } = await client.searchInstances({ host });
-  if (services.length === 0) throw unknownHost(host);
+  const found = await client.searchInstances({ host });
+  const { canDrainHost: allServices } = found;
+  let { services } = found;
+  if (isUnknown(found) && !allServices) throw unknownHost(host);
+  if (isUnknown(found) && !force) {
+    throw unknownHost(host, 'write it as `rollcall hosts` lists it, or add --force to drain it while it is empty');
+  }
   const emptied = services.filter(({ otherCallable }) => otherCallable === 0).map(nameOf);
   if (emptied.length > 0 && !force) {
     const message = `no other host has a callable instance of ${emptied.join(', ')}; nothing was drained`;
     throw new CliError(exitCodes.usage, message, 'start instances elsewhere first, or add --force', { field: 'force' });
   }
-  const drained = await forEachService(context, services, async ({ namespace, service }) => {
-    const { header } = await client.drain(service, { namespace, selector: { host }, reason, ttlMs });
-    return { namespace, service, revision: header.revision };
-  });
+  const drain = async ({ namespace, service }: ServiceName): Promise<number> =>
+    (await client.drain(service, { namespace, selector: { host }, reason, ttlMs })).header.revision;
+  let drained: Drained[];
+  if (allServices) {
+    const revision = await drain(everyService);
+    // A service may have arrived just before the drain.
+    ({ services } = await client.searchInstances({ host }));
+    drained = services.map(({ namespace, service }) => ({ namespace, service, revision }));
+  } else {
+    drained = await forEachService(context, services, async ({ namespace, service }) => {
+      return { namespace, service, revision: await drain({ namespace, service }) };
+    });
+  }
   if (output.format === 'table') {
-    const rows = services.map((each) => [nameOf(each), `${each.instances}`, `${each.otherCallable}`]);
-    const title = `drained ${counted(services.length, 'service')} on host ${host}`;
-    await output.lines([title, ...tableLines(['SERVICE', 'DRAINED', 'STILL CALLABLE'], rows)]);
+    const rows = services.map((each) => [nameOf(each), `${each.instances + each.missing}`, `${each.otherCallable}`]);
+    const table = rows.length === 0 ? [] : tableLines(['SERVICE', 'DRAINED', 'STILL CALLABLE'], rows);
+    await output.lines([`drained ${counted(services.length, 'service')} on host ${host}`, ...table]);
+    output.message(`services that arrive there later are ${allServices ? 'drained too' : 'not drained'}`);
   }
   const error = timeoutMs === undefined ? undefined : await awaitWatchers(client, context, drained, timeoutMs);
   if (output.format === 'json') {
     const acknowledged = timeoutMs === undefined ? null : error === undefined;
-    await output.json('rollcall.host-drain.v1', { host, services, acknowledged });
+    await output.json('rollcall.host-drain.v1', { host, services, allServices, acknowledged });
   }
   if (error !== undefined) throw error;
 }
@@ -64,12 +82,17 @@ export async function undrainHost(
   const { output } = context;
   const { drains } = await client.listDrains();
   const ofHost = drains.filter((each) => each.host === host);
-  const services = await forEachService(context, ofHost, async ({ namespace, service }) => {
-    await client.undrain(service, { namespace, selector: { host }, reason });
-    return `${namespace}/${service}`;
-  });
-  if (output.format === 'json') await output.json('rollcall.host-undrain.v1', { host, services });
-  else if (services.length === 0) output.message(`there was no drain of host ${host}; nothing changed`);
+  const allServices = ofHost.some(isEveryService);
+  const covered = allServices ? (await client.searchInstances({ host })).services : [];
+  const undrain = ({ namespace, service }: ServiceName): Promise<unknown> =>
+    client.undrain(service, { namespace, selector: { host }, reason });
+  // This comes first: if it is denied, the host stays drained, and nothing should change.
+  if (allServices) await undrain(everyService);
+  const single = ofHost.filter((each) => !isEveryService(each));
+  await forEachService(context, single, undrain);
+  const services = [...new Set([...covered, ...single].map(({ namespace, service }) => `${namespace}/${service}`))];
+  if (output.format === 'json') await output.json('rollcall.host-undrain.v1', { host, services, allServices });
+  else if (ofHost.length === 0) output.message(`there was no drain of host ${host}; nothing changed`);
   else await output.lines([`ended the drain of ${counted(services.length, 'service')} on host ${host}`]);
 }
 
@@ -100,7 +123,7 @@ async function forEachService<Result>(
 async function awaitWatchers(
   client: RollcallClient,
   { io, output }: CliContext,
-  drained: readonly (ServiceName & { readonly revision: number })[],
+  drained: readonly Drained[],
   timeoutMs: number,
 ): Promise<CliError | undefined> {
   const signal = io.interrupted();

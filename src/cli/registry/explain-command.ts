@@ -167,9 +167,12 @@ function drainLines(output: Output, service: string, { drains, instances }: Expl
   return drains.flatMap((drain) => {
     const selector = scopeOf(drain);
     if (selector === undefined) return [];
-    const undo = output.advice(`\`rollcall drain ${service} ${selectorOption(selector)} --undo\``);
+    const undo = output.advice(
+      `\`rollcall drain ${drain.allServices ? '' : `${service} `}${selectorOption(selector)} --undo\``,
+    );
     const covers = instances.some(({ instance }) => isDeepStrictEqual(scopeOf(instance.condition?.drain), selector));
     const what = covers ? 'drained' : drainText(drain, nowMs);
-    return [`${coveredText(service, selector)} is ${what}; to end it: ${undo}`];
+    const covered = drain.allServices ? `the whole host ${drain.host}` : coveredText(service, selector);
+    return [`${covered} is ${what}; to end it: ${undo}`];
   });
 }

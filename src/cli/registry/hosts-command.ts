@@ -1,11 +1,14 @@
 import type { Command } from 'commander';
+import { SystemClock } from '../../base/system-clock.ts';
+import { printable } from '../../base/text/printable.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { Consistency, Host, Instance, InstancesFound } from '../../client/types.ts';
-import { stateText } from '../../format/callable-text.ts';
+import { drainText, stateText } from '../../format/callable-text.ts';
 import { shortName } from '../../format/map-text.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import type { Column } from '../output/output.ts';
+import { counted } from '../output/render.ts';
 import { formatEndpoint, single } from '../values.ts';
 
 const examples = `
@@ -22,6 +25,12 @@ const hostColumns: readonly Column<Host>[] = [
   { title: 'FAILING', cell: ({ failing }) => `${failing}` },
   { title: 'DRAINED', cell: ({ drained }) => `${drained}` },
 ];
+
+const missingColumn: Column<Host> = { title: 'MISSING', cell: ({ missing }) => `${missing}` };
+const drainColumn: Column<Host> = {
+  title: 'WHOLE HOST',
+  cell: ({ drain }) => (drain === undefined ? '' : drainText(drain, new SystemClock().wallMs())),
+};
 
 const instanceColumns: readonly Column<Instance>[] = [
   { title: 'SERVICE', cell: ({ namespace, service }) => shortName(`${namespace}/${service}`) },
@@ -48,30 +57,50 @@ export function addHostsCommand(program: Command, io: CliIo): void {
       await withRetryNotices(context, async (client) => {
         if ((host ?? flags.search) === undefined) return showHosts(client, context, consistency);
         const found = await client.searchInstances({ host, text: flags.search, consistency });
-        if (found.services.length === 0 && flags.search === undefined) throw unknownHost(host ?? '');
+        if (isUnknown(found) && flags.search === undefined) throw unknownHost(host ?? '');
         return showInstances(context, found);
       });
     });
 }
 
-export function unknownHost(host: string): CliError {
+export function isUnknown({ hostDrain, services }: InstancesFound): boolean {
+  return services.length === 0 && hostDrain === undefined;
+}
+
+export function unknownHost(host: string, hint: string = 'write it as `rollcall hosts` lists it'): CliError {
   const message = `no instance that you may read is on the host "${host}"`;
   const facts = { reason: 'UNKNOWN_INSTANCE', field: 'host' } as const;
-  return new CliError(exitCodes.notFound, message, 'write it as `rollcall hosts` lists it', facts);
+  return new CliError(exitCodes.notFound, message, hint, facts);
 }
 
 async function showHosts(client: RollcallClient, { output }: CliContext, consistency: Consistency): Promise<void> {
   const { header, hosts, total } = await client.listHosts({ consistency });
   if (output.format === 'json') return output.json('rollcall.hosts.v1', { hosts, total, ...header });
+  const columns = [
+    ...hostColumns,
+    ...(hosts.some(({ missing }) => missing > 0) ? [missingColumn] : []),
+    ...(hosts.some(({ drain }) => drain !== undefined) ? [drainColumn] : []),
+  ];
   if (total === 0) output.message('no instance is registered');
-  else await output.columns(hostColumns, hosts, false);
+  else await output.columns(columns, hosts, false);
   if (total > hosts.length) output.message(`${total - hosts.length} more hosts are omitted`);
 }
 
-async function showInstances({ output }: CliContext, { header, instances, services }: InstancesFound): Promise<void> {
+async function showInstances({ output }: CliContext, found: InstancesFound): Promise<void> {
+  const { header, hostDrain: drain, instances, services } = found;
   const total = services.reduce((sum, each) => sum + each.instances, 0);
-  if (output.format === 'json') return output.json('rollcall.host-instances.v1', { instances, total, ...header });
-  if (total === 0) output.message('no instance matches');
+  const missing = services.reduce((sum, each) => sum + each.missing, 0);
+  if (output.format === 'json') {
+    return output.json('rollcall.host-instances.v1', { instances, total, missing, ...(drain && { drain }), ...header });
+  }
+  if (total === 0) output.message(`no ${missing > 0 ? 'registered ' : ''}instance matches`);
   else await output.columns(instanceColumns, instances, false);
+  const notes = services
+    .filter((each) => each.missing > 0)
+    .map(
+      (each) => `${shortName(`${each.namespace}/${each.service}`)} has ${counted(each.missing, 'missing instance')}`,
+    );
+  if (drain !== undefined) notes.push(printable(`the whole host is ${drainText(drain, new SystemClock().wallMs())}`));
+  await output.lines(notes);
   if (total > instances.length) output.message(`${total - instances.length} more are omitted; narrow it with --search`);
 }

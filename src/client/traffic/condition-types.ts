@@ -75,6 +75,8 @@ export interface Drain {
   readonly selector?: DrainSelector;
   /** The drain covers the instances on this host. */
   readonly host?: string;
+  /** It covers all services on that host. */
+  readonly allServices?: true;
   readonly reason: string;
   /** Who did it. */
   readonly identity: string;

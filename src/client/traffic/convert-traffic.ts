@@ -75,9 +75,10 @@ export function fromCondition(condition: rollcall.v1.InstanceCondition.$Properti
 }
 
 export function fromDrain(drain: rollcall.v1.Drain.$Properties): Drain {
-  const { selector: covered, ...facts } = fieldsOf(v1.Drain, drain);
+  const { allServices, selector: covered, ...facts } = fieldsOf(v1.Drain, drain);
   const selector = fromSelector(covered);
-  return { ...(selector === undefined ? {} : { selector }), ...(covered?.host && { host: covered.host }), ...facts };
+  const host = { ...(covered?.host && { host: covered.host }), ...(allServices && { allServices }) };
+  return { ...(selector === undefined ? {} : { selector }), ...host, ...facts };
 }
 
 /** Unused here, but released: programs may import it. */

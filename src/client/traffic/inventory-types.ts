@@ -18,6 +18,10 @@ export interface Host {
   /** Instances that fail a check or report that they are down, and are not drained. */
   readonly failing: number;
   readonly drained: number;
+  /** Instances that have expired, and that `fail-open full` keeps. The other counts of instances exclude them. */
+  readonly missing: number;
+  /** The drain of the whole host. Such a host is listed even without instances. */
+  readonly drain?: Drain;
 }
 
 export interface HostsListed {
@@ -39,8 +43,10 @@ export interface SearchOptions extends InventoryOptions {
 export interface ServiceMatch {
   readonly namespace: string;
   readonly service: string;
-  /** Instances that match. */
+  /** Registered instances that match. */
   readonly instances: number;
+  /** Missing instances that match. */
+  readonly missing: number;
   /** Callable instances that do not match. */
   readonly otherCallable: number;
 }
@@ -48,13 +54,18 @@ export interface ServiceMatch {
 export interface InstancesFound {
   readonly header: Header;
   readonly services: readonly ServiceMatch[];
-  /** The first 1,000 matches, or 1 MiB. */
+  /** The first 1,000 registered matches, or 1 MiB. */
   readonly instances: readonly Instance[];
   /** More than 10,000 services match. */
   readonly truncated: boolean;
+  /** The drain of the whole `host`. */
+  readonly hostDrain?: Drain;
+  /** Your permissions and the cluster's feature level allow the drain of a whole host. */
+  readonly canDrainHost: boolean;
 }
 
 export interface DrainsListed {
   readonly header: Header;
+  /** The drain of a whole host has the namespace and service '*'. */
   readonly drains: readonly (Drain & { readonly namespace: string; readonly service: string })[];
 }

@@ -11,19 +11,26 @@ export async function listHosts(send: SendOrder, options: InventoryOptions): Pro
   checkArguments.inventory('', options);
   const request = { consistency: toConsistency(options.consistency) };
   const { header, hosts, total } = await send('listHosts', request, { write: false, signal: options.signal });
-  return { header: fromHeader(header), hosts: hosts.map((each) => fieldsOf(v1.HostSummary, each)), total };
+  const listed = hosts.map((each) => {
+    const { drain, ...counts } = fieldsOf(v1.HostSummary, each);
+    return drain ? { ...counts, drain: fromDrain(drain) } : counts;
+  });
+  return { header: fromHeader(header), hosts: listed, total };
 }
 
 export async function searchInstances(send: SendOrder, options: SearchOptions): Promise<InstancesFound> {
   checkArguments.search('', options);
   const { consistency, host = '', signal, text = '' } = options;
   const request = { host, text, consistency: toConsistency(consistency) };
-  const { header, instances, services, truncated } = await send('searchInstances', request, { write: false, signal });
+  const response = await send('searchInstances', request, { write: false, signal });
+  const { canDrainHost, header, hostDrain, instances, services, truncated } = response;
   return {
     header: fromHeader(header),
     services: services.map((each) => fieldsOf(v1.ServiceMatch, each)),
     instances: instances.map(fromView),
     truncated,
+    canDrainHost,
+    ...(hostDrain && { hostDrain: fromDrain(hostDrain) }),
   };
 }
 

@@ -31,7 +31,7 @@ import { SharedResponses } from './responses/shared-responses.ts';
 import { entryOf, type Node, sample, type ServiceEntry, type Site } from './shapes.ts';
 import type { BlockingQueries } from './blocking-queries.ts';
 import { type Instance, consulFieldsOf } from './registrations/consul-fields.ts';
-import { missingViewOf } from '../../registry/api/traffic/missing-instances.ts';
+import { missingViewOf } from '../../registry/api/traffic/missing-view.ts';
 
 export interface ServiceReadsOptions {
   readonly access: Access;

@@ -1,7 +1,11 @@
+import type { Clock } from '../../base/clock.ts';
 import { RollcallError } from '../../base/errors.ts';
 import { levelAllows } from '../../base/feature-levels.ts';
+import { inTurns } from '../../base/in-turns.ts';
+import { everyService, isEveryService } from '../../base/instances/host.ts';
 import type { LeaderTask, LeaderTaskContext } from '../../core/replica/leader-task.ts';
 import { markDrained } from '../../core/replica/mark-drained.ts';
+import { servicesToMark } from '../../core/state-machine/stale-drain-marks.ts';
 import {
   allDrains,
   drainsOf,
@@ -19,9 +23,11 @@ import {
 import { type DrainedServices, serviceKey } from './drained-services.ts';
 
 export interface DrainKeeperOptions extends LeaderTaskContext {
+  readonly clock: Clock;
   readonly drained: DrainedServices;
 }
 
+const hostsKey = serviceKey(everyService);
 const lookEveryMs = 1_000;
 /** Grace period for the member that changed a drain to mark its instances. */
 const patienceMs = 5_000;
@@ -31,7 +37,7 @@ const patienceMs = 5_000;
  */
 const lateMsMax = 30_000;
 
-/** A service with drains or a route, or with marks of former ones. */
+/** A service with drains or a route, or with marks of former ones. `everyService` has those of whole hosts. */
 interface Kept {
   readonly name: ServiceName;
   /** A fingerprint of its drains and route. */
@@ -100,6 +106,8 @@ export class DrainKeeper implements LeaderTask {
     const nowMs = replicatedTimeMs + Math.max(0, this.#nowTick - this.#appliedTick) * tickMs;
     const found = new Map<string, { name: ServiceName; drains: string }>();
     for (const name of drained.all()) found.set(serviceKey(name), { name, drains: '' });
+    // The end of the last drain of a whole host is a change too.
+    if (this.#services.has(hostsKey)) found.set(hostsKey, { name: everyService, drains: '' });
     for (const route of policiesOf(state().table(policyTableName), 'route')) {
       found.set(serviceKey(route), { name: route, drains: `route ${route.revision}\n` });
     }
@@ -119,15 +127,19 @@ export class DrainKeeper implements LeaderTask {
     this.#lastTicks = lastTicks;
     for (const key of this.#services.keys()) if (!found.has(key)) this.#services.delete(key);
     for (const [key, { drains, name }] of found) {
-      if (this.#services.get(key)?.drains === drains) continue;
-      this.#services.set(key, { name, drains, dueTick: this.#nowTick + this.#ticks(patienceMs) });
+      const kept = this.#services.get(key);
+      if (kept?.drains === drains) continue;
+      // A series of changes must not postpone the marking.
+      this.#services.set(key, { name, drains, dueTick: kept?.dueTick ?? this.#nowTick + this.#ticks(patienceMs) });
     }
     return ended;
   }
 
   /** Rejects with RollcallError if this member does not lead any more. */
   async #work(ended: readonly ServiceDrain[], due: readonly Kept[]): Promise<void> {
-    const { drained, propose, state } = this.#options;
+    const { clock, drained, propose, state } = this.#options;
+    const hasHostDrains = (): boolean =>
+      drainsOf(state().table(drainTableName), everyService.namespace, everyService.service).next().done !== true;
     const toMark = new Set(due);
     for (const { endsAtMs, namespace, selector, service } of ended) {
       const command = encodeDrainCommand({ kind: 'expire', namespace, service, selector, endsAtMs });
@@ -140,13 +152,16 @@ export class DrainKeeper implements LeaderTask {
       const route = (): number | undefined =>
         state().table(policyTableName).get('route', serviceKey(kept.name))?.modifyRevision;
       const marked = route();
-      await markDrained((body) => propose(body, 'drains have changed'), kept.name);
+      for (const name of isEveryService(kept.name) ? await inTurns(servicesToMark(state), clock) : [kept.name]) {
+        await markDrained((body) => propose(body, 'drains have changed'), name);
+      }
       if (marked !== undefined && marked === route() && !policyOf(state().table(policyTableName), 'route', kept.name)) {
         const command = encodePolicyCommand({ kind: 'forget-route', namespace, service });
         await propose({ kind: 'change-table', table: policyTableName, command }, 'the route was removed');
       }
       kept.dueTick = undefined;
-      if (drainsOf(state().table(drainTableName), namespace, service).next().done === true) drained.forget(kept.name);
+      const isUndrained = drainsOf(state().table(drainTableName), namespace, service).next().done === true;
+      if (isUndrained && !hasHostDrains()) drained.forget(kept.name);
     }
   }
 

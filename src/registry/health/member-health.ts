@@ -111,7 +111,7 @@ export class MemberHealth implements ChecksReport, HealthReports {
         replica,
         members: () => (this.#checking.length > 0 ? this.#checking : members()),
       }),
-      new DrainKeeper({ ...parts, drained: this.#drained }),
+      new DrainKeeper({ ...parts, clock: this.#options.clock, drained: this.#drained }),
       ...(this.#options.tasks ?? []),
       ...(sessionTask === undefined ? [] : [sessionTask(parts)]),
     ];

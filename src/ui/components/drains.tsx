@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { everyService, isEveryService } from '../../base/instances/host.ts';
 import { durationOf } from '../../base/text/duration.ts';
 import type { DrainScope } from '../../client/traffic/traffic-types.ts';
 import { coveredText, drainText } from '../../format/callable-text.ts';
@@ -27,6 +28,8 @@ interface DrainFormProps {
   readonly selector: DrainScope | undefined;
   /** Undefined: all services of a host. */
   readonly names?: Names;
+  /** One drain for all services of the host, instead of one for each. */
+  readonly isWholeHost?: boolean;
   readonly effects: readonly DrainEffect[];
   readonly children?: ComponentChildren;
 }
@@ -36,7 +39,7 @@ type Changed = Names & { readonly revision: number };
 const durations = { '': 'Until it is ended', '15m': '15 minutes', '1h': '1 hour', '8h': '8 hours', '7d': '7 days' };
 
 /** Previews a drain, makes it, and shows which callers have acknowledged it. */
-export function DrainForm({ children, effects, names, selector }: DrainFormProps) {
+export function DrainForm({ children, effects, isWholeHost, names, selector }: DrainFormProps) {
   const [duration, setDuration] = useState('');
   const { edges, value: map } = useEdges(names ?? {}, presentMs);
   const emptied = effects.filter(({ otherCallable }) => otherCallable === 0).map(nameOf);
@@ -46,10 +49,14 @@ export function DrainForm({ children, effects, names, selector }: DrainFormProps
       .map(({ figures, from }) => `${labelOf(from)}${figures ? ` (${rateText(figures.perSecond)})` : ''}`);
     return listText(callers) || (map ? 'none known' : '…');
   };
-  const force = !names && emptied.length > 0 ? ['--force'] : [];
+  const force = !names && (emptied.length > 0 || effects.length === 0) ? ['--force'] : [];
   const onSubmit = async (reason: string) => {
     const request = { selector, reason, ttlMs: durationOf(duration) ?? 0 };
-    return <Acknowledgements drained={await changeEach('traffic/drain', effects, request)} />;
+    const changed = await changeEach('traffic/drain', isWholeHost ? [everyService] : effects, request);
+    const drained = changed.flatMap(({ revision, ...each }) =>
+      (isWholeHost ? effects : [each]).map(({ namespace, service }) => ({ namespace, service, revision })),
+    );
+    return <Acknowledgements drained={drained} />;
   };
   return (
     <ChangeForm
@@ -70,7 +77,7 @@ export function DrainForm({ children, effects, names, selector }: DrainFormProps
           rows={effects}
           keyOf={targetOf}
           pageSize={6}
-          empty="Choose the instances to see what remains."
+          empty={isWholeHost ? 'The host has no instance now.' : 'Choose the instances to see what remains.'}
           columns={[
             { title: 'Service', cell: nameOf },
             { title: 'Drains', isOptional: true, cell: ({ instances }) => `${instances}` },
@@ -167,11 +174,13 @@ function Acknowledgements({ drained }: { readonly drained: readonly Changed[] })
   );
 }
 
-/** Active drains. Those of one host are one item. */
+/** Active drains. Those of single services on one host are one item. */
 export function DrainList({ drains }: { readonly drains: readonly ServiceDrain[] }) {
   const groups = groupBy(
-    drains,
-    (each) => each.drain.selector?.host || `${targetOf(each)} ${JSON.stringify(each.drain.selector)}`,
+    drains.map((each) => (each.drain.allServices ? { ...each, ...everyService } : each)),
+    (each) =>
+      (!isEveryService(each) && each.drain.selector?.host) ||
+      `${targetOf(each)} ${JSON.stringify(each.drain.selector)}`,
   );
   return (
     <ShortList max={3} empty="Nothing is drained.">
@@ -189,9 +198,14 @@ interface DrainGroup {
 
 function DrainItem({ first, group }: DrainGroup) {
   const selector = selectorOf(first.drain);
+  const isWholeHost = isEveryService(first);
+  const mayEnd = useMay('OPERATE', isWholeHost ? ['*'] : group.map(targetOf));
   const [covered, link] =
-    'host' in selector && group.length > 1
-      ? [`${counted(group.length, 'service')} on host ${selector.host}`, linkOf('host', selector.host)]
+    'host' in selector && (isWholeHost || group.length > 1)
+      ? [
+          `${isWholeHost ? 'all services' : counted(group.length, 'service')} on host ${selector.host}`,
+          linkOf('host', selector.host),
+        ]
       : [coveredText(nameOf(first), selector), linkTo(first.namespace, first.service)];
   return (
     <li class="item">
@@ -200,7 +214,7 @@ function DrainItem({ first, group }: DrainGroup) {
         <a href={link}>{covered}</a>
         <small>{drainText(drainOf(first.drain), Date.now())}</small>
       </p>
-      <Action label="End" title={`End the drain of ${covered}`} isOffered={useMay('OPERATE', group.map(targetOf))}>
+      <Action label="End" title={`End the drain of ${covered}`} isOffered={mayEnd}>
         <UndrainForm first={first} group={group} />
       </Action>
     </li>
@@ -210,7 +224,8 @@ function DrainItem({ first, group }: DrainGroup) {
 function UndrainForm(props: DrainGroup) {
   const { first, group } = useFixed(props);
   const selector = selectorOf(first.drain);
-  const names = group.length > 1 ? undefined : first;
+  const names = group.length > 1 || isEveryService(first) ? undefined : first;
+  const covered = isEveryService(first) ? 'all services' : listText(group.map(nameOf));
   return (
     <ChangeForm
       submit="End the drain"
@@ -218,7 +233,7 @@ function UndrainForm(props: DrainGroup) {
       namespace={names?.namespace ?? 'default'}
       onSubmit={async (reason) => void (await changeEach('traffic/undrain', group, { selector, reason }))}
     >
-      <p>These instances of {listText(group.map(nameOf))} get calls again if they are healthy.</p>
+      <p>These instances of {covered} get calls again if they are healthy.</p>
     </ChangeForm>
   );
 }

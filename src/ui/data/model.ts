@@ -24,6 +24,8 @@ export interface HostJson extends HealthCounts {
   readonly host: string;
   readonly zone: string;
   readonly services: number;
+  readonly missing?: number;
+  readonly drain?: DrainJson | null;
 }
 
 export interface HostsJson {
@@ -33,8 +35,13 @@ export interface HostsJson {
 }
 
 export interface SearchJson {
-  readonly services: readonly (Names & { readonly instances: number; readonly otherCallable: number })[];
+  readonly services: readonly (Names & {
+    readonly instances: number;
+    readonly missing?: number;
+    readonly otherCallable: number;
+  })[];
   readonly instances: readonly InstanceJson[];
+  readonly canDrainHost?: boolean;
 }
 
 export interface CheckJson {
@@ -50,6 +57,7 @@ export interface CheckJson {
 }
 
 export interface DrainJson {
+  readonly allServices?: boolean;
   readonly selector?: {
     readonly id?: string;
     readonly version?: string;

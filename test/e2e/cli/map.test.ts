@@ -109,9 +109,9 @@ it('adds up the versions that callers report to different members, and moves the
   await resolver.ready();
   expect((await run(['drain', '--host', 'n1', '--wait', '30s'])).stderr).toContain('acknowledged it (1 watcher)');
   expect(new Set(Array.from({ length: 50 }, () => resolver.pick().id))).toEqual(new Set(['v1']));
-  expect((await run(['explain', 'pay'])).stdout).toContain('pay on host n1 is drained;');
+  expect((await run(['explain', 'pay'])).stdout).toContain('the whole host n1 is drained;');
   expect((await run(['drain', '--host', 'n0'])).stderr).toContain('no other host has a callable instance of pay');
-  expect((await run(['hosts'])).stdout).toMatch(/^n1 +(?:- +)?1 +0 of 1 +0 +1$/m);
+  expect((await run(['hosts'])).stdout).toMatch(/^n1 +(?:- +)?1 +0 of 1 +0 +1 +drained by anonymous /m);
   expect((await run(['drain', '--host', 'n1', '--undo'])).stdout).toBe('ended the drain of 1 service on host n1\n');
   await vi.waitFor(() => expect(resolver.pick().id).toBe('v2'), soon);
 });

@@ -122,10 +122,20 @@ describe.skipIf(!hasBrowser)('the web UI with 40 services', () => {
     await act(page, 'Drain', 'Close');
     await open('');
     await expectText('5 problems');
-    await expectText(`11 services on host ${deadHost}`);
+    await expectText(`all services on host ${deadHost}`);
     await act(page, 'End…', 'End the drain');
     await expectText('Nothing is drained');
     expect((await client.listDrains()).drains).toEqual([]);
+  });
+
+  it('lists a drained host that has no instance, until its drain ends', async () => {
+    const { client, expectText, open, page } = ui;
+    await client.drain('*', { namespace: '*', selector: { host: 'spare' }, reason: 'new kernel' });
+    await open('hosts');
+    await page.getByRole('link', { name: 'spare Drained' }).click();
+    await expectText('all services on host spare');
+    await act(page, 'End…', 'End the drain');
+    await vi.waitFor(async () => expect((await client.listDrains()).drains).toEqual([]), soon);
   });
 
   it('shows a check with a current result, and its status code only to operators', async () => {

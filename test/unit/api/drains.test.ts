@@ -38,6 +38,16 @@ function filled(options: ConstructorParameters<typeof TrafficDouble>[0] = {}): T
   return double;
 }
 
+it('persistent instances at one address are roles, which callers get by their tags', async () => {
+  const double = new TrafficDouble();
+  const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port: 8081 }];
+  double.register('one', { endpoints, tags: ['a'] });
+  double.register('two', { endpoints, tags: ['b'] });
+  const tagged = parseResolve(v1.ResolveRequest.encode({ service: 'web', filter: { tags: ['a'] } }).finish());
+  expect((await double.api.resolve(tagged, caller)).endpoints).toMatchObject([{ id: 'one' }]);
+  expect(await callable(double)).toEqual(['two']);
+});
+
 describe('a drain', () => {
   it.each([
     [{ id: 'a' }, 1, ['b', 'c']],
@@ -122,11 +132,11 @@ describe('a drain', () => {
       const selector = { kind: 'id', value: `i${i}` } as const;
       const drained = {
         kind: 'put',
-        namespace: 'shop',
+        namespace: 'default',
         service: 's',
         selector,
         reason: '',
-        identity: '',
+        identity: caller.actor,
         ttlMs: 0,
       } as const;
       double.replica.driver.apply({
@@ -140,6 +150,14 @@ describe('a drain', () => {
     await nth(0);
     await undrain(double, { selector: { id: 'i0' } });
     await nth(apiLimits.drainsMax);
+  });
+
+  it('of a whole host needs feature level 10', async () => {
+    const double = new TrafficDouble({ level: 9 });
+    const whole = drain(double, { namespace: '*', service: '*', selector: { host: 'n1' } });
+    await expect(whole).rejects.toThrow('needs feature level 10');
+    const search = { host: 'n1', text: '', limit: 1, consistency: 'stale', minRevision: 0 } as const;
+    expect(await double.api.inventory.searchInstances(search, caller)).toMatchObject({ canDrainHost: false });
   });
 
   it('needs feature level 6', async () => {

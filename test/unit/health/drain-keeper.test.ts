@@ -1,5 +1,6 @@
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
+import { everyService } from '../../../src/base/instances/host.ts';
 import {
   allDrains,
   drainTableName,
@@ -59,6 +60,36 @@ it('a new leader completes the marking that the old one began', async () => {
   await until(false);
   await cluster.start(former);
   await cluster.leader();
+});
+
+describe('the drain of a whole host', () => {
+  const host = { ...everyService, selector: { kind: 'host', value: '10.0.0.1' } } as const;
+  const putHost = (ttlMs: number): Promise<void> => change({ kind: 'put', ...host, reason: '', identity: '', ttlMs });
+
+  it('is marked by the leader, and unmarked when it ends or expires', async () => {
+    await putHost(0);
+    await until(true);
+    await cluster.run(10_000);
+    await change({ kind: 'remove', ...host });
+    expect(drained()).toEqual([true, true]);
+    await until(false);
+    await putHost(8_000);
+    await until(true);
+    await until(false);
+  });
+
+  it('is unmarked by a new leader', async () => {
+    await putHost(0);
+    await until(true);
+    await change({ kind: 'remove', ...host });
+    const former = await cluster.leader();
+    cluster.crash(former);
+    await cluster.leader();
+    expect(drained()).toEqual([true, true]);
+    await until(false);
+    await cluster.start(former);
+    await cluster.leader();
+  });
 });
 
 it('a drain expires after its TTL, never before', async () => {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { hostBytesMax, hostKey } from '../../../src/base/instances/host.ts';
+import { everyService, hostBytesMax, hostKey } from '../../../src/base/instances/host.ts';
 import { encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
 import { conditionOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { drainTableName, encodeDrainCommand } from '../../../src/core/state-machine/tables/drain-table.ts';
@@ -21,6 +21,25 @@ it('a host drain keeps its format, and survives a restart', () => {
   golden('host-drain-v9.hex', new Map([['put', encodeCommand(command(body))]]));
   const { state } = reload(golden('state-host-drain-v9.hex', driver.flush()), driver.state.position);
   expect(conditionOf(must(state.view('default', 'web', 'a'), 'instance'))).toMatchObject({ drain: { selector } });
+});
+
+it('the drain of a whole host keeps its format, and marks only the instances there', () => {
+  const driver = new Driver();
+  driver.raiseLevel(10);
+  const selector = { kind: 'host', value: '::1' } as const;
+  const facts = { selector, reason: 'new disk', identity: 'cert:op' };
+  const put = encodeDrainCommand({ kind: 'put', ...everyService, ...facts, ttlMs: 0 });
+  const body = { kind: 'change-table', table: drainTableName, command: put } as const;
+  driver.apply(body);
+  for (const address of ['::1', '::2']) {
+    const name = nameOf(address, 'web', 'default');
+    const spec = rollcall.v1.InstanceSpec.encode({ ...name, endpoints: [{ address, port: 80 }] }).finish();
+    driver.apply(register(name, { spec }));
+  }
+  golden('whole-host-drain-v10.hex', new Map([['put', encodeCommand(command(body))]]));
+  const { state } = reload(golden('state-whole-host-drain-v10.hex', driver.flush()), driver.state.position);
+  const drains = ['::1', '::2'].map((id) => conditionOf(must(state.view('default', 'web', id), id))?.drain);
+  expect(drains).toMatchObject([{ ...facts, allServices: true }, undefined]);
 });
 
 it('applies and stores a drain of the longest host, whose characters all need escaping', () => {

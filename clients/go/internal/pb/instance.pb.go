@@ -1126,6 +1126,7 @@ type Drain struct {
 	Identity      string                 `protobuf:"bytes,3,opt,name=identity,proto3" json:"identity,omitempty"`
 	TimeMs        uint64                 `protobuf:"varint,4,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
 	ExpiresMs     uint64                 `protobuf:"varint,5,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
+	AllServices   bool                   `protobuf:"varint,6,opt,name=all_services,json=allServices,proto3" json:"all_services,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1193,6 +1194,13 @@ func (x *Drain) GetExpiresMs() uint64 {
 		return x.ExpiresMs
 	}
 	return 0
+}
+
+func (x *Drain) GetAllServices() bool {
+	if x != nil {
+		return x.AllServices
+	}
+	return false
 }
 
 type InstanceKey struct {
@@ -1345,14 +1353,15 @@ const file_rollcall_goclient_instance_proto_rawDesc = "" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x12\n" +
 	"\x04zone\x18\x03 \x01(\tR\x04zone\x12\x10\n" +
 	"\x03all\x18\x04 \x01(\bR\x03all\x12\x12\n" +
-	"\x04host\x18\x05 \x01(\tR\x04host\"\xb1\x01\n" +
+	"\x04host\x18\x05 \x01(\tR\x04host\"\xd4\x01\n" +
 	"\x05Drain\x12<\n" +
 	"\bselector\x18\x01 \x01(\v2 .rollcall.goclient.DrainSelectorR\bselector\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1a\n" +
 	"\bidentity\x18\x03 \x01(\tR\bidentity\x12\x17\n" +
 	"\atime_ms\x18\x04 \x01(\x04R\x06timeMs\x12\x1d\n" +
 	"\n" +
-	"expires_ms\x18\x05 \x01(\x04R\texpiresMs\"U\n" +
+	"expires_ms\x18\x05 \x01(\x04R\texpiresMs\x12!\n" +
+	"\fall_services\x18\x06 \x01(\bR\vallServices\"U\n" +
 	"\vInstanceKey\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x0e\n" +

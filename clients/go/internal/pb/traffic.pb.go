@@ -4093,6 +4093,8 @@ type HostSummary struct {
 	Callable      uint32                 `protobuf:"varint,5,opt,name=callable,proto3" json:"callable,omitempty"`
 	Failing       uint32                 `protobuf:"varint,6,opt,name=failing,proto3" json:"failing,omitempty"`
 	Drained       uint32                 `protobuf:"varint,7,opt,name=drained,proto3" json:"drained,omitempty"`
+	Missing       uint32                 `protobuf:"varint,8,opt,name=missing,proto3" json:"missing,omitempty"`
+	Drain         *Drain                 `protobuf:"bytes,9,opt,name=drain,proto3" json:"drain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4174,6 +4176,20 @@ func (x *HostSummary) GetDrained() uint32 {
 		return x.Drained
 	}
 	return 0
+}
+
+func (x *HostSummary) GetMissing() uint32 {
+	if x != nil {
+		return x.Missing
+	}
+	return 0
+}
+
+func (x *HostSummary) GetDrain() *Drain {
+	if x != nil {
+		return x.Drain
+	}
+	return nil
 }
 
 type ZoneSummary struct {
@@ -4402,6 +4418,7 @@ type ServiceMatch struct {
 	Service       string                 `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
 	Instances     uint32                 `protobuf:"varint,3,opt,name=instances,proto3" json:"instances,omitempty"`
 	OtherCallable uint32                 `protobuf:"varint,4,opt,name=other_callable,json=otherCallable,proto3" json:"other_callable,omitempty"`
+	Missing       uint32                 `protobuf:"varint,5,opt,name=missing,proto3" json:"missing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4464,12 +4481,21 @@ func (x *ServiceMatch) GetOtherCallable() uint32 {
 	return 0
 }
 
+func (x *ServiceMatch) GetMissing() uint32 {
+	if x != nil {
+		return x.Missing
+	}
+	return 0
+}
+
 type SearchInstancesResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *ResponseHeader        `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Services      []*ServiceMatch        `protobuf:"bytes,2,rep,name=services,proto3" json:"services,omitempty"`
 	Instances     []*InstanceView        `protobuf:"bytes,3,rep,name=instances,proto3" json:"instances,omitempty"`
 	Truncated     bool                   `protobuf:"varint,4,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	HostDrain     *Drain                 `protobuf:"bytes,5,opt,name=host_drain,json=hostDrain,proto3" json:"host_drain,omitempty"`
+	CanDrainHost  bool                   `protobuf:"varint,6,opt,name=can_drain_host,json=canDrainHost,proto3" json:"can_drain_host,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4528,6 +4554,20 @@ func (x *SearchInstancesResponse) GetInstances() []*InstanceView {
 func (x *SearchInstancesResponse) GetTruncated() bool {
 	if x != nil {
 		return x.Truncated
+	}
+	return false
+}
+
+func (x *SearchInstancesResponse) GetHostDrain() *Drain {
+	if x != nil {
+		return x.HostDrain
+	}
+	return nil
+}
+
+func (x *SearchInstancesResponse) GetCanDrainHost() bool {
+	if x != nil {
+		return x.CanDrainHost
 	}
 	return false
 }
@@ -5016,7 +5056,7 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\x0esilent_members\x18\x05 \x03(\tR\rsilentMembers\"j\n" +
 	"\x10ListHostsRequest\x12@\n" +
 	"\vconsistency\x18\x01 \x01(\x0e2\x1e.rollcall.goclient.ConsistencyR\vconsistency\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\rR\x05limit\"\xc1\x01\n" +
+	"\x05limit\x18\x02 \x01(\rR\x05limit\"\x8b\x02\n" +
 	"\vHostSummary\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x1a\n" +
@@ -5026,7 +5066,9 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"registered\x12\x1a\n" +
 	"\bcallable\x18\x05 \x01(\rR\bcallable\x12\x18\n" +
 	"\afailing\x18\x06 \x01(\rR\afailing\x12\x18\n" +
-	"\adrained\x18\a \x01(\rR\adrained\"\xa7\x01\n" +
+	"\adrained\x18\a \x01(\rR\adrained\x12\x18\n" +
+	"\amissing\x18\b \x01(\rR\amissing\x12.\n" +
+	"\x05drain\x18\t \x01(\v2\x18.rollcall.goclient.DrainR\x05drain\"\xa7\x01\n" +
 	"\vZoneSummary\x12\x12\n" +
 	"\x04zone\x18\x01 \x01(\tR\x04zone\x12\x14\n" +
 	"\x05hosts\x18\x02 \x01(\rR\x05hosts\x12\x1e\n" +
@@ -5045,17 +5087,21 @@ const file_rollcall_goclient_traffic_proto_rawDesc = "" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12@\n" +
 	"\vconsistency\x18\x03 \x01(\x0e2\x1e.rollcall.goclient.ConsistencyR\vconsistency\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\rR\x05limit\"\x8b\x01\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\"\xa5\x01\n" +
 	"\fServiceMatch\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x1c\n" +
 	"\tinstances\x18\x03 \x01(\rR\tinstances\x12%\n" +
-	"\x0eother_callable\x18\x04 \x01(\rR\rotherCallable\"\xee\x01\n" +
+	"\x0eother_callable\x18\x04 \x01(\rR\rotherCallable\x12\x18\n" +
+	"\amissing\x18\x05 \x01(\rR\amissing\"\xcd\x02\n" +
 	"\x17SearchInstancesResponse\x129\n" +
 	"\x06header\x18\x01 \x01(\v2!.rollcall.goclient.ResponseHeaderR\x06header\x12;\n" +
 	"\bservices\x18\x02 \x03(\v2\x1f.rollcall.goclient.ServiceMatchR\bservices\x12=\n" +
 	"\tinstances\x18\x03 \x03(\v2\x1f.rollcall.goclient.InstanceViewR\tinstances\x12\x1c\n" +
-	"\ttruncated\x18\x04 \x01(\bR\ttruncated\"U\n" +
+	"\ttruncated\x18\x04 \x01(\bR\ttruncated\x127\n" +
+	"\n" +
+	"host_drain\x18\x05 \x01(\v2\x18.rollcall.goclient.DrainR\thostDrain\x12$\n" +
+	"\x0ecan_drain_host\x18\x06 \x01(\bR\fcanDrainHost\"U\n" +
 	"\x11ListDrainsRequest\x12@\n" +
 	"\vconsistency\x18\x01 \x01(\x0e2\x1e.rollcall.goclient.ConsistencyR\vconsistency\"v\n" +
 	"\fServiceDrain\x12\x1c\n" +
@@ -5244,56 +5290,58 @@ var file_rollcall_goclient_traffic_proto_depIdxs = []int32{
 	67, // 56: rollcall.goclient.GetCallStatsResponse.header:type_name -> rollcall.goclient.ResponseHeader
 	52, // 57: rollcall.goclient.GetCallStatsResponse.versions:type_name -> rollcall.goclient.VersionStats
 	65, // 58: rollcall.goclient.ListHostsRequest.consistency:type_name -> rollcall.goclient.Consistency
-	67, // 59: rollcall.goclient.ListHostsResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	55, // 60: rollcall.goclient.ListHostsResponse.hosts:type_name -> rollcall.goclient.HostSummary
-	56, // 61: rollcall.goclient.ListHostsResponse.zones:type_name -> rollcall.goclient.ZoneSummary
-	65, // 62: rollcall.goclient.SearchInstancesRequest.consistency:type_name -> rollcall.goclient.Consistency
-	67, // 63: rollcall.goclient.SearchInstancesResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	59, // 64: rollcall.goclient.SearchInstancesResponse.services:type_name -> rollcall.goclient.ServiceMatch
-	69, // 65: rollcall.goclient.SearchInstancesResponse.instances:type_name -> rollcall.goclient.InstanceView
-	65, // 66: rollcall.goclient.ListDrainsRequest.consistency:type_name -> rollcall.goclient.Consistency
-	70, // 67: rollcall.goclient.ServiceDrain.drain:type_name -> rollcall.goclient.Drain
-	67, // 68: rollcall.goclient.ListDrainsResponse.header:type_name -> rollcall.goclient.ResponseHeader
-	62, // 69: rollcall.goclient.ListDrainsResponse.drains:type_name -> rollcall.goclient.ServiceDrain
-	2,  // 70: rollcall.goclient.Traffic.Resolve:input_type -> rollcall.goclient.ResolveRequest
-	5,  // 71: rollcall.goclient.Traffic.Follow:input_type -> rollcall.goclient.FollowRequest
-	9,  // 72: rollcall.goclient.Traffic.Explain:input_type -> rollcall.goclient.ExplainRequest
-	18, // 73: rollcall.goclient.Traffic.Drain:input_type -> rollcall.goclient.DrainRequest
-	20, // 74: rollcall.goclient.Traffic.Undrain:input_type -> rollcall.goclient.UndrainRequest
-	27, // 75: rollcall.goclient.Traffic.SetPolicy:input_type -> rollcall.goclient.SetPolicyRequest
-	29, // 76: rollcall.goclient.Traffic.ListPolicies:input_type -> rollcall.goclient.ListPoliciesRequest
-	32, // 77: rollcall.goclient.Traffic.SetRemote:input_type -> rollcall.goclient.SetRemoteRequest
-	34, // 78: rollcall.goclient.Traffic.ListRemotes:input_type -> rollcall.goclient.ListRemotesRequest
-	37, // 79: rollcall.goclient.Traffic.ListWatchers:input_type -> rollcall.goclient.ListWatchersRequest
-	41, // 80: rollcall.goclient.Traffic.ReportHealth:input_type -> rollcall.goclient.ReportHealthRequest
-	44, // 81: rollcall.goclient.Traffic.ReportCalls:input_type -> rollcall.goclient.ReportCallsRequest
-	46, // 82: rollcall.goclient.Traffic.GetMap:input_type -> rollcall.goclient.GetMapRequest
-	50, // 83: rollcall.goclient.Traffic.GetCallStats:input_type -> rollcall.goclient.GetCallStatsRequest
-	54, // 84: rollcall.goclient.Traffic.ListHosts:input_type -> rollcall.goclient.ListHostsRequest
-	58, // 85: rollcall.goclient.Traffic.SearchInstances:input_type -> rollcall.goclient.SearchInstancesRequest
-	61, // 86: rollcall.goclient.Traffic.ListDrains:input_type -> rollcall.goclient.ListDrainsRequest
-	4,  // 87: rollcall.goclient.Traffic.Resolve:output_type -> rollcall.goclient.ResolveResponse
-	7,  // 88: rollcall.goclient.Traffic.Follow:output_type -> rollcall.goclient.FollowResponse
-	13, // 89: rollcall.goclient.Traffic.Explain:output_type -> rollcall.goclient.ExplainResponse
-	19, // 90: rollcall.goclient.Traffic.Drain:output_type -> rollcall.goclient.DrainResponse
-	21, // 91: rollcall.goclient.Traffic.Undrain:output_type -> rollcall.goclient.UndrainResponse
-	28, // 92: rollcall.goclient.Traffic.SetPolicy:output_type -> rollcall.goclient.SetPolicyResponse
-	31, // 93: rollcall.goclient.Traffic.ListPolicies:output_type -> rollcall.goclient.ListPoliciesResponse
-	33, // 94: rollcall.goclient.Traffic.SetRemote:output_type -> rollcall.goclient.SetRemoteResponse
-	36, // 95: rollcall.goclient.Traffic.ListRemotes:output_type -> rollcall.goclient.ListRemotesResponse
-	40, // 96: rollcall.goclient.Traffic.ListWatchers:output_type -> rollcall.goclient.ListWatchersResponse
-	42, // 97: rollcall.goclient.Traffic.ReportHealth:output_type -> rollcall.goclient.ReportHealthResponse
-	45, // 98: rollcall.goclient.Traffic.ReportCalls:output_type -> rollcall.goclient.ReportCallsResponse
-	49, // 99: rollcall.goclient.Traffic.GetMap:output_type -> rollcall.goclient.GetMapResponse
-	53, // 100: rollcall.goclient.Traffic.GetCallStats:output_type -> rollcall.goclient.GetCallStatsResponse
-	57, // 101: rollcall.goclient.Traffic.ListHosts:output_type -> rollcall.goclient.ListHostsResponse
-	60, // 102: rollcall.goclient.Traffic.SearchInstances:output_type -> rollcall.goclient.SearchInstancesResponse
-	63, // 103: rollcall.goclient.Traffic.ListDrains:output_type -> rollcall.goclient.ListDrainsResponse
-	87, // [87:104] is the sub-list for method output_type
-	70, // [70:87] is the sub-list for method input_type
-	70, // [70:70] is the sub-list for extension type_name
-	70, // [70:70] is the sub-list for extension extendee
-	0,  // [0:70] is the sub-list for field type_name
+	70, // 59: rollcall.goclient.HostSummary.drain:type_name -> rollcall.goclient.Drain
+	67, // 60: rollcall.goclient.ListHostsResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	55, // 61: rollcall.goclient.ListHostsResponse.hosts:type_name -> rollcall.goclient.HostSummary
+	56, // 62: rollcall.goclient.ListHostsResponse.zones:type_name -> rollcall.goclient.ZoneSummary
+	65, // 63: rollcall.goclient.SearchInstancesRequest.consistency:type_name -> rollcall.goclient.Consistency
+	67, // 64: rollcall.goclient.SearchInstancesResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	59, // 65: rollcall.goclient.SearchInstancesResponse.services:type_name -> rollcall.goclient.ServiceMatch
+	69, // 66: rollcall.goclient.SearchInstancesResponse.instances:type_name -> rollcall.goclient.InstanceView
+	70, // 67: rollcall.goclient.SearchInstancesResponse.host_drain:type_name -> rollcall.goclient.Drain
+	65, // 68: rollcall.goclient.ListDrainsRequest.consistency:type_name -> rollcall.goclient.Consistency
+	70, // 69: rollcall.goclient.ServiceDrain.drain:type_name -> rollcall.goclient.Drain
+	67, // 70: rollcall.goclient.ListDrainsResponse.header:type_name -> rollcall.goclient.ResponseHeader
+	62, // 71: rollcall.goclient.ListDrainsResponse.drains:type_name -> rollcall.goclient.ServiceDrain
+	2,  // 72: rollcall.goclient.Traffic.Resolve:input_type -> rollcall.goclient.ResolveRequest
+	5,  // 73: rollcall.goclient.Traffic.Follow:input_type -> rollcall.goclient.FollowRequest
+	9,  // 74: rollcall.goclient.Traffic.Explain:input_type -> rollcall.goclient.ExplainRequest
+	18, // 75: rollcall.goclient.Traffic.Drain:input_type -> rollcall.goclient.DrainRequest
+	20, // 76: rollcall.goclient.Traffic.Undrain:input_type -> rollcall.goclient.UndrainRequest
+	27, // 77: rollcall.goclient.Traffic.SetPolicy:input_type -> rollcall.goclient.SetPolicyRequest
+	29, // 78: rollcall.goclient.Traffic.ListPolicies:input_type -> rollcall.goclient.ListPoliciesRequest
+	32, // 79: rollcall.goclient.Traffic.SetRemote:input_type -> rollcall.goclient.SetRemoteRequest
+	34, // 80: rollcall.goclient.Traffic.ListRemotes:input_type -> rollcall.goclient.ListRemotesRequest
+	37, // 81: rollcall.goclient.Traffic.ListWatchers:input_type -> rollcall.goclient.ListWatchersRequest
+	41, // 82: rollcall.goclient.Traffic.ReportHealth:input_type -> rollcall.goclient.ReportHealthRequest
+	44, // 83: rollcall.goclient.Traffic.ReportCalls:input_type -> rollcall.goclient.ReportCallsRequest
+	46, // 84: rollcall.goclient.Traffic.GetMap:input_type -> rollcall.goclient.GetMapRequest
+	50, // 85: rollcall.goclient.Traffic.GetCallStats:input_type -> rollcall.goclient.GetCallStatsRequest
+	54, // 86: rollcall.goclient.Traffic.ListHosts:input_type -> rollcall.goclient.ListHostsRequest
+	58, // 87: rollcall.goclient.Traffic.SearchInstances:input_type -> rollcall.goclient.SearchInstancesRequest
+	61, // 88: rollcall.goclient.Traffic.ListDrains:input_type -> rollcall.goclient.ListDrainsRequest
+	4,  // 89: rollcall.goclient.Traffic.Resolve:output_type -> rollcall.goclient.ResolveResponse
+	7,  // 90: rollcall.goclient.Traffic.Follow:output_type -> rollcall.goclient.FollowResponse
+	13, // 91: rollcall.goclient.Traffic.Explain:output_type -> rollcall.goclient.ExplainResponse
+	19, // 92: rollcall.goclient.Traffic.Drain:output_type -> rollcall.goclient.DrainResponse
+	21, // 93: rollcall.goclient.Traffic.Undrain:output_type -> rollcall.goclient.UndrainResponse
+	28, // 94: rollcall.goclient.Traffic.SetPolicy:output_type -> rollcall.goclient.SetPolicyResponse
+	31, // 95: rollcall.goclient.Traffic.ListPolicies:output_type -> rollcall.goclient.ListPoliciesResponse
+	33, // 96: rollcall.goclient.Traffic.SetRemote:output_type -> rollcall.goclient.SetRemoteResponse
+	36, // 97: rollcall.goclient.Traffic.ListRemotes:output_type -> rollcall.goclient.ListRemotesResponse
+	40, // 98: rollcall.goclient.Traffic.ListWatchers:output_type -> rollcall.goclient.ListWatchersResponse
+	42, // 99: rollcall.goclient.Traffic.ReportHealth:output_type -> rollcall.goclient.ReportHealthResponse
+	45, // 100: rollcall.goclient.Traffic.ReportCalls:output_type -> rollcall.goclient.ReportCallsResponse
+	49, // 101: rollcall.goclient.Traffic.GetMap:output_type -> rollcall.goclient.GetMapResponse
+	53, // 102: rollcall.goclient.Traffic.GetCallStats:output_type -> rollcall.goclient.GetCallStatsResponse
+	57, // 103: rollcall.goclient.Traffic.ListHosts:output_type -> rollcall.goclient.ListHostsResponse
+	60, // 104: rollcall.goclient.Traffic.SearchInstances:output_type -> rollcall.goclient.SearchInstancesResponse
+	63, // 105: rollcall.goclient.Traffic.ListDrains:output_type -> rollcall.goclient.ListDrainsResponse
+	89, // [89:106] is the sub-list for method output_type
+	72, // [72:89] is the sub-list for method input_type
+	72, // [72:72] is the sub-list for extension type_name
+	72, // [72:72] is the sub-list for extension extendee
+	0,  // [0:72] is the sub-list for field type_name
 }
 
 func init() { file_rollcall_goclient_traffic_proto_init() }

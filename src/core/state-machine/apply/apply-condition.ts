@@ -63,7 +63,7 @@ function isMarkedRight(turn: ApplyTurn, name: InstanceName, view: Uint8Array): b
   );
 }
 
-function isSameMark(marked: Uint8Array | undefined, meant: Uint8Array | undefined): boolean {
+export function isSameMark(marked: Uint8Array | undefined, meant: Uint8Array | undefined): boolean {
   if (marked === undefined || meant === undefined) return marked === meant;
   return Buffer.compare(marked, meant) === 0;
 }

@@ -19,6 +19,8 @@ export interface Drain {
   readonly timeMs: number;
   /** 0: never. */
   readonly expiresMs: number;
+  /** It covers all services on its host; from feature level 10 on. */
+  readonly allServices?: true;
 }
 
 /** The check result. `failure` is a rollcall.v1.CheckFailure value, or 0 if the check is not failing. */
@@ -90,30 +92,32 @@ export function checkCondition(bytes: Uint8Array): void {
 }
 
 /** As rollcall.v1.Drain. */
-export function encodeDrain({ selector, reason, identity, timeMs, expiresMs }: Drain): Uint8Array {
+export function encodeDrain({ selector, reason, identity, timeMs, expiresMs, allServices }: Drain): Uint8Array {
   writer.reset();
   writer.beginMessage(1);
   if (selector.kind === 'all') writer.boolPresent(4, true);
   else writer.stringPresent(selectorKinds.indexOf(selector.kind) + 1, selector.value);
-  return writer.endMessage().string(2, reason).string(3, identity).uint(4, timeMs).uint(5, expiresMs).finish();
+  writer.endMessage().string(2, reason).string(3, identity).uint(4, timeMs).uint(5, expiresMs);
+  return writer.bool(6, allServices === true).finish();
 }
 
 export function decodeDrain(bytes: Uint8Array): Drain {
   const reader = new WireReader(bytes);
   let selector: DrainSelector | undefined;
-  let [reason, identity, timeMs, expiresMs] = ['', '', 0, 0];
+  let [reason, identity, timeMs, expiresMs, allServices] = ['', '', 0, 0, false];
   while (reader.next()) {
     if (reader.field === 1) selector = readSelector(reader.message());
     else if (reader.field === 2) reason = reader.string();
     else if (reader.field === 3) identity = reader.string();
     else if (reader.field === 4) timeMs = reader.uint();
+    else if (reader.field === 6) allServices = reader.bool();
     else {
       assert(reader.field === 5, () => `drain: unknown field ${reader.field}`);
       expiresMs = reader.uint();
     }
   }
   assert(selector !== undefined, 'drain without a selector');
-  return { selector, reason, identity, timeMs, expiresMs };
+  return { selector, reason, identity, timeMs, expiresMs, ...(allServices && { allServices }) };
 }
 
 function readSelector(reader: WireReader): DrainSelector {

@@ -11,6 +11,7 @@ import {
   word,
 } from '../../../base/encoding/record-shape.ts';
 import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
+import { everyService, isEveryService } from '../../../base/instances/host.ts';
 import { decodeDrain, type Drain, type DrainSelector, encodeDrain, selectorKinds } from '../codecs/condition-codec.ts';
 import { recordsWith, type Table, type TableReader, type TableRecord, type TableTurn } from './table.ts';
 import type { InstanceName } from '../types.ts';
@@ -19,7 +20,7 @@ import { versionAndZoneOf } from '../codecs/view-codec.ts';
 
 export type ServiceName = Pick<InstanceName, 'namespace' | 'service'>;
 
-/** A drain of a service. */
+/** A drain of a service, or of `everyService` on a host. */
 export interface ServiceDrain extends Drain, ServiceName {
   /** Expiry in replicated time, or 0 for none. */
   readonly endsAtMs: number;
@@ -50,6 +51,7 @@ const selector = checked(
   ({ kind, value }) => assert((kind === 'all') === (value === ''), 'a selector without its value'),
 ) as Shape<DrainSelector>;
 const service = { namespace: text, service: text };
+const hostsPrefix = prefixOf(everyService);
 const commandShape = variant<DrainCommand>('change of a drain', {
   put: fields({ ...service, selector, reason: text, identity: text, ttlMs: varint }),
   remove: fields({ ...service, selector }),
@@ -88,6 +90,12 @@ export function* drainsOf(
   }
 }
 
+/** The drains of whole hosts, by host. */
+export function hostDrains(table: TableReader): Map<string, ServiceDrain> {
+  const drains = drainsOf(table, everyService.namespace, everyService.service);
+  return new Map(Array.from(drains, (drain) => [drain.selector.value, drain]));
+}
+
 /** Yields all drains, ordered by service name. */
 export function* allDrains(table: TableReader): Generator<ServiceDrain, void, undefined> {
   for (const { id, value } of table.records(scope)) {
@@ -96,12 +104,24 @@ export function* allDrains(table: TableReader): Generator<ServiceDrain, void, un
   }
 }
 
-/** The drain that covers an instance, as rollcall.v1.Drain: of several, the first by kind. */
+/** The drain that covers an instance, as rollcall.v1.Drain: its service's first by kind, or else its host's. */
 export function drainFor(table: TableReader, name: InstanceName, spec: Uint8Array): Uint8Array | undefined {
-  const prefix = prefixOf(name);
+  // Fast paths: this runs for every registration, and most services have no drains.
+  if (table.count(scope) === 0) return undefined;
+  const own = serviceDrainFor(table, name, spec);
+  if (own !== undefined || !hasDrains(table, hostsPrefix)) return own;
+  const record = table.get(scope, `${hostsPrefix}${idOf({ kind: 'host', value: hostOf(spec) })}`);
+  return record && recordOf(record.value).drain;
+}
+
+function hasDrains(table: TableReader, prefix: string): boolean {
   const [first] = table.records(scope, prefix);
-  // Fast path: this runs for every registration, and most services have no drains.
-  if (first?.id.startsWith(prefix) !== true) return undefined;
+  return first?.id.startsWith(prefix) === true;
+}
+
+function serviceDrainFor(table: TableReader, name: InstanceName, spec: Uint8Array): Uint8Array | undefined {
+  const prefix = prefixOf(name);
+  if (!hasDrains(table, prefix)) return undefined;
   const place = versionAndZoneOf(spec);
   const values = { all: '', id: name.id, version: place.version, zone: place.zone, host: hostOf(spec) };
   for (const kind of ['all', 'id', 'version', 'zone', 'host'] as const) {
@@ -119,7 +139,8 @@ function change(turn: TableTurn, command: DrainCommand): boolean {
     const isEndless = ttlMs === 0;
     if (isEndless && turn.allows('drain-repeated') && isRepeat(turn.get(scope, id), command)) return true;
     const expiresMs = isEndless ? 0 : timeMs + ttlMs;
-    const drain = encodeDrain({ selector: meant, reason, identity, timeMs, expiresMs });
+    const reach = isEveryService(command) ? { allServices: true as const } : {};
+    const drain = encodeDrain({ selector: meant, reason, identity, timeMs, expiresMs, ...reach });
     turn.put(scope, id, encoded(recordShape, { endsAtMs: isEndless ? 0 : replicatedMs + ttlMs, drain }), '');
     return true;
   }

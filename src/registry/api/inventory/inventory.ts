@@ -1,11 +1,24 @@
 import type { Clock } from '../../../base/clock.ts';
+import { levelAllows } from '../../../base/feature-levels.ts';
 import { inTurns } from '../../../base/in-turns.ts';
+import { isEveryService } from '../../../base/instances/host.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import { encodeDrain } from '../../../core/state-machine/codecs/condition-codec.ts';
 import { hostOf } from '../../../core/state-machine/codecs/host-of.ts';
 import { specOf, versionAndZoneOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
-import { allDrains, drainTableName } from '../../../core/state-machine/tables/drain-table.ts';
+import {
+  allDrains,
+  drainTableName,
+  hostDrains,
+  type ServiceDrain,
+} from '../../../core/state-machine/tables/drain-table.ts';
+import {
+  type MissingInstance,
+  missingOf,
+  missingTableName,
+  servicesWithMissing,
+} from '../../../core/state-machine/tables/missing-table.ts';
 import { walkServices, walkViews } from '../../../core/state-machine/walk-state.ts';
 import type {
   ListDrainsResponse,
@@ -20,6 +33,7 @@ import { serviceTarget } from '../allowed-commands.ts';
 import { viewRedactor } from '../check-headers.ts';
 import { type Freshness, readHeader, untilFresh } from '../fresh-state.ts';
 import { addTo, emptyTally, stateOf, type Tally } from '../registry/health-tally.ts';
+import { missingViewOf } from '../traffic/missing-view.ts';
 import type { Caller, Header } from '../types.ts';
 import { inventoryLimits } from './limits.ts';
 import type { ListHostsRequest, SearchInstancesRequest } from './parse-inventory.ts';
@@ -36,6 +50,8 @@ interface HostTally extends Tally {
   readonly host: string;
   readonly zone: string;
   services: number;
+  missing: number;
+  readonly drain: Uint8Array | undefined;
   lastService: ServiceName | undefined;
 }
 
@@ -65,69 +81,132 @@ export class Inventory {
   }
 
   listDrains(request: Freshness, caller: Caller): Promise<ListDrainsResponse> {
-    return this.#read('ListDrains', request, caller, async () => ({
-      drains: [...allDrains(this.#options.replica.state.table(drainTableName))]
-        .filter((drain) => this.#sees(caller, drain))
-        .map((drain) => ({ namespace: drain.namespace, service: drain.service, drain: encodeDrain(drain) })),
-    }));
+    return this.#read('ListDrains', request, caller, async () => {
+      const all = [...allDrains(this.#options.replica.state.table(drainTableName))];
+      const needsScan = all.some(isEveryService) && !this.#seesAllHosts(caller);
+      const hosts = needsScan ? await this.#queue(caller, this.#visibleHosts(caller)) : undefined;
+      const isShown = (drain: ServiceDrain): boolean =>
+        isEveryService(drain) ? (hosts?.has(drain.selector.value) ?? true) : this.#sees(caller, drain);
+      const shown = all.filter(isShown);
+      return {
+        drains: shown.map((each) => ({ namespace: each.namespace, service: each.service, drain: encodeDrain(each) })),
+      };
+    });
+  }
+
+  *#visibleHosts(caller: Caller): Generator<void, Set<string>> {
+    const hosts = new Set<string>();
+    for (const service of this.#services())
+      yield* this.#visit(caller, service, (view) => hosts.add(hostOf(specOf(view))));
+    return hosts;
   }
 
   *#hosts({ limit }: ListHostsRequest, caller: Caller): Scan<ListHostsResponse> {
     const hosts = new Map<string, HostTally>();
     const zones = new Map<string, Tally & { readonly zone: string; hosts: number }>();
-    for (const service of walkServices(() => this.#options.replica.state, pageMax)) {
-      yield* this.#visit(caller, service, (view) => {
+    for (const service of this.#services()) {
+      yield* this.#visit(caller, service, (view, missing) => {
         const spec = specOf(view);
         const [host, { zone }, state] = [hostOf(spec), versionAndZoneOf(spec), stateOf(view)];
-        const ofHost = hosts.get(host) ?? { host, zone, services: 0, lastService: undefined, ...emptyTally() };
-        const ofZone = zones.get(zone) ?? { zone, hosts: 0, ...emptyTally() };
-        if (ofHost.registered === 0) ofZone.hosts += 1;
+        const ofHost = hosts.get(host) ?? emptyHost(host, zone);
+        hosts.set(host, ofHost);
         if (ofHost.lastService !== service) ofHost.services += 1;
         ofHost.lastService = service;
+        if (missing !== undefined) {
+          ofHost.missing += 1;
+          return;
+        }
+        const ofZone = zones.get(zone) ?? { zone, hosts: 0, ...emptyTally() };
+        if (ofHost.registered === 0) ofZone.hosts += 1;
         addTo(ofHost, state);
         addTo(ofZone, state);
-        hosts.set(host, ofHost);
         if (zones.size < inventoryLimits.zonesMax) zones.set(zone, ofZone);
       });
+    }
+    const seesAll = this.#seesAllHosts(caller);
+    for (const [host, drain] of hostDrains(this.#options.replica.state.table(drainTableName))) {
+      const ofHost = hosts.get(host) ?? (seesAll ? emptyHost(host, '') : undefined);
+      if (ofHost !== undefined) hosts.set(host, { ...ofHost, drain: encodeDrain(drain) });
     }
     return { hosts: yield* worstHosts(hosts.values(), limit), total: hosts.size, zones: [...zones.values()] };
   }
 
   *#search({ host, limit, text }: SearchInstancesRequest, caller: Caller): Scan<SearchInstancesResponse> {
+    const { access, replica } = this.#options;
     const needle = text.toLowerCase();
     const services: ServiceMatch[] = [];
     const instances: Uint8Array[] = [];
     let bytes = 0;
-    for (const { namespace, service } of walkServices(() => this.#options.replica.state, pageMax)) {
-      const match = { namespace, service, instances: 0, otherCallable: 0 };
-      const redacted = viewRedactor(this.#options.access, caller, serviceTarget(match));
-      yield* this.#visit(caller, match, (view) => {
+    let truncated = false;
+    for (const { namespace, service } of this.#services()) {
+      const match = { namespace, service, instances: 0, otherCallable: 0, missing: 0 };
+      const redacted = viewRedactor(access, caller, serviceTarget(match));
+      yield* this.#visit(caller, match, (view, missing) => {
         const spec = specOf(view);
         if ((host !== '' && hostOf(spec) !== host) || (needle !== '' && !searchTextOf(spec).includes(needle))) {
-          if (stateOf(view) === 'callable') match.otherCallable += 1;
-          return;
+          if (stateOf(view) === 'callable' && (missing?.state ?? 'passing') === 'passing') match.otherCallable += 1;
+        } else if (missing !== undefined) match.missing += 1;
+        else {
+          match.instances += 1;
+          bytes += view.length;
+          const fits = instances.length < limit && bytes <= inventoryLimits.instanceBytesMax;
+          if (fits) instances.push(Uint8Array.from(redacted(view)));
         }
-        match.instances += 1;
-        bytes += view.length;
-        const fits = instances.length < limit && bytes <= inventoryLimits.instanceBytesMax;
-        if (fits) instances.push(Uint8Array.from(redacted(view)));
       });
-      if (match.instances === 0) continue;
-      if (services.length === inventoryLimits.servicesMax) return { services, instances, truncated: true };
+      if (match.instances + match.missing === 0) continue;
+      truncated = services.length === inventoryLimits.servicesMax;
+      if (truncated) break;
       services.push(match);
     }
-    return { services, instances, truncated: false };
+    const isShown = services.length > 0 || this.#seesAllHosts(caller);
+    const drain = isShown ? hostDrains(replica.state.table(drainTableName)).get(host) : undefined;
+    const canDrainHost = levelAllows(replica.state.featureLevel, 'whole-host-drain') && this.#operatesAll(caller);
+    return { services, instances, truncated, hostDrain: drain && encodeDrain(drain), canDrainHost };
   }
 
-  /** Visits the instances of a service, if the caller may read it. */
-  *#visit(caller: Caller, service: ServiceName, visit: (view: Uint8Array) => void): Generator<void, void> {
+  /** The services with a registered or a missing instance, by name. */
+  *#services(): Generator<ServiceName, void, undefined> {
+    const state = (): Replica['state'] => this.#options.replica.state;
+    const withMissing = servicesWithMissing(state().table(missingTableName), Infinity).sort(byName).reverse();
+    for (const service of walkServices(state, pageMax)) {
+      for (let next = withMissing.at(-1); next && byName(next, service) <= 0; next = withMissing.at(-1)) {
+        withMissing.pop();
+        if (byName(next, service) < 0) yield next;
+      }
+      yield service;
+    }
+    yield* withMissing.reverse();
+  }
+
+  /** Visits the registered and then the missing instances of a service, if the caller may read it. */
+  *#visit(
+    caller: Caller,
+    service: ServiceName,
+    visit: (view: Uint8Array, missing?: MissingInstance) => void,
+  ): Generator<void, void> {
+    const { replica } = this.#options;
     yield;
     if (!this.#sees(caller, service)) return;
-    for (const views of walkViews(() => this.#options.replica.state, service, pageMax)) {
+    for (const views of walkViews(() => replica.state, service, pageMax)) {
       // A page is valid only until the next change, so its steps are counted afterwards.
       for (const view of views) visit(view);
       for (const _ of views) yield;
     }
+    for (const missing of Array.from(missingOf(replica.state.table(missingTableName), service))) {
+      const view = missingViewOf(replica.state, missing.name);
+      if (view !== undefined) visit(view, missing);
+      yield;
+    }
+  }
+
+  /** Other callers learn only of hosts with a service that they may read. */
+  #seesAllHosts(caller: Caller): boolean {
+    return this.#operatesAll(caller) || this.#options.access?.sees(caller, '*') === true;
+  }
+
+  #operatesAll({ actor }: Caller): boolean {
+    const { access } = this.#options;
+    return access?.enforcement !== 'on' || access.may(actor, 'operate', '*');
   }
 
   #sees(caller: Caller, service: ServiceName): boolean {
@@ -158,10 +237,19 @@ export class Inventory {
   }
 }
 
+function emptyHost(host: string, zone: string): HostTally {
+  return { host, zone, services: 0, missing: 0, drain: undefined, lastService: undefined, ...emptyTally() };
+}
+
+function byName(a: ServiceName, b: ServiceName): number {
+  const [first, second] = a.namespace === b.namespace ? [a.service, b.service] : [a.namespace, b.namespace];
+  return first === second ? 0 : first < second ? -1 : 1;
+}
+
 /** Sorts in batches, since each container may be a host, and one sort of all would block the member. */
 function* worstHosts(hosts: Iterable<HostTally>, limit: number): Generator<void, HostTally[]> {
   const order = (a: HostTally, b: HostTally): number =>
-    b.failing - a.failing || b.drained - a.drained || (a.host < b.host ? -1 : 1);
+    b.failing - a.failing || b.drained - a.drained || Number(!a.drain) - Number(!b.drain) || (a.host < b.host ? -1 : 1);
   let worst: HostTally[] = [];
   for (const host of hosts) {
     if (worst.push(host) === 2 * limit) worst = worst.sort(order).slice(0, limit);

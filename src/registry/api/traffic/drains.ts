@@ -1,6 +1,11 @@
 import type { Access } from '../../auth/access.ts';
 import { InvariantError } from '../../../base/assert.ts';
+import type { Clock } from '../../../base/clock.ts';
 import { invalidField } from '../../../base/errors.ts';
+import { inTurns } from '../../../base/in-turns.ts';
+import { isEveryService } from '../../../base/instances/host.ts';
+import { fitsShare } from '../../../base/limits/reserve.ts';
+import { servicesToMark } from '../../../core/state-machine/stale-drain-marks.ts';
 import { markDrained } from '../../../core/replica/mark-drained.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { DrainSelector } from '../../../core/state-machine/codecs/condition-codec.ts';
@@ -8,8 +13,11 @@ import {
   allDrains,
   decodeDrainResult,
   type DrainCommand,
+  drainsOf,
   drainTableName,
   encodeDrainCommand,
+  hostDrains,
+  type ServiceDrain,
 } from '../../../core/state-machine/tables/drain-table.ts';
 import type { Registry, ServiceName } from '../../../core/state-machine/interfaces.ts';
 import { hostOf } from '../../../core/state-machine/codecs/host-of.ts';
@@ -22,25 +30,37 @@ import { tableChange } from '../table-change.ts';
 import type { DrainRequest, UndrainRequest } from './traffic-types.ts';
 import type { Caller } from '../types.ts';
 import {
+  allMissing,
   findMissing,
   lastViewOf,
   missingOf,
   missingTableName,
 } from '../../../core/state-machine/tables/missing-table.ts';
 
+interface DrainParts {
+  readonly access?: Access | undefined;
+  readonly clock: Clock;
+  readonly replica: Replica;
+}
+
 export interface DrainChange {
   /** Whether the drain is there now, or was there before it was removed. */
   readonly existed: boolean;
   /** The revision at which the last instance was marked. */
   readonly revision: number;
+  /** Registered and missing instances that a new drain covers. */
+  readonly instances: number;
 }
+
+/** Services whose instances are marked at the same time. */
+const markedAtOnceMax = 16;
 
 /**
  * Puts or removes a drain, and then marks the instances that it covers. The order matters: instances that register in
  * between are marked at once. Repeating it completes what another attempt has begun.
  */
 export async function changeDrain(
-  { access, replica }: { readonly access?: Access | undefined; readonly replica: Replica },
+  { access, clock, replica }: DrainParts,
   request: DrainRequest | UndrainRequest,
   caller: Caller,
 ): Promise<DrainChange> {
@@ -48,15 +68,17 @@ export async function changeDrain(
   const { actor, origin } = caller;
   const service = { namespace: request.namespace, service: request.service };
   const isPut = 'ttlMs' in request;
+  const isWholeHost = isEveryService(service);
   const method = isPut ? 'Drain' : 'Undrain';
   await needFeature(replica, 'selector', 'callable');
   if (selector.kind === 'host') await needFeature(replica, 'selector.host', 'host-drain');
+  if (isWholeHost) await needFeature(replica, 'service', 'whole-host-drain', 'is "*"');
   if (hasNewName(service)) await needFeature(replica, 'service', 'service-underscore', underscore);
   const command: DrainCommand = isPut
     ? { kind: 'put', ...service, selector, reason, identity: actor, ttlMs: request.ttlMs }
     : { kind: 'remove', ...service, selector };
-  if (isPut) await checkCaughtUp(replica, () => checkRoom(replica.state, request));
-  const target = serviceTarget(service);
+  if (isPut) await checkCaughtUp(replica, () => checkRoom(replica.state, request, actor));
+  const target = isWholeHost ? '*' : serviceTarget(service);
   const result = await writeAllowed(access, replica, {
     body: tableChange(drainTableName, encodeDrainCommand(command), 'selector'),
     caller,
@@ -65,33 +87,85 @@ export async function changeDrain(
     subject: { method, services: () => [target], target: `${target} (${printed(selector)})` },
   });
   if (result.kind !== 'table-changed') throw new InvariantError(`${method} answered with ${result.kind}`);
-  const { revision } = await markDrained(
-    (body) => executeFor(caller, replica, { actor, origin, reason, requestId: '', body }),
-    service,
-  );
-  return { existed: decodeDrainResult(result.result).outcome === 'changed', revision };
+  const existed = decodeDrainResult(result.result).outcome === 'changed';
+  const mark = async (name: ServiceName): Promise<number> => {
+    const execute: Parameters<typeof markDrained>[0] = (body) =>
+      executeFor(caller, replica, { actor, origin, reason, requestId: '', body });
+    return (await markDrained(execute, name)).revision;
+  };
+  if (isWholeHost) {
+    await replica.waitForRevision(result.revision);
+    const { instances, stale } = await inTurns(
+      scanHost(() => replica.state, selector.value),
+      clock,
+    );
+    // Another member may have marked some before the scan.
+    let { revision } = replica.state.position;
+    while (stale.length > 0) {
+      revision = Math.max(revision, ...(await Promise.all(stale.splice(0, markedAtOnceMax).map(mark))));
+    }
+    return { existed, revision, instances };
+  }
+  const revision = await mark(service);
+  if (!isPut) return { existed, revision, instances: 0 };
+  await replica.waitForRevision(revision);
+  return { existed, revision, instances: countCovered(replica.state, service, selector) };
 }
 
-/** Registered and missing instances that a selector covers. */
-export function countCovered(state: Registry, { namespace, service }: ServiceName, selector: DrainSelector): number {
+/** The drains of a service, and those of the whole hosts on which it has an instance. */
+export function drainsAffecting(state: Registry, name: ServiceName): ServiceDrain[] {
+  const table = state.table(drainTableName);
+  const byHost = hostDrains(table);
+  const hosts = new Set(byHost.size === 0 ? [] : allViews(state, name).map((view) => hostOf(specOf(view))));
+  return [...drainsOf(table, name.namespace, name.service), ...[...hosts].flatMap((host) => byHost.get(host) ?? [])];
+}
+
+function* scanHost(
+  state: () => Registry,
+  host: string,
+): Generator<void, { readonly instances: number; readonly stale: ServiceName[] }> {
+  let instances = 0;
+  const count = (spec: Uint8Array): void => {
+    if (hostOf(spec) === host) instances += 1;
+  };
+  const stale = yield* servicesToMark(state, count);
+  for (const name of Array.from(allMissing(state().table(missingTableName)))) {
+    const table = state().table(missingTableName);
+    if (findMissing(table, name) !== undefined) count(specOf(lastViewOf(table, name)));
+    yield;
+  }
+  return { instances, stale };
+}
+
+function countCovered(state: Registry, { namespace, service }: ServiceName, selector: DrainSelector): number {
   const { kind, value } = selector;
-  const table = state.table(missingTableName);
-  const name = { namespace, service, id: value };
-  if (kind === 'id') return (state.view(namespace, service, value) ?? findMissing(table, name)) === undefined ? 0 : 1;
-  const views = [
-    ...state.views(namespace, service, '', Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER).views,
-    ...Array.from(missingOf(table, name), (each) => lastViewOf(table, each.name)),
-  ];
+  if (kind === 'id') {
+    const missing = findMissing(state.table(missingTableName), { namespace, service, id: value });
+    return (state.view(namespace, service, value) ?? missing) === undefined ? 0 : 1;
+  }
+  const views = allViews(state, { namespace, service });
   if (kind === 'host') return views.filter((view) => hostOf(specOf(view)) === value).length;
   return kind === 'all' ? views.length : views.filter((view) => versionAndZoneOf(specOf(view))[kind] === value).length;
 }
 
-function checkRoom(state: Registry, { namespace, selector, service }: DrainRequest): void {
-  const others = [...allDrains(state.table(drainTableName))].filter((drain) => {
+/** Of the registered and the missing instances. */
+function allViews(state: Registry, name: ServiceName): Uint8Array[] {
+  const table = state.table(missingTableName);
+  return [
+    ...state.views(name.namespace, name.service, '', Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER).views,
+    ...Array.from(missingOf(table, name), (each) => lastViewOf(table, each.name)),
+  ];
+}
+
+function checkRoom(state: Registry, { namespace, selector, service }: DrainRequest, identity: string): void {
+  const table = state.table(drainTableName);
+  if (table.size.followed < apiLimits.drainsMax) return;
+  const drains = [...allDrains(table)];
+  const exists = drains.some((drain) => {
     const isSame = drain.selector.kind === selector.kind && drain.selector.value === selector.value;
-    return !isSame || drain.namespace !== namespace || drain.service !== service;
+    return isSame && drain.namespace === namespace && drain.service === service;
   });
-  if (others.length < apiLimits.drainsMax) return;
+  if (exists || fitsShare(apiLimits.drainsMax, drains, { identity, namespace })) return;
   const problem = `would exceed the limit of ${apiLimits.drainsMax} drains per cluster`;
   throw invalidField('selector', `${problem}; end some first`);
 }

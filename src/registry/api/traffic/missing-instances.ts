@@ -1,9 +1,7 @@
-import { WireWriter } from '../../../base/encoding/wire-writer.ts';
 import { checkFailures } from '../../../base/instances/check-failures.ts';
-import { working } from '../../../core/state-machine/codecs/condition-codec.ts';
-import { metaOf, socketsOf, specOf, writeView } from '../../../core/state-machine/codecs/view-codec.ts';
+import { socketsOf, specOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import type { Registry, ServiceName } from '../../../core/state-machine/interfaces.ts';
-import { drainFor, drainTableName } from '../../../core/state-machine/tables/drain-table.ts';
+import { drainTableName } from '../../../core/state-machine/tables/drain-table.ts';
 import {
   countMissing,
   findMissing,
@@ -13,26 +11,15 @@ import {
   missingOf,
   missingTableName,
 } from '../../../core/state-machine/tables/missing-table.ts';
-import { policyTableName, routeMarkFor } from '../../../core/state-machine/tables/policy-table.ts';
+import { policyTableName } from '../../../core/state-machine/tables/policy-table.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import type { Candidate } from './candidate.ts';
+import { missingViewOf } from './missing-view.ts';
 import { must } from '../../../base/assert.ts';
 import type { ExpiryReport } from '../../../gen/responses.ts';
 
 const reportedMax = 100;
-const writer = new WireWriter();
 const timeout = checkFailures.indexOf('timeout') + 1;
-
-/** The view of a missing instance, with the drain and route that cover it now. Undefined if it is not missing. */
-export function missingViewOf(state: Registry, name: InstanceName): Uint8Array | undefined {
-  const table = state.table(missingTableName);
-  if (findMissing(table, name) === undefined) return undefined;
-  const view = lastViewOf(table, name);
-  const spec = specOf(view);
-  const condition = { drain: drainFor(state.table(drainTableName), name, spec), ...working };
-  writeView(writer.reset(), spec, metaOf(view), condition, routeMarkFor(state.table(policyTableName), name, spec));
-  return writer.finish();
-}
 
 /** The last change of any drain or policy. Missing instances have no stored marks, so it may affect all of them. */
 export function marksChangedAt(state: Registry): number {

@@ -1,5 +1,5 @@
 import { invalidField } from '../../../base/errors.ts';
-import { hostBytesMax } from '../../../base/instances/host.ts';
+import { everyService, hostBytesMax, isEveryService } from '../../../base/instances/host.ts';
 import type { HealthReport } from '../../health/types.ts';
 import type { DrainSelector } from '../../../core/state-machine/codecs/condition-codec.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
@@ -85,7 +85,7 @@ export function parseExplain(bytes: Uint8Array): ExplainRequest {
 export function parseDrain(bytes: Uint8Array): DrainRequest {
   const values = decodeRequest(tables.DrainRequest, bytes).values;
   const { ttl_ms: ttlMs } = values;
-  const request = { ...serviceOf(values), selector: selectorOf(values.selector), reason: values.reason, ttlMs };
+  const request = { ...drainedIn(values), reason: values.reason, ttlMs };
   checkReason('reason', values.reason);
   if (ttlMs !== 0) checkRange('ttl_ms', ttlMs, apiLimits.drainTtlMsMin, apiLimits.drainTtlMsMax);
   return request;
@@ -93,7 +93,7 @@ export function parseDrain(bytes: Uint8Array): DrainRequest {
 
 export function parseUndrain(bytes: Uint8Array): UndrainRequest {
   const values = decodeRequest(tables.UndrainRequest, bytes).values;
-  const request = { ...serviceOf(values), selector: selectorOf(values.selector), reason: values.reason };
+  const request = { ...drainedIn(values), reason: values.reason };
   checkReason('reason', values.reason);
   return request;
 }
@@ -113,6 +113,17 @@ function serviceOf({ namespace, service }: ServiceName, path: string = ''): Serv
   const name = { namespace: checkedNamespace(`${path}namespace`, namespace), service };
   checkService(`${path}service`, service);
   return name;
+}
+
+function drainedIn(values: Decoded<typeof tables.UndrainRequest>['values']): Omit<UndrainRequest, 'reason'> {
+  if (!isEveryService(values)) return { ...serviceOf(values), selector: selectorOf(values.selector) };
+  const selector = selectorOf(values.selector);
+  if (selector.kind !== 'host')
+    throw invalidField('service', 'is "*", which only a host selector allows; name a service');
+  if (values.namespace !== everyService.namespace) {
+    throw invalidField('namespace', 'must be "*" for the service "*": a whole host is drained in all namespaces');
+  }
+  return { ...everyService, selector };
 }
 
 function selectorOf(selector: Decoded<typeof tables.DrainRequest>['values']['selector']): DrainSelector {

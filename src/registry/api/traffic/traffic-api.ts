@@ -8,7 +8,6 @@ import { quotaKeyOf } from '../../../base/limits/shared-quota.ts';
 import { matchAll } from '../../../core/filter/compile-filter.ts';
 import type { ChecksReport, HealthReport, HealthReports } from '../../health/types.ts';
 import type { Replica } from '../../../core/replica/types.ts';
-import { drainsOf, drainTableName } from '../../../core/state-machine/tables/drain-table.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import { Admission } from '../admission.ts';
 import { serviceTarget } from '../allowed-commands.ts';
@@ -20,7 +19,7 @@ import { inventoryLimits } from '../inventory/limits.ts';
 import { Inventory } from '../inventory/inventory.ts';
 import { viewRedactor } from '../check-headers.ts';
 import type { ClusterView } from './cluster-view.ts';
-import { changeDrain, countCovered } from './drains.ts';
+import { changeDrain, drainsAffecting } from './drains.ts';
 import { serveExplainRequests, explainInstances, supersededIds } from './explain.ts';
 import { needFeature } from '../caught-up.ts';
 import { type Freshness, readHeader, untilFresh, writeHeader } from '../fresh-state.ts';
@@ -175,7 +174,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
         known: (fallback ?? expiry) !== undefined || state.isKnown(namespace, service),
         more,
         degraded: whole.set.degraded,
-        drains: [...drainsOf(state.table(drainTableName), namespace, service)],
+        drains: drainsAffecting(state, request),
       };
       const shown = views.map(viewRedactor(access, caller, serviceTarget(request)));
       // Clients choose the checked address, so its response may reveal something about another server.
@@ -191,9 +190,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
   drain(request: DrainRequest, caller: Caller): Promise<DrainResponse> {
     const { admission, replica } = this.#options;
     return admission.run('write', caller, async () => {
-      const { revision } = await changeDrain(this.#options, request, caller);
-      await replica.waitForRevision(revision);
-      const instances = countCovered(replica.state, request, request.selector);
+      const { instances, revision } = await changeDrain(this.#options, request, caller);
       return { header: writeHeader(replica, revision), instances };
     });
   }

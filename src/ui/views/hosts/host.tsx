@@ -1,4 +1,5 @@
 import { useMemo } from 'preact/hooks';
+import { isEveryService } from '../../../base/instances/host.ts';
 import { Action, useFixed } from '../../components/action.tsx';
 import { type DrainEffect, DrainForm, DrainList } from '../../components/drains.tsx';
 import { Changes } from '../../components/history.tsx';
@@ -6,17 +7,17 @@ import { InstanceTable } from '../../components/instance-table.tsx';
 import { Card, Page } from '../../components/page.tsx';
 import { stale } from '../../data/api.ts';
 import { useCall, useServices } from '../../data/hooks.ts';
-import { commandOf, countsOf, instanceOf, type SearchJson, targetOf } from '../../data/model.ts';
+import { commandOf, countsOf, instanceOf, nameOf, type SearchJson, targetOf } from '../../data/model.ts';
 import { useMay } from '../../data/permissions.ts';
 import { scanIntervalMs, useDrains, useRecentChanges } from '../../data/queries.ts';
-import { counted, healthText, numberText } from '../../data/text.ts';
+import { counted, healthText, listText, numberText } from '../../data/text.ts';
 
 /** The instances of all services on one machine. */
 export function Host({ host }: { readonly host: string }) {
   const all = useServices();
   const options = { everyMs: scanIntervalMs(all.value), revision: all.value };
   const { trouble = all.trouble, value } = useCall<SearchJson>('traffic/search-instances', { host, ...stale }, options);
-  const { services = [] } = value ?? {};
+  const { canDrainHost = false, services = [] } = value ?? {};
   const instances = useMemo(
     () => (value?.instances ?? []).map(instanceOf).sort((a, b) => Number(a.isCallable) - Number(b.isCallable)),
     [value],
@@ -27,7 +28,11 @@ export function Host({ host }: { readonly host: string }) {
     (each) => instanceOf(each.instance ?? each.removedInstance ?? {}).host === host,
   );
   const drained = new Set(drains.map(targetOf));
-  const isOffered = useMay('OPERATE', services.map(targetOf)) && services.some((each) => !drained.has(targetOf(each)));
+  const mayOperate = useMay('OPERATE', services.map(targetOf));
+  const hasUndrained = services.some((each) => !drained.has(targetOf(each)));
+  const isOffered = !drains.some(isEveryService) && (canDrainHost || (mayOperate && hasUndrained));
+  const missing = services.reduce((sum, each) => sum + (each.missing ?? 0), 0);
+  const effects = services.map((each) => ({ ...each, instances: each.instances + (each.missing ?? 0) }));
   return (
     <Page
       title={host}
@@ -37,13 +42,19 @@ export function Host({ host }: { readonly host: string }) {
       commands={[commandOf(['hosts', host])]}
       actions={
         <Action label="Drain host" title={`Drain host ${host}`} isOffered={isOffered}>
-          <HostDrain host={host} services={services} />
+          <HostDrain host={host} services={effects} isWholeHost={canDrainHost} />
         </Action>
       }
     >
       {total > instances.length && (
         <p class="note">
           The first {numberText(instances.length)} of {counted(total, 'instance')} are shown.
+        </p>
+      )}
+      {missing > 0 && (
+        <p class="note fair">
+          Callers may also get {counted(missing, 'missing instance')} of{' '}
+          {listText(services.filter((each) => each.missing).map(nameOf))} on this host.
         </p>
       )}
       {drains.length > 0 && (
@@ -61,11 +72,22 @@ export function Host({ host }: { readonly host: string }) {
   );
 }
 
-/** The services are fixed, and their figures stay live. */
-function HostDrain({ host, services }: { readonly host: string; readonly services: readonly DrainEffect[] }) {
+interface HostDrainProps {
+  readonly host: string;
+  readonly services: readonly DrainEffect[];
+  readonly isWholeHost: boolean;
+}
+
+/** The services are fixed, unless the drain covers later ones too. Their figures stay live. */
+function HostDrain({ host, isWholeHost, services }: HostDrainProps) {
   const present = new Map(services.map((each) => [targetOf(each), each]));
-  const effects = useFixed(services)
+  const fixed = useFixed(services);
+  const effects = (isWholeHost ? services : fixed)
     .map((each) => present.get(targetOf(each)) ?? { ...each, instances: 0 })
     .sort((a, b) => a.otherCallable - b.otherCallable);
-  return <DrainForm selector={{ host }} effects={effects} />;
+  return (
+    <DrainForm selector={{ host }} effects={effects} isWholeHost={isWholeHost}>
+      <p class="quiet">Services that arrive on this host later are {isWholeHost ? 'drained too' : 'not drained'}.</p>
+    </DrainForm>
+  );
 }

@@ -20,15 +20,17 @@ const columns: readonly Column<HostJson>[] = [
     sortBy: ({ host }) => host,
     cell: (each) => (
       <a class="named" href={linkOf('host', each.host)}>
-        <StatusIcon tone={toneOf(each)} />
+        <StatusIcon tone={each.drain ? 'planned' : toneOf(each)} />
         {each.host}
+        {each.drain && <span class="badge planned">Drained</span>}
+        {!!each.missing && <span class="badge fair">{each.missing} missing</span>}
       </a>
     ),
   },
   { title: 'Zone', isOptional: true, sortBy: ({ zone }) => zone, cell: ({ zone }) => zone },
   {
     title: 'Healthy',
-    sortBy: ({ callable, registered }) => callable / registered,
+    sortBy: ({ callable, registered }) => callable / Math.max(1, registered),
     cell: (each) => <HealthBar {...each} />,
   },
   {

@@ -1,0 +1,192 @@
+// Drains of whole hosts, through a follower of three members that enforce permissions.
+import { mkdtempSync, rmSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import { everyService, hostBytesMax, hostKey } from '../../../src/base/instances/host.ts';
+import { apiLimits } from '../../../src/base/limits/api-limits.ts';
+import { exitCodes } from '../../../src/cli/exit-codes.ts';
+import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { type CliResult, cli } from '../../kit/support/cli/run-cli.ts';
+import { soon } from '../../kit/support/remote/places.ts';
+
+let directory: string;
+let cluster: ProcessCluster;
+let follower: string;
+let admin: RollcallClient;
+let team: RollcallClient;
+const tokens = { admin: '', team: '', ops: '' };
+let lastPort = 0;
+
+beforeAll(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'rollcall-hosts-'));
+  const extraConfiguration = 'auth: {administrators: [anonymous]}\n';
+  cluster = new ProcessCluster({ directory, members: await planMembers(3), extraConfiguration });
+  cluster.startAll();
+  const { leaderId } = await cluster.whole(60_000);
+  follower = `127.0.0.1:${
+    must(
+      cluster.members.find(({ id }) => id !== leaderId),
+      'a follower',
+    ).client
+  }`;
+  admin = new RollcallClient({ servers: follower, callTimeoutMs: 60_000 });
+  for (const [name, service] of [
+    ['team', 'shop/*'],
+    ['ops', '*'],
+  ] as const) {
+    await admin.access.putRole({
+      name,
+      rules: [{ verbs: ['read', 'operate'], service }],
+      identities: [`token:${name}`],
+    });
+    tokens[name] = (await admin.access.createToken({ name })).token;
+  }
+  await admin.access.enforce('on');
+  team = new RollcallClient({ servers: follower, token: tokens.team, callTimeoutMs: 60_000 });
+  await waitFor('the feature level', 60_000, async () => (await admin.status()).featureLevel >= 10 || undefined);
+}, 120_000);
+
+afterAll(async () => {
+  vi.unstubAllEnvs();
+  admin?.close();
+  team?.close();
+  await cluster?.stop();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+function run(as: keyof typeof tokens, line: string): Promise<CliResult> {
+  vi.stubEnv('ROLLCALL_TOKEN', tokens[as] || undefined);
+  return cli('--server', follower, ...line.split(' '));
+}
+
+function instanceOn(name: string, host: string, port: number = ++lastPort) {
+  const [namespace = '', service = ''] = name.split('/');
+  const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port }];
+  return { namespace, service, id: `i${port}`, endpoints, metadata: { [hostKey]: host } };
+}
+
+const add = (name: string, host: string) =>
+  admin.register({ instance: instanceOn(name, host), lifetime: { persistent: true } });
+
+async function countCalled(name: string): Promise<number> {
+  const [namespace, service = ''] = name.split('/');
+  return (await admin.resolve(service, { namespace })).endpoints.length;
+}
+
+it('covers services that arrive later, and stays listed until it ends', async () => {
+  await add('shop/cart', 'n1');
+  const drained = await run('ops', 'drain --host n1 --force --reason kernel --output json');
+  expect(jsonDocuments['rollcall.host-drain.v1'].parse(JSON.parse(drained.stdout))).toMatchObject({
+    services: [{ service: 'cart', instances: 1 }],
+    allServices: true,
+  });
+  await add('bank/late', 'n1');
+  expect([await countCalled('shop/cart'), await countCalled('bank/late')]).toEqual([0, 0]);
+  expect((await run('team', '--namespace shop explain cart')).stdout).toContain(' drain --host n1 --undo`');
+  expect((await run('ops', '--namespace shop drain cart --host n1 --undo')).stderr).toContain('host is still drained');
+  expect((await run('team', 'drain --host n1 --undo')).stderr).toContain('no right to operate everything');
+  expect((await team.listDrains()).drains).toMatchObject([{ ...everyService, host: 'n1', allServices: true }]);
+
+  await admin.deregister({ namespace: 'shop', service: 'cart', id: `i${lastPort - 1}` });
+  expect([(await team.listDrains()).drains, (await team.listHosts()).hosts]).toEqual([[], []]);
+  expect((await run('team', 'hosts n1')).exitCode).toBe(exitCodes.notFound);
+  await admin.deregister({ namespace: 'bank', service: 'late', id: `i${lastPort}` });
+  expect((await run('ops', 'hosts')).stdout).toMatch(/^n1 .* 0 of 0 .*drained by token:ops .*: kernel$/m);
+  expect((await run('ops', 'hosts n1')).stdout).toContain('the whole host is drained by token:ops');
+
+  await add('bank/late', 'n1');
+  expect((await run('ops', 'drain --host n1 --undo')).stdout).toBe('ended the drain of 1 service on host n1\n');
+  expect([await countCalled('bank/late'), (await admin.listDrains()).drains]).toEqual([1, []]);
+});
+
+it('is one drain for each service if the caller may not operate everything', async () => {
+  await add('shop/stock', 'n2');
+  await add('bank/ledger', 'n2');
+  expect((await run('team', 'drain --host n2 --force')).stderr).toContain('later are not drained');
+  expect((await run('team', '--namespace shop explain stock')).stdout).toContain('stock on host n2 is drained;');
+  await add('shop/new', 'n2');
+  expect(await Promise.all(['shop/stock', 'bank/ledger', 'shop/new'].map(countCalled))).toEqual([0, 1, 1]);
+  await run('ops', 'drain --host n2 --force');
+  await run('ops', 'drain --host n2 --undo');
+  expect((await admin.listDrains()).drains).toEqual([]);
+});
+
+it('needs --force for an empty host', async () => {
+  expect((await run('ops', 'drain --host n3')).exitCode).toBe(exitCodes.notFound);
+  expect((await run('team', 'drain --host n3 --force')).exitCode).toBe(exitCodes.notFound);
+  expect((await run('ops', 'drain --host n3 --force')).exitCode).toBe(exitCodes.ok);
+  await add('shop/first', 'n3');
+  expect(await countCalled('shop/first')).toBe(0);
+  await run('ops', 'drain --host n3 --undo');
+});
+
+it.each(['ops', 'team'] as const)('covers missing instances, as %s', async (as) => {
+  const server = createServer((socket) => socket.destroy());
+  onTestFinished(() => void server.close());
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  const [name, host] = [`shop/cut-${as}`, `host-${as}`];
+  await admin.setPolicy(`cut-${as}`, { namespace: 'shop', failOpen: 'full' });
+  const instance = instanceOn(name, host, (server.address() as AddressInfo).port);
+  await admin.register({ instance, lifetime: { ttlMs: 1_000 } });
+  const missing = [{ instances: 0, missing: 1 }];
+  await vi.waitFor(async () => expect((await team.searchInstances({ host })).services).toMatchObject(missing), soon);
+  expect((await team.listHosts()).hosts).toContainEqual(expect.objectContaining({ host, missing: 1 }));
+  const resolver = admin.resolver(`cut-${as}`, { namespace: 'shop' });
+  onTestFinished(() => resolver.close());
+  await resolver.ready();
+  expect(resolver.pick().id).toBe(instance.id);
+  expect((await run(as, `drain --host ${host}`)).exitCode).toBe(exitCodes.usage);
+  expect((await run(as, `drain --host ${host} --force --wait 30s`)).stderr).toContain('acknowledged it (1 watcher)');
+  expect(() => resolver.pick()).toThrow(`cut-${as}`);
+  await run(as, `drain --host ${host} --undo`);
+  expect(await countCalled(name)).toBe(1);
+});
+
+it('accepts the largest values, and rejects larger ones by their field', async () => {
+  const host = '%'.repeat(hostBytesMax);
+  const largest = {
+    namespace: '*',
+    selector: { host },
+    reason: 'r'.repeat(apiLimits.reasonBytesMax),
+    ttlMs: apiLimits.drainTtlMsMax,
+  };
+  const instances = Array.from({ length: apiLimits.batchItemsMax }, () => instanceOn('bank/large', host));
+  await admin.batchRegister({ instances, lifetime: { persistent: true } });
+  for (const service of ['large', ...Array.from({ length: 20 }, (_, i) => `s${i}`)]) await add(`bank/${service}`, host);
+  expect(await admin.drain('*', largest)).toMatchObject({ instances: 1_021 });
+  expect((await admin.listHosts()).hosts[0]).toMatchObject({ host, drained: 1_021, callable: 0 });
+  for (const [field, change] of [
+    ['selector.host', { selector: { host: `${host}%` } }],
+    ['reason', { reason: `${largest.reason}r` }],
+    ['ttl_ms', { ttlMs: largest.ttlMs + 1 }],
+    ['namespace', { namespace: 'bank' }],
+    ['service', { selector: { all: true } }],
+  ] as const) {
+    await expect(admin.drain('*', { ...largest, ...change })).rejects.toMatchObject({ reason: 'INVALID_FIELD', field });
+  }
+  await admin.undrain('*', { namespace: '*', selector: { host } });
+  expect(await countCalled('bank/s0')).toBe(1);
+  await cluster.converged(60_000);
+});
+
+it('still works after a team has used up the drains and the policies', async () => {
+  const ops = new RollcallClient({ servers: follower, token: tokens.ops });
+  onTestFinished(() => ops.close());
+  const options = { namespace: 'shop', selector: { all: true } } as const;
+  const policy = { namespace: 'shop', failOpen: 'off' } as const;
+  for (let first = 0; first < apiLimits.drainsMax; first += 100) {
+    const names = Array.from({ length: 100 }, (_, i) => `invented-${first + i}`);
+    await Promise.allSettled(names.flatMap((name) => [team.drain(name, options), team.setPolicy(name, policy)]));
+  }
+  await admin.listDrains();
+  await expect(team.drain('further', options)).rejects.toThrow('limit of 1000 drains');
+  await expect(team.setPolicy('further', policy)).rejects.toThrow('limit of 1000 policies');
+  expect((await run('ops', 'drain --host n2 --force')).exitCode).toBe(exitCodes.ok);
+  expect(await ops.drain('stock', options)).toMatchObject({ instances: 1 });
+  expect(await ops.setPolicy('stock', policy)).toMatchObject({ existed: false });
+});
