@@ -6,19 +6,22 @@ import { bodyOf, TooLarge } from '../frontends/consul/body.ts';
 import { consulToken } from '../frontends/consul/consul-token.ts';
 import { BadRequest, Parameters } from '../frontends/consul/parameters.ts';
 import { ServerError } from '../frontends/consul/request.ts';
+import type { ConsulConfig } from './config/consul-config.ts';
 import { agentLimits } from './limits.ts';
 import type { Forwarder } from './members/forwarder.ts';
 import type { MemberResponse } from './members/transport.ts';
-import { type NodeWrites, ok } from './node/node-writes.ts';
+import type { NodeCommands } from './node/node-commands.ts';
+import type { NodeReads } from './node/node-reads.ts';
+import type { NodeWrites } from './node/node-writes.ts';
 
 export interface HttpApiOptions {
   readonly forwarder: Forwarder;
   readonly writes: NodeWrites;
-  readonly defaultToken: () => string;
+  readonly reads: NodeReads;
+  readonly commands: NodeCommands;
+  readonly config: () => Pick<ConsulConfig, 'defaultToken' | 'restrictions'>;
   /** Resolves after the first attempt to register the node. */
   readonly started: () => Promise<void>;
-  readonly reload: () => Promise<void>;
-  readonly leave: (token: string) => Promise<MemberResponse>;
 }
 
 const returnedHeaders = /^(?:x-consul-.*|x-rollcall-cluster|x-cache|age|allow|retry-after)$/;
@@ -50,11 +53,15 @@ export class HttpApi {
   }
 
   async #respond(incoming: IncomingMessage, signal: AbortSignal): Promise<MemberResponse> {
-    const { defaultToken, forwarder, leave, reload, started, writes } = this.#options;
+    const { commands, config, forwarder, reads, started, writes } = this.#options;
     const { headers, method = 'GET', url = '' } = incoming;
     const parameters = new Parameters(incoming);
+    const { defaultToken, restrictions } = config();
+    const decoded = `/v1/${decodeURIComponent(parameters.path)}`;
+    const rejection = restrictions.rejectionOf(method, decoded, incoming.socket.remoteAddress ?? '');
+    if (rejection !== undefined) return { status: 403, headers: {}, body: Buffer.from(rejection) };
     const [, bearer] = /^bearer +(\S+)/i.exec(headers.authorization ?? '') ?? [];
-    const token = (consulToken(incoming) ?? bearer ?? defaultToken()).trim();
+    const token = (consulToken(incoming) ?? bearer ?? defaultToken).trim();
     if (/[^ -~]/.test(token)) throw new BadRequest('Invalid token: it must be printable ASCII');
     const local = parameters.path.startsWith('agent/') ? decodeURIComponent(parameters.path.slice(6)) : undefined;
     if (local?.startsWith('rollcall/') === true) throw new BadRequest('This path is only for agents');
@@ -66,14 +73,15 @@ export class HttpApi {
     const path = `${parameters.path}?${query.toString()}`;
     const { definitionBytesMax, requestBytesMax } = agentLimits;
     const body = await bodyOf(incoming, local?.endsWith('/register') === true ? definitionBytesMax : requestBytesMax);
+    if (method === 'GET' || method === 'HEAD') return reads.handle({ method: 'GET', path, token }, parameters, signal);
     if (local !== undefined || parameters.path === 'session/create') await started();
-    if (method === 'GET' || method === 'HEAD')
-      return forwarder.forward({ method: 'GET', path, token }, parameters, signal);
     const request = { method, path, token, ...(method === 'DELETE' ? {} : { body }) };
     if (method !== 'PUT' || local === undefined) return forwarder.forward(request, parameters, signal);
-    if (local === 'reload') return reload().then(() => ok);
-    if (local === 'leave') return leave(token);
-    return writes.handle(local, request, parameters) ?? forwarder.forward(request, parameters, signal);
+    return (
+      commands.handle(local, token) ??
+      writes.handle(local, request, parameters) ??
+      forwarder.forward(request, parameters, signal)
+    );
   }
 }
 

@@ -8,6 +8,10 @@ export const agentLimits = {
   bufferedBytesMax: 4 * 1024 * 1024,
   /** For HTTP and DNS each. */
   cacheBytesMax: 8 * 1024 * 1024,
+  /** Of the services and of the checks of a node, for teams that have fewer than this. */
+  reservedEntries: 100,
+  /** Tokens whose permissions the agent remembers. */
+  knownTokensMax: 2_500,
   dnsQueriesInFlightMax: 256,
   dnsQueriesPerSecondMax: 10_000,
 } as const;

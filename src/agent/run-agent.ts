@@ -15,7 +15,7 @@ import { DnsServer } from '../frontends/dns/dns-server.ts';
 import { fileError } from './config/config-files.ts';
 import type { Listener } from './config/consul-config.ts';
 import { readConsulData } from './config/consul-data.ts';
-import { type AgentFlags, readSettings, type Settings, startupOf } from './config/settings.ts';
+import { type AgentFlags, checkPlaintext, readSettings, type Settings, startupOf } from './config/settings.ts';
 import { agentLimits } from './limits.ts';
 import { LocalAgent } from './local-agent.ts';
 import { type AgentLog, messageOf } from './log.ts';
@@ -43,20 +43,20 @@ export async function runAgent(flags: AgentFlags, onSignal: OnSignal): Promise<v
     }
     return addresses.join(' ');
   };
-  let stop = (): void => undefined;
-  const stopped = new Promise<void>((resolve) => (stop = resolve));
+  let stop = (_signal: string): void => undefined;
+  const stopped = new Promise<string>((resolve) => (stop = resolve));
   let running: LocalAgent | undefined;
   onSignal((signal) => {
     if (signal === 'SIGHUP') running?.reload().catch((error: unknown) => log.warn(`reload: ${messageOf(error)}`));
-    else if (!signal.startsWith('SIGUSR')) stop();
+    else if (!signal.startsWith('SIGUSR')) stop(signal);
   });
   try {
-    const { agent, startup } = await createAgent(flags, clock, log, stop);
+    const { agent, startup } = await createAgent(flags, clock, log, () => stop(''));
     const dns = await listen(startup.dns, () => dnsServer(agent, clock, log));
     const http = await listen(startup.http, () => httpServer(agent, clock, log));
     running = agent;
     output.logger.info({ node: startup.name, address: startup.address, http, dns }, 'listening');
-    await Promise.race([stopped, agent.start().then(() => stopped)]);
+    await agent.leaveOn(await Promise.race([stopped, agent.start().then(() => stopped)]));
   } catch (error) {
     throw error instanceof BadRequest ? fileError('the definitions', error.message) : error;
   } finally {
@@ -72,30 +72,37 @@ async function createAgent(
   log: AgentLog,
   onLeft: () => void,
 ): Promise<{ readonly agent: LocalAgent; readonly startup: Settings['startup'] }> {
-  const config = await readSettings(flags, log);
-  let { credentials } = config;
+  checkPlaintext(flags, log);
+  const file = await StateFile.open(flags.dataDir, log);
+  const config = await readSettings(flags, log, file.saved && (file.saved.tokens ?? {}));
+  let { credentials, importedTokens: tokens } = config;
   const startup = await startupOf(flags, config);
   const { address, dataDirectory, name } = startup;
-  const file = await StateFile.open(flags.dataDir);
   const imports = file.saved === undefined && dataDirectory !== '';
-  const headers = { [agentHeaders.node]: name, [agentHeaders.address]: address, [agentHeaders.key]: file.key };
+  const headers = {
+    [agentHeaders.node]: name,
+    [agentHeaders.address]: address,
+    [agentHeaders.key]: await file.keyFor(name, address),
+    [agentHeaders.scoped]: '1',
+  };
   // Agents with the same list spread over the members.
   const spread = (members: readonly URL[] = []): URL[] => shuffled(members, new SystemRandom(), 'member-order');
   const agent = new LocalAgent({
     clock,
     log,
     name,
+    address,
     config,
     onLeft,
     members: spread(flags.members),
     preferredMembers: spread(flags.preferredMembers),
     transport: new HttpTransport(headers, () => credentials),
-    saved: imports ? await readConsulData(dataDirectory, config.defaultToken, log) : file.saved,
-    save: (state) => file.save(state),
+    saved: imports ? await readConsulData(dataDirectory, config, log) : file.saved,
+    save: (state) => file.save({ tokens, ...state }),
     readConfig: async () => {
-      const changed = await readSettings(flags, log);
+      const changed = await readSettings(flags, log, tokens);
       if (!isDeepStrictEqual(changed.startup, config.startup)) log.warn('a new name, address or port needs a restart');
-      ({ credentials } = changed);
+      ({ credentials, importedTokens: tokens } = changed);
       return changed;
     },
   });

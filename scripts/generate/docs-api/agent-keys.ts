@@ -8,20 +8,34 @@ type Descriptions = Readonly<Record<string, readonly [values: string, byDefault:
 
 const { dns, http } = consulConfigOf([], false, () => {}).startup;
 const flag = '`true` or `false`';
+const addresses = 'IP addresses or templates, with spaces';
 const port = 'integer, up to 65535';
 
 const root: Descriptions = {
   node_name: ['text, up to 128 characters', 'the host name', 'The name of this node, unique in the cluster.'],
   node_meta: ['map of text', '', 'The metadata of the node.'],
-  advertise_addr: ['IP address', '`bind_addr`', 'The address of the node, and of its services that have none.'],
-  bind_addr: ['IP address', 'the address that reaches the members', 'Only the default of `advertise_addr`.'],
-  client_addr: ['IP addresses, with spaces', code(http.hosts.join(' ')), 'Where the agent serves HTTP and DNS.'],
-  'addresses.http': ['IP addresses, with spaces', '`client_addr`', 'Where it serves HTTP.'],
-  'addresses.dns': ['IP addresses, with spaces', '`client_addr`', 'Where it serves DNS.'],
+  advertise_addr: [
+    'IP address or template',
+    '`bind_addr`',
+    'The address of the node, and of its services that have none.',
+  ],
+  bind_addr: [
+    'IP address or template',
+    'the address that reaches the members',
+    'Only the default of `advertise_addr`.',
+  ],
+  client_addr: [addresses, code(http.hosts.join(' ')), 'Where the agent serves HTTP and DNS.'],
+  'addresses.http': [addresses, '`client_addr`', 'Where it serves HTTP.'],
+  'addresses.dns': [addresses, '`client_addr`', 'Where it serves DNS.'],
   'ports.http': [port, code(`${http.port}`), "The port of Consul's HTTP API. -1 turns it off."],
   'ports.dns': [port, code(`${dns.port}`), 'The DNS port. -1 turns it off.'],
   data_dir: ['path', '', "Consul's data directory. The agent imports its registrations at the first start."],
   'enable_local_script_checks enable_script_checks': [flag, '`false`', 'Run the scripts of checks in these files.'],
+  leave_on_terminate: [flag, '`false`', 'On SIGTERM, remove the node and its services before stopping.'],
+  skip_leave_on_interrupt: [flag, '`true`', '`false` does the same on SIGINT.'],
+  'http_config.block_endpoints': ['list of text', '', 'Requests whose path begins with one of these get 403.'],
+  'http_config.allow_write_http_from': ['list of networks', 'all', 'Other addresses may use only `GET` and `HEAD`.'],
+  'acl.enable_token_persistence': [flag, '`false`', 'At the first start, import `acl-tokens.json` from `data_dir`.'],
   'acl.tokens.default': ['text', '', 'The token for requests of programs that send none.'],
   'acl.tokens.agent': ['text', 'the default token', "The agent's own token."],
   'acl.tokens.config_file_service_registration': ['text', 'the default token', 'The token for definitions in files.'],

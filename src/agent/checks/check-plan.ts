@@ -1,7 +1,7 @@
 import { timerMsMax } from '../../base/clock.ts';
 import type { Fields } from '../../frontends/consul/body.ts';
 import { BadRequest } from '../../frontends/consul/parameters.ts';
-import { type CheckResult, type Probe, statusOf } from './check-result.ts';
+import { type CheckResult, InvalidTarget, type Probe, statusOf } from './check-result.ts';
 import { httpProbe } from './http-probe.ts';
 import { scriptProbe } from './script-probe.ts';
 import { grpcProbe, h2pingProbe, tcpProbe, udpProbe } from './socket-probes.ts';
@@ -23,6 +23,8 @@ export interface CheckPlan {
   readonly ttlMs: number;
   /** 0: never. */
   readonly deregisterAfterMs: number;
+  /** Set if the target cannot be probed. The check is then always critical. */
+  readonly invalid: { readonly field: string; readonly message: string } | undefined;
 }
 
 /** By the field that selects each. */
@@ -51,20 +53,34 @@ export function planOf(fields: Fields): CheckPlan {
     throw new BadRequest(`Invalid check: ${unsupported} is not supported; use "args" in a configuration file`);
   }
   const ttlMs = fields.durationMs('TTL') ?? 0;
-  const probing = probingOf(fields);
+  const { field, invalid, probe } = probeOf(fields);
+  const probing = probe && probingOf(fields, field, probe);
   if (probing !== undefined && ttlMs > 0)
     throw new BadRequest('Invalid check: Interval and TTL cannot both be specified');
   if (probing === undefined && ttlMs === 0 && !fields.has('AliasService') && !fields.has('AliasNode')) {
     throw new BadRequest('Invalid check: TTL must be > 0 for TTL checks');
   }
   const afterMs = fields.durationMs('DeregisterCriticalServiceAfter') ?? 0;
-  const initial = { status: statusOf(fields.text('Status') || 'critical'), output: '' };
-  return { initial, probing, ttlMs, deregisterAfterMs: afterMs && Math.max(afterMs, deregisterAfterMsMin) };
+  const status = statusOf(fields.text('Status') || 'critical');
+  const initial: CheckResult = invalid ? { status: 'critical', output: invalid.message } : { status, output: '' };
+  return { initial, probing, ttlMs, invalid, deregisterAfterMs: afterMs && Math.max(afterMs, deregisterAfterMsMin) };
 }
 
-function probingOf(fields: Fields): Probing | undefined {
-  const [kind, create] = Object.entries(probes).find(([name]) => fields.has(name)) ?? [];
-  if (create === undefined) return undefined;
+function probeOf(fields: Fields): {
+  readonly field: string;
+  readonly probe?: Probe;
+  readonly invalid?: CheckPlan['invalid'];
+} {
+  const [field = '', create] = Object.entries(probes).find(([name]) => fields.has(name)) ?? [];
+  try {
+    return create === undefined ? { field } : { field, probe: create(fields) };
+  } catch (error) {
+    if (!(error instanceof InvalidTarget)) throw error;
+    return { field, probe: () => Promise.reject(error), invalid: { field, message: error.message } };
+  }
+}
+
+function probingOf(fields: Fields, kind: string, probe: Probe): Probing {
   const intervalMs = fields.durationMs('Interval') ?? 0;
   if (intervalMs === 0) throw new BadRequest('Invalid check: Interval must be > 0 for Script, HTTP, or TCP checks');
   const timeoutMs = fields.durationMs('Timeout') || defaultTimeoutMs[isScript(fields) ? 'script' : 'network'];
@@ -74,7 +90,7 @@ function probingOf(fields: Fields): Probing | undefined {
   const critical = fields.whole('FailuresBeforeCritical');
   const warning = fields.whole('FailuresBeforeWarning') || critical;
   return {
-    probe: create(fields),
+    probe,
     intervalMs: Math.max(intervalMs, intervalMsMin),
     timeoutMs,
     // A UDP server need not respond; only a closed port fails.

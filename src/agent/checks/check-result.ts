@@ -10,6 +10,9 @@ export interface CheckResult {
 /** Runs a check once. A rejection means critical. The signal is aborted after every run, and frees its resources. */
 export type Probe = (signal: AbortSignal) => Promise<CheckResult>;
 
+/** A probe cannot be sent as it is defined. */
+export class InvalidTarget extends BadRequest {}
+
 export function statusOf(text: string): Status {
   if (text === 'passing' || text === 'warning' || text === 'critical') return text;
   throw new BadRequest(`Invalid check status: '${text}'. Status for checks must be 'passing', 'warning' or 'critical'`);

@@ -2,9 +2,8 @@ import http, { type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import { nodeLimits } from '../../frontends/consul/agent-protocol.ts';
 import type { Fields } from '../../frontends/consul/body.ts';
-import { BadRequest } from '../../frontends/consul/parameters.ts';
 import { messageOf } from '../log.ts';
-import type { Probe } from './check-result.ts';
+import { InvalidTarget, type Probe } from './check-result.ts';
 import { tlsOptionsOf } from './socket-probes.ts';
 
 interface Hop {
@@ -54,9 +53,10 @@ export function httpProbe(fields: Fields): Probe {
 }
 
 function firstHop(fields: Fields): Hop {
-  const text = fields.text('HTTP');
+  // Go reads `http://:8080` as this machine.
+  const text = fields.text('HTTP').replace(/^(https?:\/\/)(?=:\d)/i, '$1localhost');
   if (!/^https?:\/\//i.test(text) || !URL.canParse(text)) {
-    throw new BadRequest('Invalid check: HTTP must be a URL that begins with http:// or https://');
+    throw new InvalidTarget('Invalid check: HTTP must be a URL that begins with http:// or https://');
   }
   const given = fields.entries('Header').map(([name, values]) => {
     const value = [values].flat().join(', ');
@@ -64,7 +64,7 @@ function firstHop(fields: Fields): Hop {
       http.validateHeaderName(name);
       http.validateHeaderValue(name, value);
     } catch (error) {
-      throw new BadRequest(`Invalid check: ${messageOf(error)}`);
+      throw new InvalidTarget(`Invalid check: ${messageOf(error)}`);
     }
     return [name.toLowerCase(), value] as const;
   });

@@ -3,6 +3,8 @@ import { messageOf } from '../log.ts';
 import type { CheckPlan, Probing } from './check-plan.ts';
 import { type CheckResult, truncated } from './check-result.ts';
 
+const heldExpiryMs = 100;
+
 /** The status and timer of one check. */
 export class RunningCheck {
   readonly plan: CheckPlan;
@@ -14,6 +16,7 @@ export class RunningCheck {
   #failures = 0;
   #timer: Timer | undefined;
   #run: AbortController | undefined;
+  #holds = 0;
 
   /** @param onChange Called for each new status, and for the first output. */
   constructor(plan: CheckPlan, clock: Clock, onChange: (result: CheckResult) => void) {
@@ -43,6 +46,12 @@ export class RunningCheck {
     else void this.#probe(probing);
   }
 
+  /** Postpones the expiry of the TTL until the returned function is called. */
+  hold(): () => void {
+    this.#holds += 1;
+    return () => void (this.#holds -= 1);
+  }
+
   stop(): void {
     this.#timer?.cancel();
     this.#run?.abort();
@@ -51,6 +60,7 @@ export class RunningCheck {
   #expireAfter(ms: number): void {
     this.#timer = this.#clock.setTimer(Math.min(ms, timerMsMax), () => {
       if (ms > timerMsMax) return this.#expireAfter(ms - timerMsMax);
+      if (this.#holds > 0) return this.#expireAfter(heldExpiryMs);
       const last = this.#result?.output ?? '';
       const suffix = last === '' ? '' : ` (last output before timeout follows): ${last}`;
       this.#set({ status: 'critical', output: `TTL expired${suffix}` });

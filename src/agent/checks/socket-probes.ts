@@ -5,8 +5,7 @@ import net from 'node:net';
 import tls from 'node:tls';
 import { encoded, text } from '../../base/encoding/record-shape.ts';
 import type { Fields } from '../../frontends/consul/body.ts';
-import { BadRequest } from '../../frontends/consul/parameters.ts';
-import type { CheckResult, Probe } from './check-result.ts';
+import { type CheckResult, InvalidTarget, type Probe } from './check-result.ts';
 
 /** The frame of a grpc.health.v1.HealthCheckResponse with the status SERVING. */
 const serving = Buffer.of(0, 0, 0, 0, 2, 0x08, 1);
@@ -94,5 +93,5 @@ function addressOf(field: string, target: string): Address {
   const [, host = '', digits] = /^(.*):(\d{1,5})$/.exec(target) ?? [];
   const port = Number(digits);
   if (port > 0 && port <= 65_535) return { host: host.replace(/^\[(.*)\]$/, '$1') || 'localhost', port };
-  throw new BadRequest(`Invalid check: ${field} is ${JSON.stringify(target)}, must be host:port`);
+  throw new InvalidTarget(`Invalid check: ${field} is ${JSON.stringify(target)}, must be host:port`);
 }

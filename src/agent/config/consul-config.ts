@@ -1,8 +1,17 @@
 import { Fields } from '../../frontends/consul/body.ts';
 import { BadRequest } from '../../frontends/consul/parameters.ts';
 import { isScript } from '../checks/check-plan.ts';
-import { type Body, type Definitions, parseCheck, parseService, type Source } from '../node/definitions.ts';
+import {
+  type Body,
+  type Definitions,
+  parseCheck,
+  parseService,
+  planFor,
+  serviceWithId,
+  type Source,
+} from '../node/definitions.ts';
 import { type ConfigFile, fileError } from './config-files.ts';
+import { checkedNetwork, HttpRestrictions } from './http-restrictions.ts';
 import { knownKeysOf } from './known-keys.ts';
 
 /** What the agent takes from Consul's configuration. Texts are empty if they are not set. */
@@ -10,6 +19,13 @@ export interface ConsulConfig extends Definitions {
   readonly meta: Readonly<Record<string, string>>;
   readonly defaultToken: string;
   readonly agentToken: string;
+  /** The keys of `acl.tokens` that are set. */
+  readonly tokens: Tokens;
+  /** Consul has kept further tokens in its data directory. */
+  readonly persistsTokens: boolean;
+  readonly restrictions: HttpRestrictions;
+  /** The signals on which the agent removes its node before it stops. */
+  readonly leaveSignals: readonly string[];
   /** Read only at the start. */
   readonly startup: {
     readonly name: string;
@@ -19,6 +35,9 @@ export interface ConsulConfig extends Definitions {
     readonly dns: Listener;
   };
 }
+
+export const tokenNames = ['default', 'agent', 'config_file_service_registration'] as const;
+export type Tokens = Readonly<Partial<Record<(typeof tokenNames)[number], string>>>;
 
 export interface Listener {
   readonly hosts: readonly string[];
@@ -46,7 +65,9 @@ export function consulConfigOf(
   const setting = <T>(path: string, fallback: T): T =>
     all((body) => valueAt(body, path, fallback)).findLast((value) => value !== undefined) ?? fallback;
   const listener = (name: string, port: number): Listener => ({
-    hosts: (setting<string>(`addresses.${name}`, '') || setting('client_addr', '127.0.0.1')).trim().split(/\s+/),
+    hosts: (setting<string>(`addresses.${name}`, '') || setting('client_addr', '127.0.0.1')).match(
+      /\{\{.*?\}\}|\S+/g,
+    ) ?? [''],
     port: setting(`ports.${name}`, port),
   });
   const enablesAll = setting<boolean>('enable_script_checks', false);
@@ -55,17 +76,36 @@ export function consulConfigOf(
   const defaultToken = setting<string>('acl.tokens.default', '');
   const token = setting<string>('acl.tokens.config_file_service_registration', '') || defaultToken;
   const definitions = all((body) => definitionsIn(body, token, runsScripts)).flat();
+  const services = lastOfEachId(
+    definitions.flatMap((each) => each.services),
+    'service',
+    warn,
+  );
+  const checks = lastOfEachId(
+    definitions.flatMap((each) => each.checks),
+    'check',
+    warn,
+  );
+  for (const check of checks) {
+    const { invalid } = planFor(check);
+    if (invalid !== undefined) warn(`check ${JSON.stringify(check.id)} stays critical: ${invalid.message}`);
+  }
+  const httpConfig = (key: string, checked = (text: string): string => text): readonly string[] =>
+    all((body) => new Fields(body['http_config'] ?? {}, 'http_config').texts(key).map(checked)).flat();
   return {
-    services: lastOfEachId(
-      definitions.flatMap(({ services }) => services),
-      'service',
-      warn,
+    services,
+    checks: checks.map((check) => ({ ...check, service: serviceWithId(check.serviceId, services) })),
+    tokens: Object.fromEntries(all((body) => Object.entries(valueAt(body, 'acl.tokens', {}) ?? {})).flat()),
+    persistsTokens: setting<boolean>('acl.enable_token_persistence', false),
+    restrictions: new HttpRestrictions(
+      httpConfig('block_endpoints'),
+      httpConfig('allow_write_http_from', checkedNetwork),
     ),
-    checks: lastOfEachId(
-      definitions.flatMap(({ checks }) => checks),
-      'check',
-      warn,
-    ),
+    // Consul's client agents leave by default. This one keeps its lease, so that a restart goes unnoticed.
+    leaveSignals: [
+      ...(setting<boolean>('leave_on_terminate', false) ? ['SIGTERM'] : []),
+      ...(setting<boolean>('skip_leave_on_interrupt', true) ? [] : ['SIGINT']),
+    ],
     meta: Object.fromEntries(all((body) => Object.entries(new Fields(body, '').pairs('node_meta'))).flat()),
     defaultToken,
     agentToken: setting('acl.tokens.agent', defaultToken),

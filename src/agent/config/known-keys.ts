@@ -32,10 +32,12 @@ const service: Keys = {
 
 const root: Keys = {
   ...values('node_name advertise_addr bind_addr client_addr data_dir enable_local_script_checks enable_script_checks'),
+  ...values('leave_on_terminate skip_leave_on_interrupt'),
+  http_config: values('block_endpoints allow_write_http_from'),
   node_meta: 'map',
   ports: values('http dns'),
   addresses: values('http dns'),
-  acl: { tokens: values('default agent config_file_service_registration') },
+  acl: { ...values('enable_token_persistence'), tokens: values('default agent config_file_service_registration') },
   service: [service],
   services: [service],
   check: [check],

@@ -8,8 +8,10 @@ import { isLoopback } from '../../base/net/loopback.ts';
 import { nodeNamePattern } from '../../frontends/consul/agent-protocol.ts';
 import { type AgentLog, messageOf } from '../log.ts';
 import type { Credentials } from '../members/transport.ts';
+import { evaluatedAddress } from './address-templates.ts';
 import { fileError, readConfigFiles, readText } from './config-files.ts';
-import { type ConsulConfig, consulConfigOf, type Listener } from './consul-config.ts';
+import { type ConsulConfig, consulConfigOf, type Listener, tokenNames, type Tokens } from './consul-config.ts';
+import { readConsulTokens } from './consul-data.ts';
 
 /** The command line. It wins over the files. */
 export interface AgentFlags {
@@ -22,6 +24,7 @@ export interface AgentFlags {
   readonly http?: Listener;
   readonly dns?: Listener;
   readonly enableLocalScriptChecks?: boolean;
+  readonly requireTls?: boolean;
   readonly ca?: string;
   readonly certificate?: string;
   readonly key?: string;
@@ -31,12 +34,24 @@ export interface AgentFlags {
 
 export interface Settings extends ConsulConfig {
   readonly credentials: Credentials;
+  /** The tokens from Consul's data directory that are in use. */
+  readonly importedTokens: Tokens;
 }
 
-/** @throws FileError */
-export async function readSettings(flags: AgentFlags, log: AgentLog): Promise<Settings> {
+/**
+ * @param imported The tokens that were imported before. Undefined at the first start, which imports them.
+ * @throws FileError
+ */
+export async function readSettings(flags: AgentFlags, log: AgentLog, imported?: Tokens): Promise<Settings> {
   const files = await readConfigFiles(flags.configDir);
-  const config = consulConfigOf(files, flags.enableLocalScriptChecks === true, (message) => log.warn(message));
+  const enablesScripts = flags.enableLocalScriptChecks === true;
+  const fromFiles = consulConfigOf(files, enablesScripts, (message) => log.warn(message));
+  const importedTokens = await tokensToImport(fromFiles, imported, log);
+  const tokenFile = { file: 'acl-tokens.json', content: { acl: { tokens: importedTokens } } };
+  const config =
+    Object.keys(importedTokens).length === 0
+      ? fromFiles
+      : consulConfigOf([tokenFile, ...files], enablesScripts, () => undefined);
   const read = async (file = ''): Promise<string | undefined> =>
     file === '' ? undefined : file.includes('-----BEGIN') ? file : readText(file);
   const [ca, cert, key, token] = await Promise.all([flags.ca, flags.certificate, flags.key, flags.tokenFile].map(read));
@@ -47,7 +62,47 @@ export async function readSettings(flags: AgentFlags, log: AgentLog): Promise<Se
   } catch (error) {
     throw fileError('--certificate, --key', `are not a valid pair: ${messageOf(error)}`);
   }
-  return { credentials: { ca, cert, key, token: (token ?? flags.token ?? config.agentToken).trim() }, ...config };
+  const credentials = { ca, cert, key, token: (token ?? flags.token ?? config.agentToken).trim() };
+  return { credentials, importedTokens, ...config };
+}
+
+/** The files win, since they are how a token is replaced. A later import would change an agent that works. */
+async function tokensToImport(config: ConsulConfig, imported: Tokens | undefined, log: AgentLog): Promise<Tokens> {
+  const { dataDirectory } = config.startup;
+  const persisted = config.persistsTokens && dataDirectory !== '' ? await readConsulTokens(dataDirectory, log) : {};
+  const source = `acl-tokens.json in Consul's data_dir`;
+  const entries = tokenNames.flatMap((name): (readonly [string, string])[] => {
+    const [given, token] = [config.tokens[name], (imported ?? persisted)[name]];
+    if (given === undefined && token !== undefined) {
+      log.warn(`the ${name} token comes from ${source}; to replace it, set acl.tokens.${name}`);
+      return [[name, token]];
+    }
+    const isUnused =
+      given === undefined ? persisted[name] !== undefined : imported === undefined && (token ?? given) !== given;
+    if (isUnused) log.warn(`the ${name} token of ${source} is not used; to use it, copy it to acl.tokens.${name}`);
+    return [];
+  });
+  return Object.fromEntries(entries);
+}
+
+/**
+ * Each request carries the secret of the lease, and often a token.
+ *
+ * @throws FileError if the options forbid that for a member.
+ */
+export function checkPlaintext({ members, preferredMembers = [], requireTls }: AgentFlags, log: AgentLog): void {
+  const plain = [...members, ...preferredMembers].filter(
+    (member) => member.protocol === 'http:' && !isLoopback(hostOf(member)),
+  );
+  if (plain.length === 0) return;
+  const hosts = [...new Set(plain.map(({ host }) => host))].join(', ');
+  const problem = `all tokens would travel to ${hosts} in plaintext; give the members TLS, and the agent --ca`;
+  if (requireTls === true) throw fileError('--require-tls', problem);
+  log.warn(`${problem.replace('would travel', 'travel')}. --require-tls forbids plaintext`);
+}
+
+function hostOf(member: URL): string {
+  return member.hostname.replace(/^\[(.*)\]$/, '$1');
 }
 
 /**
@@ -56,14 +111,20 @@ export async function readSettings(flags: AgentFlags, log: AgentLog): Promise<Se
  * @throws FileError
  */
 export async function startupOf(flags: AgentFlags, { startup }: ConsulConfig): Promise<ConsulConfig['startup']> {
-  const { dns = startup.dns, http = startup.http, node: name = startup.name || hostname() } = flags;
+  const evaluated = ({ hosts, port }: Listener, flag: string): Listener => ({
+    hosts: port < 0 ? hosts : [...new Set(hosts.map((host) => evaluatedAddress(host, flag)))],
+    port,
+  });
+  const { dns = evaluated(startup.dns, '--dns'), http = evaluated(startup.http, '--http') } = flags;
+  const name = flags.node ?? (startup.name || hostname());
   if (!nodeNamePattern.test(name)) {
     throw fileError(
       'node name',
       `${JSON.stringify(name)} is invalid; give --node up to 128 letters, digits, "-", "." or "_"`,
     );
   }
-  const address = flags.advertise ?? (startup.address || (await addressTowards(flags.members)));
+  const address =
+    flags.advertise ?? (evaluatedAddress(startup.address, '--advertise') || (await addressTowards(flags.members)));
   if (isIP(address) === 0 || address === '0.0.0.0' || address === '::') {
     throw fileError(
       'node address',
@@ -85,7 +146,7 @@ export async function startupOf(flags: AgentFlags, { startup }: ConsulConfig): P
 async function addressTowards(members: readonly URL[]): Promise<string> {
   const found = await Promise.allSettled(
     members.map(async (member) => {
-      const { address, family } = await lookup(member.hostname.replace(/^\[(.*)\]$/, '$1'));
+      const { address, family } = await lookup(hostOf(member));
       const socket = createSocket(family === 6 ? 'udp6' : 'udp4');
       socket.connect(Number(member.port) || 443, address);
       return once(socket, 'connect')

@@ -23,6 +23,11 @@ export class Forwarder {
     this.#cache = new ResponseCache(clock);
   }
 
+  /** Drops the responses that are cached for a token. */
+  forget(token: string | undefined): void {
+    this.#cache.deletePrefix(JSON.stringify(token ?? null));
+  }
+
   async forward(request: MemberRequest, parameters: Parameters, signal: AbortSignal): Promise<MemberResponse> {
     const { isStale, path } = parameters;
     const members = this.#members;
@@ -32,7 +37,7 @@ export class Forwarder {
     const blocksMs = index > 0 ? givenMs : undefined;
     const options = { signal, waitMs: blocksMs, retryMs: isStale ? blocksMs : undefined };
     if (!cacheablePaths.test(path)) return members.send(request, options);
-    const key = JSON.stringify([request.token, parameters.question]);
+    const key = JSON.stringify(request.token ?? null) + parameters.question;
     const cached = isStale || path === 'agent/self' ? this.#cache.get(key) : undefined;
     if (cached === undefined) {
       const response = await members.send(request, options);
@@ -44,6 +49,8 @@ export class Forwarder {
     const pending = members.send(request, { ...options, retryMs });
     const fresh = await this.#cache.refresh(key, pending, (blocksMs ?? 0) + freshMs);
     if (fresh !== undefined) return fresh;
+    // A member may have rejected the token meanwhile.
+    if (this.#cache.get(key) === undefined) return pending;
     const ageMs = this.#clock.monotonicMs() - cached.storedMs + Number(cached.headers['x-consul-lastcontact'] ?? 0);
     const staleness = {
       'x-consul-knownleader': 'false',

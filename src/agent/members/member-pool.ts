@@ -3,7 +3,7 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import { agentHeaders } from '../../frontends/consul/agent-protocol.ts';
 import { ServerError } from '../../frontends/consul/request.ts';
 import { messageOf } from '../log.ts';
-import type { MemberRequest, MemberResponse, Transport } from './transport.ts';
+import { hasLeader, type MemberRequest, type MemberResponse, type Transport } from './transport.ts';
 
 export interface SendOptions {
   /** The request must not be applied twice. */
@@ -17,6 +17,8 @@ export interface SendOptions {
 
 /** No member has served the request. */
 export class Unavailable extends ServerError {}
+
+type ResponseListener = (request: MemberRequest, response: MemberResponse) => void;
 
 interface Call {
   readonly member: URL;
@@ -57,6 +59,7 @@ export class MemberPool {
   readonly #nextPingMs = new Map<URL, number>();
   /** When each member last served a request while it had a leader. */
   readonly #servedMs = new Map<URL, number>();
+  #onResponse: ResponseListener = () => undefined;
   #current = 0;
   /** When a member was last known to have a leader. */
   #leaderSeenMs = -Infinity;
@@ -77,6 +80,11 @@ export class MemberPool {
     return this.#isDown;
   }
 
+  /** Sets the listener that sees each response before its caller does. */
+  onResponse(listener: ResponseListener): void {
+    this.#onResponse = listener;
+  }
+
   /** @throws Unavailable */
   async send(request: MemberRequest, options: SendOptions = {}): Promise<MemberResponse> {
     const { isAtMostOnce = false, retryMs, signal, waitMs } = options;
@@ -92,7 +100,10 @@ export class MemberPool {
       const call = { member, startMs: clock.monotonicMs(), abort: new AbortController(), deadlineMs, mayRepeat: true };
       const wait = waitMs === undefined ? '' : `&wait=${Math.max(1, Math.ceil(endMs - call.startMs))}ms`;
       const result = await this.#attempt(call, { ...request, path: request.path + wait }, isAtMostOnce, signal);
-      if (typeof result !== 'string') return result;
+      if (typeof result !== 'string') {
+        this.#onResponse(request, result);
+        return result;
+      }
       const failure = `${member.host}: ${result}`;
       if (!call.mayRepeat) throw new Unavailable(`The write may still be applied; read before you retry (${failure})`);
       const nowMs = clock.monotonicMs();
@@ -133,7 +144,7 @@ export class MemberPool {
       const onSent = isAtMostOnce ? (): void => void (call.mayRepeat = false) : undefined;
       const response = await this.#transport.send(member, { signal, onSent, ...request });
       const reason = response.headers[agentHeaders.reason];
-      if (response.headers['x-consul-knownleader'] === 'true') {
+      if (hasLeader(response)) {
         this.#isDown = false;
         this.#servedMs.set(member, this.#clock.monotonicMs());
       }

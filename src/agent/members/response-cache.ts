@@ -39,6 +39,10 @@ export class ResponseCache {
     }
   }
 
+  deletePrefix(prefix: string): void {
+    for (const key of this.#entries.keys()) if (key.startsWith(prefix)) this.#delete(key);
+  }
+
   /** Resolves with `fresh`, or with undefined if no member is available or `withinMs` have passed. */
   refresh(key: string, fresh: Promise<MemberResponse>, withinMs: number): Promise<MemberResponse | undefined> {
     return new Promise((resolve, reject) => {

@@ -21,6 +21,13 @@ export interface MemberResponse {
   readonly rest?: IncomingMessage;
 }
 
+export const ok: MemberResponse = { status: 200, headers: {}, body: Buffer.alloc(0) };
+
+/** False also for an error, which does not say. */
+export function hasLeader({ headers }: MemberResponse): boolean {
+  return headers['x-consul-knownleader'] === 'true';
+}
+
 export interface Attempt extends MemberRequest {
   readonly signal: AbortSignal;
   /** If set, the body is held back until the member requests it. Before this call, the request has no effect. */

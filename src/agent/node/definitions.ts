@@ -1,6 +1,9 @@
+import { nodeService } from '../../base/instances/placed-id.ts';
+import { scopedId } from '../../frontends/consul/agent-protocol.ts';
 import { Fields } from '../../frontends/consul/body.ts';
 import { BadRequest } from '../../frontends/consul/parameters.ts';
-import { planOf } from '../checks/check-plan.ts';
+import { type CheckPlan, planOf } from '../checks/check-plan.ts';
+import type { CheckResult } from '../checks/check-result.ts';
 
 /** A JSON object of Consul's API, with its keys in lower case and without underscores. */
 export type Body = Readonly<Record<string, unknown>>;
@@ -11,14 +14,19 @@ export interface Source {
   readonly isFromFile: boolean;
 }
 
-export interface ServiceDefinition extends Source {
+/** Teams that share the node may use the same ids, so the service is part of a definition's identity. */
+export interface Identified {
+  /** In lower case. For a check, empty until it is known which service its `serviceId` means. */
+  readonly service: string;
   readonly id: string;
+}
+
+export interface ServiceDefinition extends Source, Identified {
   /** Without its checks. */
   readonly body: Body;
 }
 
-export interface CheckDefinition extends Source {
-  readonly id: string;
+export interface CheckDefinition extends Source, Identified {
   /** Empty for a check of the node. */
   readonly serviceId: string;
   readonly body: Body;
@@ -27,6 +35,20 @@ export interface CheckDefinition extends Source {
 export interface Definitions {
   readonly services: readonly ServiceDefinition[];
   readonly checks: readonly CheckDefinition[];
+}
+
+export function keyOf({ id, service }: Identified): string {
+  return scopedId(service, id);
+}
+
+export function serviceNameIn(body: Body): string {
+  const fields = new Fields(body, '');
+  return fields.text('Name') || fields.text('Service');
+}
+
+/** The service that an id means among definitions with unique ids; empty if none has it. */
+export function serviceWithId(id: string, services: readonly Identified[]): string {
+  return id === '' ? nodeService : (services.find((each) => each.id === id)?.service ?? '');
 }
 
 export function foldedKey(key: string): string {
@@ -45,16 +67,22 @@ export function isObject(value: unknown): value is Body {
 export function parseService(value: unknown, source: Source): Definitions {
   const fields = new Fields(value, '');
   const { check, checks: list, ...body } = folded(value);
-  const name = fields.text('Name') || fields.text('Service');
+  const name = serviceNameIn(body);
   if (name === '') throw new BadRequest('Missing service name');
   const id = fields.text('ID') || name;
-  const given = [check ?? [], list ?? []].flat().map(folded).filter(hasContent);
+  const service = name.toLowerCase();
+  // Consul numbers the single check last in a file, and first in a request.
+  const given = (source.isFromFile ? [list ?? [], check ?? []] : [check ?? [], list ?? []])
+    .flat()
+    .map(folded)
+    .filter(hasContent);
   const checks = given.map((each, i) => {
     const own = new Fields(each, '');
     const checkid = own.text('CheckID') || own.text('ID') || `service:${id}${given.length > 1 ? `:${i + 1}` : ''}`;
-    return parseCheck({ ...each, checkid, serviceid: id, name: own.text('Name') || `Service '${name}' check` }, source);
+    const named = { ...each, checkid, serviceid: id, name: own.text('Name') || `Service '${name}' check` };
+    return { ...parseCheck(named, source), service };
   });
-  return { services: [{ id, body, ...source }], checks };
+  return { services: [{ service, id, body, ...source }], checks };
 }
 
 /** @throws BadRequest */
@@ -64,7 +92,20 @@ export function parseCheck(value: unknown, source: Source): CheckDefinition {
   planOf(fields);
   const id = fields.text('CheckID') || fields.text('ID') || fields.text('Name');
   if (id === 'serfHealth') throw new BadRequest('Invalid check: the ID serfHealth is reserved; choose another');
-  return { id, serviceId: fields.text('ServiceID'), body: { ...folded(value), checkid: id }, ...source };
+  const serviceId = fields.text('ServiceID');
+  return { service: serviceWithId(serviceId, []), id, serviceId, body: { ...folded(value), checkid: id }, ...source };
+}
+
+export function planFor({ body }: CheckDefinition): CheckPlan {
+  return planOf(new Fields(body, ''));
+}
+
+/** The definition for the members. They would reject the whole service for an invalid target, which they never use. */
+export function memberBodyOf(check: CheckDefinition, status: CheckResult['status'] | undefined): Body {
+  const { invalid } = planFor(check);
+  if (invalid === undefined) return { ...check.body, status };
+  const target = invalid.field === 'HTTP' ? 'http://localhost/' : 'localhost:1';
+  return { ...check.body, status, [foldedKey(invalid.field)]: target, header: undefined };
 }
 
 function folded(value: unknown): Body {

@@ -1,33 +1,52 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../base/clock.ts';
-import { type CheckReport, nodeLimits } from '../../frontends/consul/agent-protocol.ts';
-import { Fields } from '../../frontends/consul/body.ts';
+import { nodeService } from '../../base/instances/placed-id.ts';
+import { nodeLimits, type SyncRequest } from '../../frontends/consul/agent-protocol.ts';
 import { BadRequest } from '../../frontends/consul/parameters.ts';
-import { planOf } from '../checks/check-plan.ts';
 import type { CheckResult } from '../checks/check-result.ts';
 import { RunningCheck } from '../checks/running-check.ts';
-import type { CheckDefinition, Definitions, ServiceDefinition } from './definitions.ts';
+import { agentLimits } from '../limits.ts';
+import type { TokenPermissions } from '../members/known-permissions.ts';
+import {
+  type CheckDefinition,
+  type Definitions,
+  type Identified,
+  keyOf,
+  planFor,
+  type ServiceDefinition,
+} from './definitions.ts';
 
 export interface LocalService extends ServiceDefinition {
   /** The members' digest. Undefined until they have accepted this definition, then empty until the next sync. */
   digest?: string;
+  /** The reason of an operator's drain, as of the last sync. */
+  drain?: string | undefined;
 }
 
 export interface LocalCheck extends CheckDefinition {
+  /** The members have accepted this definition. */
   isAccepted?: boolean;
   /** The last update of a TTL check, with its expiry in wall-clock time. */
   update?: (CheckResult & { readonly expiresMs: number }) | undefined;
 }
 
 /** The last maintenance request for a service, or for the node if the id is empty. */
-export interface Maintenance {
-  readonly id: string;
+export interface Maintenance extends Identified {
   readonly isEnabled: boolean;
   readonly reason: string;
   readonly token: string | undefined;
 }
 
+/** What the last sync has said about the cluster. */
+export interface ClusterFacts {
+  readonly datacenter: string;
+  /** The members keep ids apart by service. */
+  readonly isScoped: boolean;
+}
+
 export interface SavedState {
+  readonly cluster?: ClusterFacts | undefined;
+  readonly permissions?: readonly TokenPermissions[] | undefined;
   readonly services: readonly LocalService[];
   readonly checks: readonly LocalCheck[];
   readonly maintenance: readonly Maintenance[];
@@ -36,129 +55,202 @@ export interface SavedState {
 /** Updates of TTL checks are saved only with each sync, so a crash may lose those of this period. */
 const unsavedMsMax = 10_000;
 
-/** The registrations of the node, and their running checks. */
+export const nodeItself: Identified = { service: nodeService, id: '' };
+
+/** The registrations of the node, and their running checks. All maps use `keyOf`. */
 export class LocalState {
   readonly services = new Map<string, LocalService>();
   readonly checks = new Map<string, LocalCheck>();
   readonly maintenance = new Map<string, Maintenance>();
+  cluster: ClusterFacts;
   readonly #running = new Map<string, RunningCheck>();
   readonly #clock: Clock;
   readonly #onChange: (id: string, result: CheckResult) => void;
+  #isRunning = false;
 
   constructor(saved: SavedState | undefined, clock: Clock, onChange: (id: string, result: CheckResult) => void) {
     this.#clock = clock;
     this.#onChange = onChange;
-    for (const each of saved?.services ?? []) this.services.set(each.id, each);
-    for (const each of saved?.checks ?? []) this.checks.set(each.id, each);
-    for (const each of saved?.maintenance ?? []) this.maintenance.set(each.id, each);
+    this.cluster = saved?.cluster ?? { datacenter: '', isScoped: false };
+    for (const each of saved?.services ?? []) this.services.set(keyOf(each), each);
+    for (const each of saved?.checks ?? []) this.checks.set(keyOf(each), each);
+    for (const each of saved?.maintenance ?? []) this.maintenance.set(keyOf(each), each);
   }
 
-  /** Starts the checks that the members had accepted before a restart. */
+  /** Starts the checks. Those that the members have accepted keep their stored status until they have a result. */
   resume(): void {
-    for (const check of this.checks.values()) if (check.isAccepted === true) this.#run(check, undefined);
+    this.#isRunning = true;
+    for (const check of this.checks.values())
+      this.#run(check, check.isAccepted === true ? undefined : this.resultFor(check));
   }
 
   stop(): void {
+    this.#isRunning = false;
     for (const running of this.#running.values()) running.stop();
   }
 
   saved(): SavedState {
-    const { checks, maintenance, services } = this;
-    return { services: [...services.values()], checks: [...checks.values()], maintenance: [...maintenance.values()] };
+    const { checks, cluster, maintenance, services } = this;
+    return {
+      cluster,
+      services: [...services.values()],
+      checks: [...checks.values()],
+      maintenance: [...maintenance.values()],
+    };
   }
 
-  reports(): readonly CheckReport[] {
-    return [...this.checks.keys()].map((ID) => {
-      const result = this.running(ID)?.result;
-      return result === undefined ? { ID } : { ID, Status: result.status, Output: result.output };
+  report(): Pick<SyncRequest, 'Checks' | 'ScopedServices' | 'Services'> {
+    const all = [...this.checks.values()];
+    // Without scoped ids, the last report of an id counts. A check of an unknown service could mean a foreign one.
+    const pending = all.filter(({ isAccepted, service }) => isAccepted !== true && service !== '');
+    const Checks = [...pending, ...all.filter(({ isAccepted }) => isAccepted)].map((check) => {
+      const result = this.running(check)?.result;
+      return { ID: check.id, Service: check.service, ...(result && { Status: result.status, Output: result.output }) };
     });
+    return {
+      Services: [...this.services.values()].map(({ id }) => id),
+      ScopedServices: [...this.services.keys()],
+      Checks,
+    };
   }
 
-  running(checkId: string): RunningCheck | undefined {
-    return this.#running.get(checkId);
+  running(check: Identified): RunningCheck | undefined {
+    return this.#running.get(keyOf(check));
   }
 
-  checksOf(serviceId: string): readonly LocalCheck[] {
-    return [...this.checks.values()].filter((check) => check.serviceId === serviceId);
+  servicesWithId(id: string): readonly LocalService[] {
+    return [...this.services.values()].filter((each) => each.id === id);
   }
 
-  /** @throws BadRequest if the node cannot hold these too. */
-  checkLimits(added: Definitions): void {
+  checksWithId(id: string): readonly LocalCheck[] {
+    return [...this.checks.values()].filter((each) => each.id === id);
+  }
+
+  checksOf({ id, service }: Identified): readonly LocalCheck[] {
+    return [...this.checks.values()].filter((check) => check.serviceId === id && check.service === service);
+  }
+
+  /** The services that have a service or check id of these definitions. */
+  usersOfIds(added: Definitions): readonly string[] {
+    const users = (['services', 'checks'] as const).flatMap((kind) => {
+      const ids = new Set(added[kind].map(({ id }) => id));
+      return [...this[kind].values()].filter(({ id }) => ids.has(id)).map(({ service }) => service);
+    });
+    return [...new Set(users)].filter((service) => service !== '');
+  }
+
+  /** Removes what the `replaced` services have under the ids of these definitions. */
+  releaseIds(added: Definitions, replaced: readonly string[]): void {
+    for (const service of replaced) {
+      for (const each of added.services) if (each.service !== service) this.removeService({ service, id: each.id });
+      for (const each of added.checks) if (each.service !== service) this.removeCheck({ service, id: each.id });
+    }
+  }
+
+  /**
+   * @param isOwn Given for a caller that shares the node with other teams. It must leave them a reserve.
+   * @throws BadRequest if the node cannot hold these too.
+   */
+  checkLimits(added: Definitions, isOwn?: (service: string) => boolean): void {
+    const { reservedEntries } = agentLimits;
     for (const kind of ['services', 'checks'] as const) {
       const max = nodeLimits[`${kind}Max`];
-      if (this[kind].size + added[kind].filter(({ id }) => !this[kind].has(id)).length <= max) continue;
-      throw new BadRequest(`A node can have at most ${max} ${kind}; deregister some first`);
+      const count = added[kind].filter((each) => !this[kind].has(keyOf(each))).length;
+      const total = this[kind].size + count;
+      if (total > max) throw new BadRequest(`A node can have at most ${max} ${kind}; deregister some first`);
+      if (isOwn === undefined || count === 0 || total <= max - reservedEntries) continue;
+      if ([...this[kind].values()].filter(({ service }) => isOwn(service)).length + count <= reservedEntries) continue;
+      throw new BadRequest(
+        `The last ${reservedEntries} ${kind} of a node are reserved for callers that have fewer; deregister some first`,
+      );
     }
   }
 
   /** Replaces the definitions that come from files. The next sync registers those that have changed. */
-  setFiles(files: Definitions): void {
-    this.checkLimits(files);
-    const isRemoved = ({ id, isFromFile }: ServiceDefinition, kept: readonly ServiceDefinition[]): boolean =>
-      isFromFile && !kept.some((each) => each.id === id);
-    for (const each of this.services.values()) if (isRemoved(each, files.services)) this.removeService(each.id);
-    for (const each of this.checks.values()) if (isRemoved(each, files.checks)) this.removeCheck(each.id);
-    for (const each of files.services)
-      if (!isSame(each, this.services.get(each.id))) this.services.set(each.id, { ...each });
-    for (const each of files.checks) if (!isSame(each, this.checks.get(each.id))) this.checks.set(each.id, { ...each });
+  setFiles({ checks, services }: Definitions): void {
+    const former = [...this.checks.values()].filter(({ isFromFile }) => isFromFile);
+    // The members have decided which service a check means if no file defines it.
+    const placed = checks.map((check) => {
+      const service = check.service || former.find((each) => isSame(check, each))?.service;
+      return { ...check, service: service ?? '' };
+    });
+    this.checkLimits({ services, checks: placed });
+    const [serviceKeys, checkKeys] = [new Set(services.map(keyOf)), new Set(placed.map(keyOf))];
+    for (const [key, each] of this.services) if (each.isFromFile && !serviceKeys.has(key)) this.removeService(each);
+    for (const each of former) if (!checkKeys.has(keyOf(each))) this.removeCheck(each);
+    for (const each of services) if (!isSame(each, this.services.get(keyOf(each)))) this.putService(each);
+    for (const each of placed)
+      if (!isSame(each, this.checks.get(keyOf(each)))) this.putCheck(each, this.resultFor(each), false);
   }
 
   /** The status to register a check with: a program that registers again must not become critical. */
   resultFor(check: LocalCheck): CheckResult | undefined {
-    const running = this.running(check.id);
-    if (running !== undefined) return running.result;
+    const { initial, invalid } = planFor(check);
+    const running = this.running(check);
+    if (running !== undefined && invalid === undefined) return running.result;
     const { update } = check;
-    return update !== undefined && update.expiresMs > this.#clock.wallMs() ? update : planFor(check).initial;
+    return update !== undefined && update.expiresMs > this.#clock.wallMs() ? update : initial;
   }
 
-  /** Records that the members have accepted a check, and runs it. */
-  acceptCheck(check: LocalCheck, result: CheckResult | undefined): void {
-    const former = this.checks.get(check.id);
-    const running = this.running(check.id);
-    const isUnchanged = former?.isAccepted === true && isSame(check, former) && running?.result === result;
-    if (isUnchanged && running?.plan.probing !== undefined) return;
+  /** @param isAccepted Whether the members have this definition. Otherwise the next sync registers it. */
+  putService(service: ServiceDefinition, isAccepted: boolean = false): void {
+    const { digest: _, ...definition }: LocalService = service;
+    const { drain } = this.services.get(keyOf(service)) ?? {};
+    this.services.set(keyOf(service), { ...definition, drain, ...(isAccepted && { digest: '' }) });
+  }
+
+  /** Records a check, and runs it. */
+  putCheck(check: LocalCheck, result: CheckResult | undefined, isAccepted: boolean): void {
+    const former = this.checks.get(keyOf(check));
+    const running = this.running(check);
+    // A program that registers again restarts its TTL; a sync does not.
+    const mayContinue = running?.plan.probing !== undefined || former === check;
+    if (former !== undefined && mayContinue && isSame(check, former) && running?.result === result) {
+      former.isAccepted ||= isAccepted;
+      return;
+    }
     const { ttlMs } = planFor(check);
     const update =
       ttlMs > 0 && result !== undefined ? { expiresMs: this.#clock.wallMs() + ttlMs, ...result } : undefined;
-    const accepted = { ...check, isAccepted: true, update };
-    this.checks.set(check.id, accepted);
-    this.#run(accepted, result);
+    const recorded = { ...check, isAccepted, update };
+    this.checks.set(keyOf(check), recorded);
+    this.#run(recorded, result);
   }
 
   /** Sets the result of a TTL check, and restarts its TTL. */
-  update(id: string, result: CheckResult): void {
-    const [check, running] = [this.checks.get(id), this.running(id)];
+  update(identified: Identified, result: CheckResult): void {
+    const [check, running] = [this.checks.get(keyOf(identified)), this.running(identified)];
     if (check === undefined || running === undefined || running.plan.ttlMs === 0) return;
     check.update = { expiresMs: this.#clock.wallMs() + running.plan.ttlMs, ...result };
-    running.start(result);
+    if (this.#isRunning) running.start(result);
   }
 
-  removeService(id: string): void {
-    this.services.delete(id);
-    this.maintenance.delete(id);
-    for (const check of this.checksOf(id)) this.removeCheck(check.id);
+  removeService(service: Identified): void {
+    this.services.delete(keyOf(service));
+    // The service may return before the members have removed it.
+    const maintenance = this.maintenance.get(keyOf(service));
+    if (maintenance !== undefined) this.maintenance.set(keyOf(service), { ...maintenance, isEnabled: false });
+    for (const check of this.checksOf(service)) this.removeCheck(check);
   }
 
-  removeCheck(id: string): void {
-    this.running(id)?.stop();
-    this.#running.delete(id);
-    this.checks.delete(id);
+  removeCheck(check: Identified): void {
+    this.running(check)?.stop();
+    this.#running.delete(keyOf(check));
+    this.checks.delete(keyOf(check));
   }
 
   #run(check: LocalCheck, result: CheckResult | undefined): void {
+    if (!this.#isRunning) return;
     const { id, update } = check;
     const running = new RunningCheck(planFor(check), this.#clock, (changed) => this.#onChange(id, changed));
-    this.running(id)?.stop();
-    this.#running.set(id, running);
+    this.running(check)?.stop();
+    this.#running.set(keyOf(check), running);
     const leftMs = (update?.expiresMs ?? 0) - this.#clock.wallMs();
     running.start(leftMs > 0 ? update : result, Math.min(running.plan.ttlMs, Math.max(leftMs, unsavedMsMax)));
   }
 }
 
-function planFor({ body }: CheckDefinition): RunningCheck['plan'] {
-  return planOf(new Fields(body, ''));
-}
-
 function isSame(one: ServiceDefinition, other: ServiceDefinition | undefined): boolean {
-  return one.isFromFile === other?.isFromFile && one.token === other.token && isDeepStrictEqual(one.body, other.body);
+  if (one.id !== other?.id || one.isFromFile !== other.isFromFile) return false;
+  return one.token === other.token && isDeepStrictEqual(one.body, other.body);
 }

@@ -1,5 +1,6 @@
 import type { Clock, Timer } from '../../base/clock.ts';
 import {
+  agentHeaders,
   agentPaths,
   leaseNotHeld,
   type SyncRequest,
@@ -7,15 +8,19 @@ import {
 } from '../../frontends/consul/agent-protocol.ts';
 import { ServerError } from '../../frontends/consul/request.ts';
 import { type AgentLog, messageOf } from '../log.ts';
-import type { MemberPool } from '../members/member-pool.ts';
+import type { KnownPermissions } from '../members/known-permissions.ts';
+import { type MemberPool, Unavailable } from '../members/member-pool.ts';
 import type { MemberRequest, MemberResponse } from '../members/transport.ts';
-import { LocalState, type SavedState } from './local-state.ts';
+import { type Identified, keyOf } from './definitions.ts';
+import { LocalState, nodeItself, type SavedState } from './local-state.ts';
 import { putRequest, Registrar } from './registrar.ts';
 
 export interface NodeSyncOptions {
   readonly clock: Clock;
   readonly log: AgentLog;
   readonly members: MemberPool;
+  readonly permissions: KnownPermissions;
+  readonly defaultToken: () => string;
   readonly meta: () => SyncRequest['Meta'];
   readonly saved: SavedState | undefined;
   readonly save: (state: SavedState) => Promise<void>;
@@ -25,6 +30,7 @@ export interface NodeSyncOptions {
 const syncEveryMs = 10_000;
 const retryMs = 2_000;
 
+type Reported = readonly [response: SyncResponse, clusterId: string];
 type Repair = readonly [subject: string, run: () => Promise<MemberResponse>];
 
 /** Keeps the members' view of the node equal to the agent's, and thereby renews the node's lease. */
@@ -38,6 +44,10 @@ export class NodeSync {
   #soon: Timer | undefined;
   #reportedMs = -Infinity;
   #problems: readonly string[] = [];
+  #rejections: readonly string[] = [];
+  #saveProblem: string | undefined;
+  /** The cluster that the last sync has reached; undefined if that has failed. */
+  #clusterId: string | undefined;
   #isStopped = false;
 
   constructor(options: NodeSyncOptions) {
@@ -46,12 +56,17 @@ export class NodeSync {
       options.log.info(`check ${JSON.stringify(id)} is ${status}`);
       this.#syncSoon();
     });
-    this.registrar = new Registrar(this.state, (request) => this.send(request));
+    this.registrar = new Registrar(this.state, options.permissions, (request) => this.send(request));
   }
 
-  /** What has failed in the last sync. */
-  get problems(): readonly string[] {
-    return this.#problems;
+  /** What the members have rejected in the last sync. */
+  get rejections(): readonly string[] {
+    return this.#rejections;
+  }
+
+  /** Whether the last sync has succeeded, with the cluster that this response comes from. */
+  isInSyncWith({ headers }: MemberResponse): boolean {
+    return this.#clusterId !== undefined && (headers[agentHeaders.cluster] ?? this.#clusterId) === this.#clusterId;
   }
 
   /** Changes the registrations and saves them. No sync runs meanwhile, since it would remove what it does not list. */
@@ -60,7 +75,7 @@ export class NodeSync {
       if (this.#isStopped) throw new ServerError('The agent is stopping');
       const result = await change();
       this.#syncSoon();
-      await this.#options.save(this.state.saved());
+      await this.#save();
       return result;
     });
   }
@@ -79,20 +94,23 @@ export class NodeSync {
   /** Resolves after a sync that begins after this call. Never rejects. */
   sync(): Promise<void> {
     return (this.#queuedSync ??= this.#enqueue(async () => {
-      const { clock, log, save } = this.#options;
+      const { clock, log } = this.#options;
       this.#queuedSync = undefined;
       this.#soon?.cancel();
       this.#soon = undefined;
       if (this.#isStopped) return;
-      const problems: string[] = [];
+      let problems: readonly string[];
       let nextMs = syncEveryMs;
       try {
-        problems.push(...(await this.#reconcile()));
+        problems = this.#rejections = await this.#reconcile();
       } catch (error) {
-        problems.push(messageOf(error));
+        if (this.#isStopped) return;
+        problems = [messageOf(error)];
+        this.#rejections = error instanceof Unavailable ? [] : problems;
+        this.#clusterId = undefined;
         nextMs = retryMs;
       }
-      await save(this.state.saved()).catch((error: unknown) => problems.push(messageOf(error)));
+      await this.#save();
       for (const problem of problems) if (!this.#problems.includes(problem)) log.warn(problem);
       if (problems.length === 0 && this.#problems.length > 0) log.info('the node is in sync again');
       this.#problems = problems;
@@ -108,8 +126,26 @@ export class NodeSync {
       this.#timer?.cancel();
       this.#soon?.cancel();
       this.state.stop();
-      return this.#options.save(this.state.saved()).catch((error: unknown) => this.#options.log.warn(messageOf(error)));
+      return this.#save();
     });
+  }
+
+  /** Stops, and ends the lease. The agent's services disappear until it starts again. */
+  leave(): Promise<void> {
+    this.#isStopped = true;
+    const nothing = { Services: [], ScopedServices: [], Checks: [], IsLeaving: true };
+    return this.#enqueue(async () => void (await this.#sendReport(nothing)));
+  }
+
+  /** A change has taken effect by now, so a full disk must not fail it. Each sync tries again. */
+  async #save(): Promise<void> {
+    const { log, permissions, save } = this.#options;
+    const former = this.#saveProblem;
+    const state = { permissions: permissions.saved(), ...this.state.saved() };
+    this.#saveProblem = await save(state).then(() => undefined, messageOf);
+    if (this.#saveProblem === former) return;
+    if (this.#saveProblem === undefined) log.info('the state is saved again');
+    else log.warn(`${this.#saveProblem}; until this is repaired, a restart of the agent loses the changes since`);
   }
 
   /** A sync covers the whole node, so a larger node collects its changes for longer: up to half a second. */
@@ -127,52 +163,76 @@ export class NodeSync {
   /** Resolves with the members' rejections. */
   async #reconcile(): Promise<readonly string[]> {
     const { state } = this;
-    for (const { id, serviceId } of state.checks.values()) {
-      if (!state.services.has(serviceId) || state.running(id)?.isOverdue !== true) continue;
-      this.#options.log.warn(`deregistered service ${JSON.stringify(serviceId)}: its check was critical for too long`);
-      state.removeService(serviceId);
+    for (const check of state.checks.values()) {
+      const service = { service: check.service, id: check.serviceId };
+      if (!state.services.has(keyOf(service)) || state.running(check)?.isOverdue !== true) continue;
+      this.#options.log.warn(`deregistered service ${JSON.stringify(service.id)}: its check was critical for too long`);
+      state.removeService(service);
     }
+    const [remote, clusterId] = await this.#report();
+    for (const [key, { id }] of state.maintenance)
+      if (id !== '' && !state.services.has(key)) state.maintenance.delete(key);
+    const { defaultToken, permissions } = this.#options;
+    const tokens = [...state.services.values(), ...state.checks.values()].flatMap(({ token }) => token ?? []);
+    permissions.synced(remote.PermissionsRevision, new Set([defaultToken(), ...tokens]));
+    state.cluster = { datacenter: remote.Datacenter ?? state.cluster.datacenter, isScoped: remote.IsScoped === true };
     const rejections: string[] = [];
-    for (const [subject, run] of this.#repairs(await this.#report())) {
+    for (const [subject, run] of this.#repairs(remote)) {
       const { body, status } = await run();
       if (status !== 200) rejections.push(`the members reject ${subject}: ${body.toString()}`);
     }
+    this.#clusterId = clusterId;
     return rejections;
   }
 
-  async #report(): Promise<SyncResponse> {
+  #report(): Promise<Reported> {
+    return this.#sendReport(this.state.report());
+  }
+
+  async #sendReport(report: Omit<SyncRequest, 'Meta'>): Promise<Reported> {
     const { clock, members, meta } = this.#options;
-    const { state } = this;
-    const report: SyncRequest = { Meta: meta(), Services: [...state.services.keys()], Checks: state.reports() };
-    const { body, status } = await members.send(putRequest(agentPaths.sync, undefined, report));
+    const { body, headers, status } = await members.send(
+      putRequest(agentPaths.sync, undefined, { Meta: meta(), ...report }),
+    );
     if (status === 501) throw new ServerError('The members do not support agents; upgrade them first');
     if (status !== 200) throw new ServerError(`The agent cannot hold the lease of its node: ${body.toString()}`);
     this.#reportedMs = clock.monotonicMs();
-    return JSON.parse(body.toString()) as SyncResponse;
+    return [JSON.parse(body.toString()) as SyncResponse, String(headers[agentHeaders.cluster])];
   }
 
   /** The node comes first, so that no service is offered while its node should be out. */
   *#repairs(remote: SyncResponse): Generator<Repair, void, undefined> {
     const { registrar, state } = this;
-    const digests = new Map(remote.Services.map(({ Digest, ID }) => [ID, Digest]));
+    const remoteId = (each: Identified): string => (remote.IsScoped === true && each.id !== '' ? keyOf(each) : each.id);
+    const stored = new Map(remote.Services.map((each) => [each.ID, each]));
     const checkIds = new Set(remote.Checks);
-    const checked = [...state.checks.values()].map(({ serviceId }) => serviceId);
-    for (const id of new Set(['', ...state.services.keys(), ...checked])) {
-      const [service, digest, checks] = [state.services.get(id), digests.get(id), state.checksOf(id)];
-      const subject = id === '' ? 'the node' : `service ${JSON.stringify(id)}`;
+    const checked = [...state.checks.values()].map(({ service, serviceId }) => ({ service, id: serviceId }));
+    const owners = new Map([nodeItself, ...state.services.values(), ...checked].map((each) => [keyOf(each), each]));
+    for (const [key, owner] of owners) {
+      const [service, checks] = [state.services.get(key), state.checksOf(owner)];
+      const { Digest: digest, Drain: drain } = stored.get(remoteId(owner)) ?? {};
+      const subject = owner.id === '' ? 'the node' : `service ${JSON.stringify(owner.id)}`;
+      if (service !== undefined) service.drain = drain;
       if (service?.digest === '' && digest !== undefined) service.digest = digest;
+      // Only a definition from a file takes its ids here. A request has taken them when it was accepted.
       if (service !== undefined && (digest === undefined || service.digest !== digest)) {
-        yield [subject, () => registrar.service(service, checks, { isLost: digest === undefined })];
+        const isRepair = !service.isFromFile || service.digest !== undefined;
+        yield [subject, () => registrar.service(service, checks, { isRepair, isLost: digest === undefined })];
       } else {
         for (const check of checks) {
-          const isLost = !checkIds.has(check.id);
-          if (!isLost && check.isAccepted === true) continue;
-          yield [`check ${JSON.stringify(check.id)}`, () => registrar.check(check, { isLost })];
+          const isUnplaced = remote.IsScoped === true && check.service === '';
+          const isLost = !isUnplaced && !checkIds.has(remoteId(check));
+          if (!isLost && !isUnplaced && check.isAccepted === true) continue;
+          const options = { isLost, isRepair: !check.isFromFile || check.isAccepted === true };
+          yield [
+            `check ${JSON.stringify(check.id)}`,
+            () => registrar.check(check, state.servicesWithId(owner.id), options),
+          ];
         }
       }
-      const maintenance = state.maintenance.get(id);
-      if (maintenance !== undefined && maintenance.isEnabled !== remote.Maintenance.includes(id)) {
-        yield [`the maintenance of ${subject}`, () => registrar.maintenance(maintenance)];
+      const maintenance = state.maintenance.get(key);
+      if (maintenance !== undefined && maintenance.isEnabled !== remote.Maintenance.includes(remoteId(owner))) {
+        yield [`the maintenance of ${subject}`, () => registrar.maintenance(maintenance, [owner])];
       }
     }
   }

@@ -1,3 +1,4 @@
+import { must } from '../../base/assert.ts';
 import { leaseNotHeld } from '../../frontends/consul/agent-protocol.ts';
 import { Fields } from '../../frontends/consul/body.ts';
 import { parseJson } from '../../frontends/consul/json-text.ts';
@@ -5,13 +6,17 @@ import { BadRequest, type Parameters } from '../../frontends/consul/parameters.t
 import { ServerError } from '../../frontends/consul/request.ts';
 import { isScript } from '../checks/check-plan.ts';
 import { type CheckResult, statusOf, truncated } from '../checks/check-result.ts';
+import type { KnownPermissions } from '../members/known-permissions.ts';
 import { type MemberPool, Unavailable } from '../members/member-pool.ts';
-import type { MemberRequest, MemberResponse } from '../members/transport.ts';
-import { type Definitions, parseCheck, parseService } from './definitions.ts';
-import type { LocalCheck } from './local-state.ts';
+import { type MemberRequest, type MemberResponse, ok } from '../members/transport.ts';
+import { type Definitions, type Identified, keyOf, parseCheck, parseService, planFor } from './definitions.ts';
+import type { LocalEntries } from './local-entries.ts';
+import { type LocalCheck, type LocalService, type Maintenance, nodeItself } from './local-state.ts';
 import type { NodeSync } from './node-sync.ts';
+import { chosenIn, scopedRequest } from './registrar.ts';
 
-export const ok: MemberResponse = { status: 200, headers: {}, body: Buffer.alloc(0) };
+/** The members' decision, or undefined if the agent is to apply the request without one. */
+type Outcome = MemberResponse | undefined;
 
 const statusByAction: ReadonlyMap<string, CheckResult['status']> = new Map([
   ['check/pass', 'passing'],
@@ -19,16 +24,24 @@ const statusByAction: ReadonlyMap<string, CheckResult['status']> = new Map([
   ['check/fail', 'critical'],
 ]);
 
-/** Serves the requests that change the node's registrations. The members decide on permissions. */
+/**
+ * Serves the requests that change the node's registrations. The members decide on permissions, and on the registration
+ * that an id means. While they cannot, the agent goes by what they have last allowed, and the next sync completes it.
+ */
 export class NodeWrites {
   readonly #node: NodeSync;
   readonly #members: MemberPool;
-  /** The token that may update a check without the members, if not that of its registration; null for none. */
-  readonly #updaters = new WeakMap<LocalCheck, string | null>();
+  readonly #permissions: KnownPermissions;
+  readonly #entries: LocalEntries;
+  /** The number of the last update that was applied to a check. Responses may overtake each other. */
+  readonly #lastUpdates = new WeakMap<LocalCheck, number>();
+  #updates = 0;
 
-  constructor(node: NodeSync, members: MemberPool) {
+  constructor(node: NodeSync, members: MemberPool, permissions: KnownPermissions, entries: LocalEntries) {
     this.#node = node;
     this.#members = members;
+    this.#permissions = permissions;
+    this.#entries = entries;
   }
 
   /** @param path Decoded, after `agent/`. Returns undefined if it is not such a request. */
@@ -48,7 +61,7 @@ export class NodeWrites {
         reason: parameters.text('reason'),
         token: request.token,
       };
-      return this.#node.change(() => this.#node.registrar.maintenance(change));
+      return this.#node.change(() => this.#maintain(change));
     }
     if (action === 'service/deregister') return this.#deregister('services', id, request);
     if (action === 'check/deregister') return this.#deregister('checks', id, request);
@@ -61,64 +74,167 @@ export class NodeWrites {
   }
 
   #register(definitions: Definitions, replacesChecks: boolean): Promise<MemberResponse> {
-    const { checks, services } = definitions;
-    if (checks.some(({ body }) => isScript(new Fields(body, '')))) {
-      throw new ServerError('Scripts are disabled on this agent from remote calls; define the check in a file');
+    for (const check of definitions.checks) {
+      if (isScript(new Fields(check.body, ''))) {
+        throw new ServerError('Scripts are disabled on this agent from remote calls; define the check in a file');
+      }
+      const { invalid } = planFor(check);
+      if (invalid !== undefined) throw new BadRequest(invalid.message);
     }
+    return this.#node.change(() => this.#add(definitions, replacesChecks));
+  }
+
+  async #add({ checks: given, services }: Definitions, replacesChecks: boolean): Promise<MemberResponse> {
     const { registrar, state } = this.#node;
-    return this.#node.change(() => {
-      state.checkLimits(definitions);
-      const [[service], [check]] = [services, checks];
-      if (service !== undefined) return registrar.service(service, checks, { replacesChecks });
-      return check === undefined ? ok : registrar.check(check, {});
-    });
+    const [service] = services;
+    const { token } = service ?? must(given[0], 'a check');
+    const isAllowed = this.#permissions.allowed(token, 'register');
+    const candidates = this.#ranked(state.servicesWithId(given[0]?.serviceId ?? ''), token);
+    const expected = candidates.find((each) => isAllowed(each.service))?.service ?? '';
+    const added = { services, checks: given.map((check) => ({ ...check, service: check.service || expected })) };
+    const name = (service ?? must(added.checks[0], 'a check')).service;
+    state.checkLimits(added, this.#permissions.isRestricted(token) ? isAllowed : undefined);
+    const users = state.usersOfIds(added);
+    const mayAccept = (): boolean => this.#mayChange(token, [name, ...(state.cluster.isScoped ? [] : users)]);
+    const response = await this.#decided(token, mayAccept, () =>
+      service === undefined
+        ? registrar.check(must(added.checks[0], 'a check'), candidates, {})
+        : registrar.service(service, given, { replacesChecks }),
+    );
+    if (response !== undefined) return forProgram(response);
+    this.#entries.validate(added, replacesChecks);
+    registrar.record(added, users.filter(this.#permissions.allowed(token, 'register')), { replacesChecks }, false);
+    return ok;
+  }
+
+  async #maintain(change: Omit<Maintenance, 'service'>): Promise<MemberResponse> {
+    const { registrar, state } = this.#node;
+    const { id, token } = change;
+    const record = (owner: Identified): void => {
+      const former = state.maintenance.get(keyOf(owner));
+      // As at a member, a second reason does not replace the first.
+      const reason = former?.isEnabled === true && change.isEnabled ? former.reason : change.reason;
+      state.maintenance.set(keyOf(owner), { ...change, reason, service: owner.service });
+    };
+    if (id !== '')
+      return this.#byId(state.servicesWithId(id), token, (ranked) => registrar.maintenance(change, ranked), record);
+    const names = [nodeItself, ...state.services.values()].map(({ service }) => service);
+    const response = await this.#decided(
+      token,
+      () => this.#mayChange(token, names),
+      () => registrar.maintenance(change, []),
+    );
+    if ((response ?? ok).status === 200) record(nodeItself);
+    return response ?? ok;
   }
 
   #deregister(kind: 'services' | 'checks', id: string, request: MemberRequest): Promise<MemberResponse> {
     const { state } = this.#node;
-    return this.#node.change(async () => {
-      const local = state[kind].get(id);
-      const isOwner = local !== undefined && local.token === request.token;
-      // A program that stops during an outage cannot retry. The next sync completes its request.
-      const response = await (isOwner ? orAccepted(this.#node.send(request)) : this.#node.send(request));
-      if (response.status !== 200) return response;
-      if (kind === 'services') state.removeService(id);
-      else state.removeCheck(id);
-      return response;
-    });
+    const send = (ranked: readonly Identified[]): Promise<MemberResponse> =>
+      this.#node.send(scopedRequest(request, ranked));
+    return this.#node.change(() =>
+      kind === 'services'
+        ? this.#byId(state.servicesWithId(id), request.token, send, (service) => state.removeService(service))
+        : this.#byId(state.checksWithId(id), request.token, send, (check) => state.removeCheck(check)),
+    );
   }
 
   async #update(id: string, result: CheckResult, request: MemberRequest): Promise<MemberResponse> {
     const node = this.#node;
-    const [check, running] = [node.state.checks.get(id), node.state.running(id)];
+    const { token } = request;
+    const all = node.state.checksWithId(id);
+    const hasTtl = (check: LocalCheck): boolean => (node.state.running(check)?.plan.ttlMs ?? 0) > 0;
+    const candidates = all.filter(hasTtl);
+    const own = this.#ownIn(all, token);
+    const isForeign = all.length === 0 || (own === undefined && this.#permissions.isRestricted(token));
     // The members keep the TTL of an adopted registration.
-    if (check === undefined || running === undefined) return this.#members.send(request);
-    if (running.plan.ttlMs === 0) throw new ServerError(`CheckID ${JSON.stringify(id)} does not have associated TTL`);
-    const isChange = running.result?.status !== result.status;
-    const isOwner = request.token === (this.#updaters.has(check) ? this.#updaters.get(check) : check.token);
+    if (candidates.length === 0 && isForeign) return forProgram(await this.#members.send(scopedRequest(request, [])));
+    if (candidates.length === 0 || (own !== undefined && !hasTtl(own))) {
+      throw new ServerError(`CheckID ${JSON.stringify(id)} does not have associated TTL`);
+    }
+    const number = (this.#updates += 1);
+    let isChange = false;
+    const apply = (check: LocalCheck): void => {
+      if (number < (this.#lastUpdates.get(check) ?? 0)) return;
+      this.#lastUpdates.set(check, number);
+      isChange = node.state.running(check)?.result?.status !== result.status;
+      node.state.update(check, truncated(result));
+    };
+    const send = (ranked: readonly Identified[]): Promise<MemberResponse> =>
+      this.#members.send(scopedRequest(request, ranked), own === undefined ? {} : { retryMs: 0 });
     // The TTL must not expire while the members elect a leader.
-    if (isOwner) node.state.update(id, truncated(result));
-    if (isOwner && this.#members.isDown) return ok;
-    const response = await (isOwner
-      ? orAccepted(this.#members.send(request, { retryMs: 0 }))
-      : this.#members.send(request));
-    if (isOwner && response.status === 403) this.#updaters.set(check, null);
-    if (response.status !== 200) return response;
-    this.#updaters.set(check, request.token ?? null);
-    if (!isOwner) node.state.update(id, truncated(result));
+    const release = own && node.state.running(own)?.hold();
+    const response = await this.#byId(candidates, token, send, apply).finally(release);
     // A sync that was in progress may have written the former status again.
     if (isChange && response !== ok) await node.sync();
     return response;
   }
+
+  /** Lets the members choose among the registrations with one id, and applies the request to the same one here. */
+  async #byId<T extends LocalService | LocalCheck>(
+    candidates: readonly T[],
+    token: string | undefined,
+    send: (ranked: readonly T[]) => Promise<MemberResponse>,
+    apply: (chosen: T) => void,
+  ): Promise<MemberResponse> {
+    const own = (): T | undefined => this.#ownIn(candidates, token);
+    const response = await this.#decided(
+      token,
+      () => own() !== undefined,
+      () => send(this.#ranked(candidates, token)),
+    );
+    // The members have not received the registration yet, or have lost it.
+    const isMissing = response?.status === 404 || response?.status === leaseNotHeld;
+    const accepted = response === undefined || isMissing ? own() : undefined;
+    if (accepted !== undefined) apply(accepted);
+    if (response === undefined || accepted !== undefined) return ok;
+    const chosen = response.status === 200 ? chosenIn(response, candidates) : undefined;
+    if (chosen !== undefined) {
+      this.#permissions.allow(token, chosen.service);
+      apply(chosen);
+    }
+    return forProgram(response);
+  }
+
+  /** @param mayAccept Whether the token's known permissions cover the request. */
+  async #decided(
+    token: string | undefined,
+    mayAccept: () => boolean,
+    send: () => Promise<MemberResponse>,
+  ): Promise<Outcome> {
+    if (this.#members.isDown && mayAccept()) return undefined;
+    try {
+      const response = await send();
+      // What the agent knows about the token is out of date.
+      if (response.status === 403 && mayAccept()) this.#permissions.forget(token);
+      return response;
+    } catch (error) {
+      if (error instanceof Unavailable && mayAccept()) return undefined;
+      throw error;
+    }
+  }
+
+  #mayChange(token: string | undefined, services: readonly string[]): boolean {
+    const isAllowed = this.#permissions.allowed(token, 'register');
+    return services.every((service) => service !== '' && isAllowed(service));
+  }
+
+  /** The first candidate that the token is known to be allowed to change. */
+  #ownIn<T extends LocalService | LocalCheck>(candidates: readonly T[], token: string | undefined): T | undefined {
+    const isAllowed = this.#permissions.allowed(token, 'register');
+    // Without scoped ids, the service of a check for an adopted registration stays unknown.
+    return this.#ranked(candidates, token).find((each) =>
+      each.service === '' ? each.token === token : isAllowed(each.service),
+    );
+  }
+
+  /** A token that may change several registrations means the one that it has made. */
+  #ranked<T extends LocalService | LocalCheck>(candidates: readonly T[], token: string | undefined): readonly T[] {
+    return candidates.toSorted((a, b) => Number(b.token === token) - Number(a.token === token));
+  }
 }
 
-/** Treats it as success if the members are unavailable or have lost the registration. */
-async function orAccepted(pending: Promise<MemberResponse>): Promise<MemberResponse> {
-  try {
-    const response = await pending;
-    return response.status === 404 || response.status === leaseNotHeld ? ok : response;
-  } catch (error) {
-    if (error instanceof Unavailable) return ok;
-    throw error;
-  }
+/** Consul's responses to these writes have no body. */
+function forProgram(response: MemberResponse): MemberResponse {
+  return response.status === 200 ? { ...ok, headers: { ...response.headers, 'content-type': undefined } } : response;
 }

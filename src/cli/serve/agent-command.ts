@@ -46,6 +46,7 @@ export function addAgentCommand(program: Command, io: CliIo): void {
     .option('--http <address>', 'ip:port or off (default: 127.0.0.1:8500)', parseListener)
     .option('--dns <address>', 'ip:port or off (default: 127.0.0.1:8600)', parseListener)
     .option('--enable-local-script-checks', 'run the script checks that the files define')
+    .option('--require-tls', 'do not start if tokens would travel to a member in plaintext')
     .addHelpText('after', examples)
     .action(async (_options: unknown, command: Command) => {
       const flags = flagsOf(command, io);

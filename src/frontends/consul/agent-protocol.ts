@@ -6,12 +6,47 @@ export const agentHeaders = {
   address: 'x-rollcall-node-address',
   /** A secret of the agent. It proves that a request with a program's token comes from the holder of the lease. */
   key: 'x-rollcall-node-key',
+  /** The agent sets `agentParameters` itself. One without this header would pass on those of a program. */
+  scoped: 'x-rollcall-scoped',
   /** In a response: the reason of the error, which tells whether another member may be tried. */
   reason: 'x-rollcall-reason',
+  /** In a response: the id of the cluster, which changes with a restore. */
+  cluster: 'x-rollcall-cluster',
 } as const;
 
 /** Below `/v1/agent/`. */
-export const agentPaths = { sync: 'rollcall/sync', dns: 'rollcall/dns' } as const;
+export const agentPaths = { sync: 'rollcall/sync', dns: 'rollcall/dns', permissions: 'rollcall/permissions' } as const;
+
+/** Query parameters of a write, each with service names between commas. Members ignore them below feature level 10. */
+export const agentParameters = {
+  /** The services whose registrations the request may mean, in the order of preference. */
+  services: 'rollcall-services',
+  /** The services that have an id of the new registration. Absent in a repair, which replaces no other service. */
+  replaces: 'rollcall-replaces',
+} as const;
+
+/** The member's decision on a write with `agentParameters`. */
+export interface WriteResponse {
+  /** The service whose registration the request has changed. */
+  readonly Service: string;
+  /** Those of `replaces` that the caller may change, and that have therefore lost these ids. */
+  readonly Replaced: readonly string[];
+}
+
+/** Service and check ids are unique only within a service. */
+export function scopedId(service: string, id: string): string {
+  return `${service}/${id}`;
+}
+
+/** The caller's own permissions in its namespace: service names, or prefixes followed by `*`. */
+export interface PermissionsResponse {
+  /** Changes with any role or token. */
+  readonly Revision: number;
+  readonly Read: readonly string[];
+  readonly Register: readonly string[];
+  /** Unix ms. */
+  readonly ExpiresMs?: number | undefined;
+}
 
 /** The status of a request whose agent does not hold the lease of its node. */
 export const leaseNotHeld = 409;
@@ -22,6 +57,8 @@ export const nodeLimits = { servicesMax: 1_000, checksMax: 1_000, outputBytesMax
 
 export interface CheckReport {
   readonly ID: string;
+  /** Empty if no member has told the agent. */
+  readonly Service: string;
   /** Absent until the check has a result after a restart of the agent. */
   readonly Status?: Status;
   readonly Output?: string;
@@ -31,14 +68,23 @@ export interface CheckReport {
 export interface SyncRequest {
   readonly Meta: Readonly<Record<string, string>>;
   readonly Services: readonly string[];
+  /** The same services as scoped ids, which members use from feature level 10 on. */
+  readonly ScopedServices: readonly string[];
   readonly Checks: readonly CheckReport[];
+  /** End the lease instead of renewing it. */
+  readonly IsLeaving?: boolean;
 }
 
 /** What the members have of the node. */
 export interface SyncResponse {
-  /** The digest changes with the definition of the service. */
-  readonly Services: readonly { readonly ID: string; readonly Digest: string }[];
+  /** The ids in this response are scoped, except that of the node. */
+  readonly IsScoped?: boolean;
+  /** The digest changes with the definition of the service. `Drain` is the reason of an operator's drain. */
+  readonly Services: readonly { readonly ID: string; readonly Digest: string; readonly Drain?: string | undefined }[];
   readonly Checks: readonly string[];
   /** Ids of the services in maintenance; '' stands for the node. */
   readonly Maintenance: readonly string[];
+  /** Members that do not serve `agentPaths.permissions` omit these two. */
+  readonly PermissionsRevision?: number;
+  readonly Datacenter?: string;
 }

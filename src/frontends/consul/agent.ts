@@ -1,5 +1,6 @@
 import { agentPaths } from './agent-protocol.ts';
 import { agentDnsResponse, type ResolveDns } from './nodes/agent-dns.ts';
+import { healthOf, healthStatusCodes, maintenanceReason, serviceOf } from './nodes/agent-shapes.ts';
 import type { AgentSync } from './nodes/agent-sync.ts';
 import { selfOf, serfMembersOf } from './nodes/agent-views.ts';
 import type { AgentCaller, CallerNodes } from './nodes/caller-nodes.ts';
@@ -20,7 +21,7 @@ import { BadRequest, type Parameters } from './parameters.ts';
 import type { Registered, RegisteredInstances } from './registrations/registered.ts';
 import type { Registrations } from './registrations/registrations.ts';
 import type { ServiceReads } from './service-reads.ts';
-import { isOfService, sample, type Service, type ServiceEntry, worstOf } from './shapes.ts';
+import { isOfService, sample, type ServiceEntry, worstOf } from './shapes.ts';
 import type { Status } from './registrations/consul-fields.ts';
 
 export interface AgentParts {
@@ -39,8 +40,6 @@ const wordStatuses: ReadonlyMap<string, Status> = new Map([
   ['warn', 'warning'],
   ['fail', 'critical'],
 ]);
-/** Load balancers use these HTTP statuses. */
-const statusCodes = { passing: 200, warning: 429, critical: 503 } as const;
 
 /** Serves `agent/`, for the caller's node. */
 export class Agent implements PathHandler {
@@ -51,9 +50,10 @@ export class Agent implements PathHandler {
   }
 
   async answer(asked: ConsulRequest, path: string): Promise<ConsulResponse | undefined> {
-    const { members, registered } = this.#parts;
+    const { members, registered, sync } = this.#parts;
     await registered.whole(asked.signal);
     if (path === agentPaths.sync || path === agentPaths.dns) return this.#forAgent(asked, path);
+    if (path === agentPaths.permissions) return this.#read(asked, () => sync.permissionsOf(this.#agentOf(asked)));
     const [area = '', kind = '', ...rest] = path.split('/');
     const id = rest.join('/');
     if (path === 'self') return this.#read(asked, () => selfOf(asked, this.#agentOf(asked), members, registered));
@@ -123,16 +123,14 @@ export class Agent implements PathHandler {
     requireMethod('PUT', asked);
     const fields = await fieldsOf(asked.request, bodyBytesMax);
     const replacesChecks = asked.parameters.flag('replace-existing-checks');
-    await this.#parts.registrations.register(fields, replacesChecks, this.#agentOf(asked));
-    return { body: undefined };
+    return { body: await this.#parts.registrations.register(fields, replacesChecks, this.#agentOf(asked)) };
   }
 
   async #registerCheck(asked: ConsulRequest): Promise<ConsulResponse> {
     requireMethod('PUT', asked);
     const fields = await fieldsOf(asked.request, bodyBytesMax);
     if (fields.text('Name') === '') throw new BadRequest('Missing check name');
-    await this.#parts.registrations.registerCheck(fields, this.#agentOf(asked));
-    return { body: undefined };
+    return { body: await this.#parts.registrations.registerCheck(fields, this.#agentOf(asked)) };
   }
 
   async #changeService(asked: ConsulRequest, kind: string, id: string): Promise<ConsulResponse | undefined> {
@@ -140,13 +138,11 @@ export class Agent implements PathHandler {
     const { parameters } = asked;
     if (kind === 'deregister') {
       requireMethod('PUT', asked);
-      await registrations.deregister(id, this.#agentOf(asked));
-      return { body: undefined };
+      return { body: await registrations.deregister(id, this.#agentOf(asked)) };
     }
     if (kind !== 'maintenance') return undefined;
     requireMethod('PUT', asked);
-    await registrations.setMaintenance(id, maintenanceIn(parameters), this.#agentOf(asked));
-    return { body: undefined };
+    return { body: await registrations.setMaintenance(id, maintenanceIn(parameters), this.#agentOf(asked)) };
   }
 
   async #maintainNode(asked: ConsulRequest): Promise<ConsulResponse> {
@@ -161,15 +157,11 @@ export class Agent implements PathHandler {
     if (status === undefined && kind !== 'update' && kind !== 'deregister') return undefined;
     requireMethod('PUT', asked);
     const by = this.#agentOf(asked);
-    if (kind === 'deregister') {
-      await registrations.deregisterCheck(id, by);
-    } else if (status === undefined) {
-      const fields = await fieldsOf(asked.request, bodyBytesMax);
-      await registrations.setStatus(id, checkedStatus(fields.text('Status')), fields.text('Output'), by);
-    } else {
-      await registrations.setStatus(id, status, asked.parameters.text('note'), by);
-    }
-    return { body: undefined };
+    if (kind === 'deregister') return { body: await registrations.deregisterCheck(id, by) };
+    if (status !== undefined)
+      return { body: await registrations.setStatus(id, status, asked.parameters.text('note'), by) };
+    const fields = await fieldsOf(asked.request, bodyBytesMax);
+    return { body: await registrations.setStatus(id, checkedStatus(fields.text('Status')), fields.text('Output'), by) };
   }
 
   /** Reports the worst check of a service on this node as the HTTP status. */
@@ -187,7 +179,7 @@ export class Agent implements PathHandler {
     const [first] = found;
     if (first === undefined) throw new NotFound(`Unknown service ${JSON.stringify(name)}`);
     const worst = worstOf((kind === 'id' ? [first] : found).flatMap(({ Checks: checks }) => checks));
-    const status = statusCodes[worst];
+    const status = healthStatusCodes[worst];
     if (asked.parameters.text('format') === 'text') return { status, body: new PlainText(worst) };
     return { status, body: kind === 'id' ? healthOf(first) : LazyJson.array(found, (entry) => [healthOf(entry)]) };
   }
@@ -209,25 +201,9 @@ export class Agent implements PathHandler {
   }
 }
 
-type AgentService = Omit<Service, 'CreateIndex' | 'ModifyIndex' | 'TaggedAddresses'> & { readonly Datacenter: string };
-
-/** The agent's representation of a service, which has no indexes. */
-function serviceOf({ Node: node, Service: service }: ServiceEntry): AgentService {
-  const { CreateIndex: _, ModifyIndex: __, TaggedAddresses: tagged, ...shown } = service;
-  const isTagged = Object.keys(tagged).length > 0;
-  return { ...shown, ...(isTagged ? { TaggedAddresses: tagged } : {}), Datacenter: node.Datacenter };
-}
-
 /** The reason for the maintenance, or undefined if the request ends it. */
 function maintenanceIn(parameters: Parameters): string | undefined {
   if (!parameters.has('enable')) throw new BadRequest('Missing value for enable');
   const subject = parameters.path === 'agent/maintenance' ? 'node' : 'service';
-  const reason =
-    parameters.text('reason') ||
-    `Maintenance mode is enabled for this ${subject}, but no reason was provided. This is a default message.`;
-  return parameters.flag('enable') ? reason : undefined;
-}
-
-function healthOf(entry: ServiceEntry): object {
-  return { AggregatedStatus: worstOf(entry.Checks), ...entry, Service: serviceOf(entry) };
+  return parameters.flag('enable') ? maintenanceReason(parameters.text('reason'), subject) : undefined;
 }

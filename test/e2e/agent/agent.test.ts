@@ -124,6 +124,23 @@ it('after a restore from an old backup, calls reach exactly the running services
   expect(one.log + two.log).not.toContain('"level":"error"');
 });
 
+it('serves its own services without members, and leaves on SIGTERM', async () => {
+  const [cluster, one, two] = await start(1);
+  one.writeConfig('leave.hcl', 'leave_on_terminate = true');
+  await one.call('PUT agent/reload');
+  await one.call(register, await serve('before'));
+  await cluster.kill('a', 'SIGKILL');
+  await one.stop('SIGKILL');
+  await one.start();
+  await one.call(register, await serve('during'));
+  await expect.poll(() => one.call('GET agent/health/service/name/web'), soon).toHaveLength(2);
+  cluster.start('a');
+  await expect.poll(() => reached(two), soon).toEqual(['before', 'during']);
+  expect(await one.stop()).toBe(0);
+  expect([await two.call('GET health/service/web'), await two.call('GET catalog/node/one')]).toEqual([[], null]);
+  expect(one.log).not.toContain('"level":"error"');
+});
+
 it('over TLS, keeps its certificate to itself and passes on large responses', async () => {
   const members = await planMembers(1, true);
   const { client, configurations } = await makeTls(join(directory, 'tls'), members);

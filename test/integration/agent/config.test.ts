@@ -1,10 +1,11 @@
-import { mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { networkInterfaces, tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { evaluatedAddress, type Machine } from '../../../src/agent/config/address-templates.ts';
+import type { Tokens } from '../../../src/agent/config/consul-config.ts';
 import { readConsulData } from '../../../src/agent/config/consul-data.ts';
-import { readSettings, type Settings, startupOf } from '../../../src/agent/config/settings.ts';
-import { StateFile } from '../../../src/agent/node/state-file.ts';
+import { checkPlaintext, readSettings, type Settings, startupOf } from '../../../src/agent/config/settings.ts';
 
 let directory: string;
 let warnings: string[];
@@ -24,10 +25,10 @@ function write(files: Readonly<Record<string, string | object>>): void {
   }
 }
 
-async function load(files: Parameters<typeof write>[0]): Promise<Settings> {
+async function load(files: Parameters<typeof write>[0], imported?: Tokens): Promise<Settings> {
   write(files);
   const flags = { members: [new URL('http://127.0.0.1:7403')], dataDir: directory, configDir: [directory] };
-  const settings = await readSettings(flags, log);
+  const settings = await readSettings(flags, log, imported);
   return { ...settings, startup: await startupOf(flags, settings) };
 }
 
@@ -57,8 +58,8 @@ service {
     credentials: { token: 'own' },
     services: [{ id: 'web', token: 'anybody', body }],
     checks: [
-      { id: 'service:web:1', body: { args: ['sh', '-c', `echo \${HOME} %{x}`] } },
-      { id: 'service:web:2', body: { header: { 'X-A': ['b'] } } },
+      { id: 'service:web:1', body: { header: { 'X-A': ['b'] } } },
+      { id: 'service:web:2', body: { args: ['sh', '-c', `echo \${HOME} %{x}`] } },
       { id: 'disk', serviceId: '', token: 'ops' },
     ],
   });
@@ -71,9 +72,15 @@ it.each([
   ['a.json', { service: 'web' }, 'a.json: service must be an object'],
   ['a.json', { ports: { http: 'x' } }, 'a.json: ports.http must be a number'],
   ['a.json', { check: { id: 'c', args: ['true'], interval: '1s' } }, 'set enable_local_script_checks'],
-  ['a.json', { check: { id: 'c', tcp: 'host', interval: '1s' } }, 'check "c": Invalid check: TCP is "host"'],
+  [
+    'a.json',
+    { http_config: { allow_write_http_from: ['10.0.0.1'] } },
+    'a.json: http_config.allow_write_http_from: "10.0.0.1" is invalid',
+  ],
+  ['a.json', { http_config: { block_endpoints: '/v1/kv' } }, 'http_config.block_endpoints must be a list'],
   ['a.json', { check: { id: 'c', docker_container_id: 'x' } }, 'DockerContainerID is not supported'],
-  ['a.json', { bind_addr: '{{ GetPrivateIP }}' }, 'give --advertise'],
+  ['a.json', { bind_addr: '{{ GetPublicIP }}' }, 'or give --advertise'],
+  ['a.json', { client_addr: '{{ GetInterfaceIP "none0" }}' }, 'no address on an interface named "none0"'],
   ['a.json', { addresses: { http: 'unix:///a' } }, 'give --http'],
   ['a.json', { node_name: 'a b' }, 'give --node'],
 ])('rejects %s with %j', async (name, content, message) => {
@@ -90,7 +97,7 @@ it("imports the registrations of Consul's agent, but no script", async () => {
     'checks/0c': { Check: { CheckID: '_node_maintenance', Notes: 'disk' }, ChkType: null },
     'checks/state/0a': { CheckID: 'ttl', Status: 'passing', Expires: 7 },
   });
-  const state = await readConsulData(directory, '', log);
+  const state = await readConsulData(directory, { defaultToken: '', services: [] }, log);
   expect(state).toMatchObject({
     services: [{ id: 'web-1', token: 'web', body: { name: 'web', port: 80 } }],
     checks: [{ id: 'ttl', serviceId: 'web-1', update: { status: 'passing', expiresMs: 7_000 } }, { id: 'script' }],
@@ -100,12 +107,85 @@ it("imports the registrations of Consul's agent, but no script", async () => {
   expect(warnings).toEqual(['services/0b is not imported: invalid JSON', expect.stringContaining('stays critical')]);
 });
 
-it('keeps its state in a private file, and rejects a corrupt one', async () => {
-  write({ 'agent.json.new': 'left by a crash' });
-  const file = await StateFile.open(directory);
-  await file.save({ services: [], checks: [], maintenance: [] });
-  expect(statSync(join(directory, 'agent.json')).mode & 0o777).toBe(0o600);
-  expect((await StateFile.open(directory)).key).toBe(file.key);
-  write({ 'agent.json': '{"format":1,' });
-  await expect(StateFile.open(directory)).rejects.toThrow('is corrupt');
+it('evaluates address templates', async () => {
+  const at = (cidr: string): NonNullable<Machine['interfaces'][string]>[number] => ({
+    cidr,
+    address: cidr.replace(/\/.*/, ''),
+    family: cidr.includes(':') ? 'IPv6' : 'IPv4',
+  });
+  const interfaces = {
+    lo: [at('127.0.0.1/8')],
+    docker0: [at('172.17.0.1/16')],
+    veth1: [at('192.168.0.1/24')],
+    eth0: [at('fe80::1/64'), at('fd00::1/8'), at('10.0.0.7/24')],
+    ens5: [at('203.0.113.9/24')],
+  };
+  const evaluate = (call: string, defaultInterface = 'eth0'): string =>
+    evaluatedAddress(`{{${call}}}`, '--advertise', () => ({ interfaces, defaultInterface }));
+  expect([evaluate(' GetPrivateIP '), evaluate('GetPrivateIP', 'ens5')]).toEqual(['10.0.0.7', '172.17.0.1']);
+  expect(['"eth0"', '`docker0`', '"^ens"'].map((name) => evaluate(`GetInterfaceIP ${name}`))).toEqual([
+    '10.0.0.7',
+    '172.17.0.1',
+    '203.0.113.9',
+  ]);
+  expect(() => evaluate('GetInterfaceIP "eth1"')).toThrow('no address on an interface named "eth1"');
+
+  const [name] = Object.entries(networkInterfaces()).find(([, all]) => all?.some(({ internal }) => internal)) ?? [];
+  const template = `{{ GetInterfaceIP "${name}" }}`;
+  const { startup } = await load({ 'a.json': { bind_addr: template, client_addr: `::1 ${template}` } });
+  expect(startup).toMatchObject({ address: '127.0.0.1', http: { hosts: ['::1', '127.0.0.1'] } });
+});
+
+it("imports Consul's persisted tokens at the first start, unless the files set them", async () => {
+  const config = (tokens: Tokens): object => ({
+    data_dir: join(directory, 'consul'),
+    acl: { enable_token_persistence: true, tokens },
+  });
+  const files = {
+    'consul/acl-tokens.json': { default: 'anybody', agent: 'own', replication: 'r' },
+    'a.json': config({}),
+    'b.json': { service: { name: 'web' } },
+  };
+  const first = await load(files);
+  expect(first).toMatchObject({
+    defaultToken: 'anybody',
+    credentials: { token: 'own' },
+    services: [{ token: 'anybody' }],
+  });
+  expect(warnings.splice(0)).toEqual(
+    ['default', 'agent'].map((name): unknown => expect.stringContaining(`to replace it, set acl.tokens.${name}`)),
+  );
+
+  expect(await load({}, {})).toMatchObject({ defaultToken: '', credentials: { token: '' } });
+  expect(warnings.splice(0)).toEqual(
+    ['default', 'agent'].map((name): unknown => expect.stringContaining(`copy it to acl.tokens.${name}`)),
+  );
+
+  rmSync(join(directory, 'consul'), { recursive: true });
+  const later = await load({ 'a.json': config({ agent: 'new' }) }, first.importedTokens);
+  expect([later.defaultToken, later.credentials.token, later.importedTokens]).toEqual([
+    'anybody',
+    'new',
+    { default: 'anybody' },
+  ]);
+});
+
+it('warns of plaintext to another machine, and forbids it on request', () => {
+  const check = (member: string, requireTls: boolean): void =>
+    checkPlaintext(
+      {
+        members: [new URL('http://[::1]:1')],
+        preferredMembers: [new URL(member)],
+        requireTls,
+        dataDir: '',
+        configDir: [],
+      },
+      log,
+    );
+  for (const safe of ['http://127.0.0.1:1', 'http://localhost:1', 'https://10.0.0.1:1']) check(safe, true);
+  expect(() => check('http://10.0.0.1:1', true)).toThrow(
+    '--require-tls: all tokens would travel to 10.0.0.1:1 in plaintext',
+  );
+  check('http://10.0.0.1:1', false);
+  expect(warnings).toEqual([expect.stringContaining('all tokens travel to 10.0.0.1:1 in plaintext')]);
 });

@@ -16,16 +16,24 @@ export class MemoryAgent {
   file: object = {};
   token = 'root';
   hasLeft = false;
+  isDiskFull = false;
+  /** False: the members take it for an agent from before scoped ids. */
+  isScoped = true;
+  /** The caller's address. */
+  from = '127.0.0.1';
+  /** Set it before the start, to be another agent than the one at this address. */
+  key: string;
+  saved: SavedState | undefined;
   readonly #cluster: ConsulCluster;
   readonly #name: string;
   readonly #address: string;
-  #saved: SavedState | undefined;
   #agent: LocalAgent | undefined;
 
   constructor(cluster: ConsulCluster, name: string, address: string) {
     this.#cluster = cluster;
     this.#name = name;
     this.#address = address;
+    this.key = `key ${address}`;
   }
 
   async start(): Promise<this> {
@@ -36,20 +44,28 @@ export class MemoryAgent {
       clock: this.#cluster.clock,
       log: { info: () => undefined, warn, error: warn },
       name: this.#name,
+      address: this.#address,
       members: this.#cluster.members.map(({ id }) => new URL(`http://${id}`)),
       transport: { send: ({ host }, attempt) => this.#deliver(host, attempt), close: () => undefined },
       config: read(),
       readConfig: async () => read(),
-      saved: this.#saved,
-      save: async (state) => void (this.#saved = JSON.parse(JSON.stringify(state)) as SavedState),
+      saved: structuredClone(this.saved),
+      save: async (state) => {
+        if (this.isDiskFull) throw new Error('ENOSPC');
+        this.saved = JSON.parse(JSON.stringify(state)) as SavedState;
+      },
       onLeft: () => (this.hasLeft = true),
     });
     await this.#cluster.outcome(this.#agent.start(), 30_000);
     return this;
   }
 
-  stop(): Promise<void> {
-    return this.#cluster.outcome(must(this.#agent, 'an agent').stop());
+  async stop(signal = ''): Promise<void> {
+    const agent = must(this.#agent, 'an agent');
+    await this.#cluster.outcome(
+      agent.leaveOn(signal).then(() => agent.stop()),
+      9_000,
+    );
   }
 
   failAll(fault: 'refusing' | 'silent'): void {
@@ -63,7 +79,7 @@ export class MemoryAgent {
       method,
       url: `/v1/${path}`,
       headers: { 'x-consul-token': token, ...headers },
-      socket: new FakeSocket(),
+      socket: Object.assign(new FakeSocket(), { remoteAddress: this.from }),
       iterator: () => [Buffer.from(JSON.stringify(body) ?? '')],
     };
     const page = await must(this.#agent, 'an agent').http.answer(request as unknown as IncomingMessage);
@@ -86,7 +102,8 @@ export class MemoryAgent {
     const headers = {
       [agentHeaders.node]: this.#name,
       [agentHeaders.address]: from,
-      [agentHeaders.key]: `key ${from}`,
+      [agentHeaders.key]: this.key,
+      [agentHeaders.scoped]: this.isScoped ? '1' : '',
     };
     return new Promise((resolve, reject) => {
       signal.addEventListener('abort', () => {

@@ -96,16 +96,17 @@ it('registers a lost node again, with its tokens, checks and maintenance', async
   expect([await health(), await health('db'), one.warnings]).toEqual([['one:80 passing'], ['one:1 critical'], []]);
 });
 
-it("uses each caller's own permissions, also for an id that is taken", async () => {
+it("uses each caller's own permissions", async () => {
   await cluster.enforce({ web: ['register service default/web'], db: ['register service default/db'] });
   await one.put(register, web, 'web');
+  one.file = { service: { name: 'db' } };
   const requests = [
     [register, web],
-    [register, { Name: 'db', ID: 'web' }],
-    [register, { Name: 'db', Check: { CheckID: 'service:web', TTL: '1s' } }],
     ['agent/check/fail/service:web'],
     ['agent/service/deregister/web'],
     ['agent/leave'],
+    ['agent/force-leave/one'],
+    ['agent/reload'],
   ] as const;
   for (const [path, body] of requests) {
     for (const token of ['db', '']) await expect(one.put(path, body, token)).rejects.toThrow(/^403/);
@@ -140,7 +141,7 @@ it('accepts heartbeats and deregistrations of their owner during an outage', asy
   await one.put('agent/check/warn/service:web');
   await one.put('agent/service/deregister/db');
   await expect(one.put('agent/service/deregister/web', undefined, 'other')).rejects.toThrow('No cluster leader');
-  await expect(one.put(register, { Name: 'db' })).rejects.toThrow('No cluster leader');
+  await expect(one.put(register, { Name: 'db' }, 'other')).rejects.toThrow('No cluster leader');
   one.faults.clear();
   await cluster.run(3_000);
   expect([await health(), await health('db')]).toEqual([['one:80 warning'], []]);
@@ -194,6 +195,136 @@ it('removes its node when it leaves', async () => {
   await one.put('agent/leave');
   await cluster.run(11_000);
   expect([one.hasLeft, await cluster.json('catalog/node/one')]).toEqual([true, null]);
+});
+
+it('leaves on a signal only if its files say so, and returns with its services', async () => {
+  await cluster.enforce({ node: ['register service default/consul-nodes'] });
+  one.token = 'node';
+  await one.put(register, web);
+  await one.put('session/create');
+  await one.stop('SIGTERM');
+  expect(await health()).toEqual(['one:80 passing']);
+  one.file = { leave_on_terminate: true };
+  await one.start();
+  await one.stop('SIGINT');
+  expect(await health()).toEqual(['one:80 passing']);
+  await one.start();
+  await one.stop('SIGTERM');
+  expect([await health(), await cluster.json('catalog/node/one')]).toEqual([[], null]);
+  expect(await cluster.json('session/list')).toEqual([]);
+  await one.start();
+  await one.put('agent/check/pass/service:web');
+  expect([await health(), one.warnings]).toEqual([['one:80 passing'], []]);
+});
+
+it('takes an adopted service out at once when it leaves, but keeps it', async () => {
+  await cluster.call(`PUT ${register}`, web, { from: '10.0.1.2' });
+  const two = Object.assign(new MemoryAgent(cluster, 'two', '10.0.1.2'), { file: { skip_leave_on_interrupt: false } });
+  await two.start();
+  await two.stop('SIGINT');
+  expect(await health()).toEqual(['two:80 critical']);
+  await two.start();
+  expect(await health()).toEqual(['two:80 passing']);
+});
+
+it('stops in time if no member responds to its leave', async () => {
+  one.file = { leave_on_terminate: true };
+  await one.put('agent/reload');
+  one.failAll('silent');
+  await one.stop('SIGTERM');
+  expect(one.warnings).toEqual([expect.stringContaining('cannot leave')]);
+});
+
+it('removes another node by force-leave', async () => {
+  const two = await new MemoryAgent(cluster, 'two', '10.0.1.2').start();
+  await two.put(register, web);
+  await two.stop();
+  await expect(one.put('agent/force-leave/')).rejects.toThrow('400 Missing node name');
+  expect(await one.put('agent/force-leave/two?prune')).toBe('');
+  expect([await health(), await cluster.json('catalog/node/two')]).toEqual([[], null]);
+});
+
+it('removes its former node when it gets a new name, but not that of a copy on another machine', async () => {
+  await one.put(register, { Name: 'web', Port: 80 });
+  await one.stop();
+  const { key, saved } = one;
+  await Object.assign(new MemoryAgent(cluster, 'renamed', '10.0.1.1'), { saved }).start();
+  expect([await health(), await cluster.json('catalog/node/one')]).toEqual([['renamed:80 passing'], null]);
+  await Object.assign(new MemoryAgent(cluster, 'copy', '10.0.1.2'), { key, saved }).start();
+  expect(await health()).toEqual(['copy:80 passing', 'renamed:80 passing']);
+});
+
+it('never shows its own node as missing', async () => {
+  for (const path of ['catalog/node/one', 'catalog/node-services/one?pretty']) {
+    await cluster.call('PUT catalog/deregister', { Node: 'one' });
+    expect(JSON.parse((await one.call(`GET ${path}`)).text)).toMatchObject({ Node: { Node: 'one' } });
+  }
+  expect(await one.call('GET catalog/node/other')).toMatchObject({ status: 200, text: 'null' });
+});
+
+it('starts and accepts changes on a full disk, and saves them later', async () => {
+  await one.stop();
+  one.isDiskFull = true;
+  await one.start();
+  await one.put(register, web);
+  expect([await health(), one.saved?.services]).toEqual([['one:80 passing'], []]);
+  one.isDiskFull = false;
+  await cluster.run(11_000);
+  expect([one.saved?.services, one.warnings]).toMatchObject([[{ id: 'web' }], [expect.stringContaining('ENOSPC')]]);
+});
+
+it.each([
+  { http: 'localhost:80/health' },
+  { tcp: 'localhost' },
+  { grpc: 'x' },
+  { http: 'http://x/', header: { 'a b': ['c'] } },
+])('keeps only the check with the invalid target %j critical', async (target) => {
+  const check = { interval: '1s', status: 'passing', ...target };
+  one.file = {
+    services: [
+      { name: 'web', port: 80, check },
+      { name: 'db', port: 1 },
+    ],
+  };
+  await one.put('agent/reload');
+  expect([await health(), await health('db')]).toEqual([['one:80 critical'], ['one:1 passing']]);
+  expect(await cluster.json('health/checks/web')).toMatchObject([{ Output: expect.stringContaining('Invalid check') }]);
+  expect(one.warnings).toEqual([expect.stringContaining('check "service:web" stays critical')]);
+  await expect(one.put(register, { Name: 'api', Check: check })).rejects.toThrow('400 Invalid check');
+});
+
+it('keeps its lease with the most checks that its node can store', async () => {
+  const add = (i: number): Promise<string> =>
+    one.put('agent/check/register', {
+      Name: `c${i}`,
+      Notes: 'n'.repeat(i < 4 ? 9_000 : 0),
+      TTL: '5s',
+      Status: 'passing',
+    });
+  const fill = async (): Promise<void> => {
+    for (let i = 0; i < nodeLimits.checksMax; i++) await add(i);
+  };
+  await expect(fill()).rejects.toThrow(/^400 .* of a node have 40 KiB together, which its other \d+ checks use up/);
+  await cluster.run(21_000);
+  expect(one.warnings).toEqual([]);
+});
+
+it("obeys Consul's restrictions on its port", async () => {
+  one.file = { http_config: { allow_write_http_from: ['127.0.0.1/32', '10.1.2.3/16'], block_endpoints: ['/v1/kv'] } };
+  await one.put('agent/reload');
+  for (const line of ['PUT kv/a', 'GET kv/a', 'GET %6bv/a', 'DELETE x/../kv/a']) {
+    expect(await one.call(line)).toMatchObject({ status: 403, text: expect.stringContaining('Endpoint is blocked') });
+  }
+  one.from = '10.0.0.9';
+  for (const line of [`PUT ${register}`, 'POST txn', 'DELETE session/x', 'PUT agent/reload']) {
+    expect(await one.call(line, web)).toMatchObject({
+      status: 403,
+      text: expect.stringContaining('Access is restricted'),
+    });
+  }
+  expect(await one.call('GET agent/services')).toMatchObject({ status: 200, text: '{}' });
+  one.from = '::ffff:10.1.9.9';
+  await one.put(register, web);
 });
 
 it('rejects scripts in requests, oversized requests, other namespaces and websites', async () => {

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
-import { nodeLimits } from '../agent-protocol.ts';
+import { nodeLimits, scopedId } from '../agent-protocol.ts';
 import type { Fields } from '../body.ts';
 import { BadRequest } from '../parameters.ts';
 import { checkedStatus } from '../registrations/check-definition.ts';
@@ -15,6 +15,8 @@ interface CheckResult {
 
 /** A parsed `SyncRequest`. */
 export interface NodeReport {
+  /** Whether its ids are scoped by their service. */
+  readonly isScoped: boolean;
   readonly services: ReadonlySet<string>;
   /** Undefined keeps the stored result. */
   readonly checks: ReadonlyMap<string, CheckResult | undefined>;
@@ -24,17 +26,26 @@ export interface NodeReport {
 const outputEveryMs = { ttl: 60_000, probe: 300_000 };
 const notRun: CheckResult = { status: 'critical', output: 'The check has not run since the agent returned' };
 
-/** @param isAlive Whether the node's lease was live. Otherwise the stored results are out of date. */
-export function parseReport(fields: Fields, isAlive: boolean): NodeReport {
-  const services = fields.texts('Services');
+/**
+ * @param isAlive Whether the node's lease was live. Otherwise the stored results are out of date.
+ * @param mayScope Whether the feature level allows scoped ids.
+ */
+export function parseReport(fields: Fields, isAlive: boolean, mayScope: boolean): NodeReport {
+  const isScoped = mayScope && fields.isGiven('ScopedServices');
+  const services = fields.texts(isScoped ? 'ScopedServices' : 'Services');
   if (services.length > nodeLimits.servicesMax) {
     throw new BadRequest(`A node can have at most ${nodeLimits.servicesMax} services`);
   }
   const checks = fields.parts('Checks').map((each): readonly [string, CheckResult | undefined] => {
-    if (!each.has('Status')) return [each.text('ID'), isAlive ? undefined : notRun];
-    return [each.text('ID'), { status: checkedStatus(each.text('Status')), output: each.text('Output') }];
+    const id = reportedId({ isScoped }, each.text('Service'), each.text('ID'));
+    if (!each.has('Status')) return [id, isAlive ? undefined : notRun];
+    return [id, { status: checkedStatus(each.text('Status')), output: each.text('Output') }];
   });
-  return { services: new Set(services), checks: new Map(checks) };
+  return { isScoped, services: new Set(services), checks: new Map(checks) };
+}
+
+export function reportedId({ isScoped }: Pick<NodeReport, 'isScoped'>, service: string, id: string): string {
+  return isScoped ? scopedId(service, id) : id;
 }
 
 /** Removes what the agent has registered but no longer lists, and records the results of its checks. */
@@ -42,10 +53,12 @@ export function applyReport(draft: RegistrationDraft, name: InstanceName, report
   const instance = draft.get(name);
   if (instance === undefined) return;
   const { agentRuns, checks, id, isNode } = instance.written;
-  if (agentRuns && !isNode && !report.services.has(id)) return draft.remove(name);
+  if (agentRuns && !isNode && !report.services.has(reportedId(report, name.service, id))) return draft.remove(name);
   for (const check of checks.filter(({ byAgent }) => byAgent)) {
-    const result = report.checks.get(check.id);
-    if (!report.checks.has(check.id)) removeCheck(draft, name, check.id);
+    const ids = [name.service, ''].map((service) => reportedId(report, service, check.id));
+    const listed = ids.find((each) => report.checks.has(each));
+    const result = listed === undefined ? undefined : report.checks.get(listed);
+    if (listed === undefined) removeCheck(draft, name, check.id);
     else if (result !== undefined && isWorthWriting(instance, check, result, nowMs)) {
       reportStatus(draft, name, check.id, result.status, result.output, nowMs);
     }

@@ -1,20 +1,24 @@
+import { levelAllows } from '../../../base/feature-levels.ts';
 import { nodeService } from '../../../base/instances/placed-id.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import { retried } from '../../../registry/api/retried-writes.ts';
 import type { HealthReport } from '../../../registry/health/types.ts';
 import { must } from '../../../base/assert.ts';
-import type { SyncResponse } from '../agent-protocol.ts';
+import type { PermissionsResponse, SyncResponse } from '../agent-protocol.ts';
 import { fieldsOf } from '../body.ts';
 import { BadRequest } from '../parameters.ts';
+import { serfHealth } from '../registrations/check-state.ts';
 import type { ConsulFields } from '../registrations/consul-fields.ts';
 import { RegistrationDraft } from '../registrations/registration-draft.ts';
-import { moveToNode, putAgentNode, putNode } from '../registrations/registration-edits.ts';
+import { moveToNode, putAgentNode, putNode, reportStatus } from '../registrations/registration-edits.ts';
 import type { RegistrationWriter } from '../registrations/registration-writer.ts';
 import type { RegistrationsOptions } from '../registrations/registrations.ts';
 import { checksIn } from '../registrations/stored-checks.ts';
 import type { ConsulRequest } from '../request.ts';
-import { applyReport, digestOf, parseReport } from './agent-reports.ts';
+import { applyReport, digestOf, type NodeReport, parseReport, reportedId } from './agent-reports.ts';
+import { defaultNodeMeta } from './agent-shapes.ts';
 import { type AgentCaller, hasLiveAgent, isHeldBy, LeaseNotHeld, ownerOf } from './caller-nodes.ts';
+import { CallerPermissions } from './caller-permissions.ts';
 
 type InstanceEdit = (draft: RegistrationDraft, name: InstanceName) => void;
 
@@ -25,10 +29,16 @@ const bodyBytesMax = 9 * 1024 * 1024;
 export class AgentSync {
   readonly #options: RegistrationsOptions;
   readonly #writer: RegistrationWriter;
+  readonly #permissions: CallerPermissions;
 
   constructor(options: RegistrationsOptions, writer: RegistrationWriter) {
     this.#options = options;
     this.#writer = writer;
+    this.#permissions = new CallerPermissions(options.access, options.replica);
+  }
+
+  permissionsOf({ caller, namespace }: AgentCaller): PermissionsResponse {
+    return this.#permissions.of(caller, namespace);
   }
 
   /** Throws unless the caller may act as an agent. */
@@ -38,7 +48,7 @@ export class AgentSync {
   }
 
   async sync(request: ConsulRequest, by: AgentCaller): Promise<SyncResponse> {
-    const { clock } = this.#options;
+    const { clock, replica } = this.#options;
     await this.#writer.caughtUp(by.signal);
     this.authorize(by);
     const fields = await fieldsOf(request.request, bodyBytesMax);
@@ -48,16 +58,46 @@ export class AgentSync {
     const namesake = this.#writer.registered.nodeNamed(by.namespace, by.node.name);
     if (namesake !== undefined && !isHeldBy(record, by)) checkAvailable(this.#recordOf(by, namesake.name), by);
     const isAlive = hasLiveAgent(record);
-    const report = parseReport(fields, isAlive);
+    const report = parseReport(fields, isAlive, levelAllows(replica.state.featureLevel, 'scoped-agent-ids'));
     const renew = (): Promise<void> => this.#renew(by, fields.pairs('Meta'));
     // A node that returns must not be offered with its former results.
     if (isAlive) await renew();
     await this.#editNode(request, this.#asMember(by), by.node.name, (draft, name) =>
       applyReport(draft, name, report, clock.wallMs()),
     );
-    if (!isAlive) await renew();
-    await this.#adopt(request, by);
-    return this.#response(request, by);
+    if (fields.flag('IsLeaving')) {
+      await this.#endLease(by);
+    } else {
+      if (!isAlive) await renew();
+      await this.#removeFormerNodes(request, by);
+      await this.#adopt(request, by);
+    }
+    return this.#response(request, by, report);
+  }
+
+  /** The agent could not register the remaining services again, so they stay, and become critical with their node. */
+  #endLease(by: AgentCaller): Promise<void> {
+    const { namespace, node } = by;
+    return this.#writer.write(this.#asMember(by), (draft) => {
+      const name = this.#writer.registered.recordEntry(namespace, node.name)?.name;
+      if (name === undefined || !isHeldBy(draft.recordOf(node.name), by)) return;
+      if (this.#namesOn(by, node.name).length === 1) draft.remove(name);
+      else reportStatus(draft, name, serfHealth.id, 'critical', 'The agent has left', this.#options.clock.wallMs());
+    });
+  }
+
+  /** Removes what the agent has registered under another name. A copy of its secret at another address is not it. */
+  async #removeFormerNodes(request: ConsulRequest, by: AgentCaller): Promise<void> {
+    for (const { name: former } of this.#writer.registered.nodesAt(by.namespace, by.node.address)) {
+      if (former === by.node.name || !isHeldBy(this.#recordOf(by, former), by)) continue;
+      await this.#editNode(request, this.#asMember(by), former, (draft, name) => {
+        if (draft.get(name)?.written.agentRuns) draft.remove(name);
+      });
+      // The record goes last, since it is how the next sync would find the rest.
+      await this.#editNode(request, this.#asMember(by), former, (draft, name) => {
+        if (name.service === nodeService) draft.remove(name);
+      });
+    }
   }
 
   async #renew(by: AgentCaller, meta: Readonly<Record<string, string>>): Promise<void> {
@@ -65,7 +105,7 @@ export class AgentSync {
     let report: HealthReport | undefined;
     await this.#writer.write(by, (draft) => {
       checkAvailable(draft.recordOf(by.node.name), by);
-      report = putAgentNode(draft, { ...by.node, meta: { 'consul-network-segment': '', ...meta } }, ownerOf(by));
+      report = putAgentNode(draft, { ...by.node, meta: { ...defaultNodeMeta, ...meta } }, ownerOf(by));
     });
     await retried(() => traffic.reportHealth(must(report, 'a report'), by.caller), clock);
   }
@@ -117,7 +157,7 @@ export class AgentSync {
     }
   }
 
-  async #response({ work }: ConsulRequest, by: AgentCaller): Promise<SyncResponse> {
+  async #response({ datacenter, work }: ConsulRequest, by: AgentCaller, report: NodeReport): Promise<SyncResponse> {
     const Services: SyncResponse['Services'][number][] = [];
     const Checks: string[] = [];
     const Maintenance: string[] = [];
@@ -125,12 +165,15 @@ export class AgentSync {
       const instance = this.#draft(by).get(name);
       if (instance === undefined) return;
       const { agentRuns, checks, id, isNode, maintenance, nodeMaintenance } = instance.written;
-      if (agentRuns) Services.push({ ID: id, Digest: digestOf(instance, by.node.address) });
-      for (const check of checks) if (check.byAgent || check.type === 'alias') Checks.push(check.id);
+      const idOf = (plain: string): string => reportedId(report, name.service, plain);
+      const Drain = instance.condition?.drain ? (instance.condition.drain.reason ?? '') : undefined;
+      if (agentRuns) Services.push({ ID: idOf(id), Digest: digestOf(instance, by.node.address), Drain });
+      for (const check of checks) if (check.byAgent || check.type === 'alias') Checks.push(idOf(check.id));
       if (isNode && nodeMaintenance !== undefined) Maintenance.push('');
-      if (agentRuns && maintenance !== undefined) Maintenance.push(id);
+      if (agentRuns && maintenance !== undefined) Maintenance.push(idOf(id));
     });
-    return { Services, Checks, Maintenance };
+    const cluster = { PermissionsRevision: this.#options.access.revision, Datacenter: datacenter };
+    return { IsScoped: report.isScoped, Services, Checks, Maintenance, ...cluster };
   }
 
   /** The lease entitles an agent to report on its node: a check must be able to fail after its token has expired. */

@@ -3,7 +3,7 @@ import { isIP } from 'node:net';
 import { isLoopback } from '../../../base/net/loopback.ts';
 import { forwardedAddress, plainAddress } from '../../../daemon/net/forwarded-address.ts';
 import type { Network } from '../../../daemon/net/targets.ts';
-import { agentHeaders, nodeNamePattern } from '../agent-protocol.ts';
+import { agentHeaders, agentParameters, nodeNamePattern } from '../agent-protocol.ts';
 import type { Members } from '../members.ts';
 import { BadRequest } from '../parameters.ts';
 import { checkStatus, serfHealth } from '../registrations/check-state.ts';
@@ -21,6 +21,9 @@ export interface AgentCaller extends WriteContext {
   readonly isDirect: boolean;
   /** The hash of its agent's secret; undefined without an agent. */
   readonly agentKey: string | undefined;
+  /** See `agentParameters`. */
+  readonly services?: readonly string[] | undefined;
+  readonly replaces?: readonly string[] | undefined;
 }
 
 /** The caller's agent does not hold the lease of the node that it names. */
@@ -53,7 +56,7 @@ export class CallerNodes {
   }
 
   /** Anybody can send an agent's headers, so writes must also check `isHeldBy`. */
-  of({ caller, namespace, request: { headers, socket }, signal }: ConsulRequest): AgentCaller {
+  of({ caller, namespace, parameters, request: { headers, socket }, signal }: ConsulRequest): AgentCaller {
     const header = (name: string): string => String(headers[name] ?? '');
     const peer = plainAddress(socket.remoteAddress ?? '');
     const forwarded = forwardedAddress(peer, header('x-forwarded-for'), this.#trustedProxies);
@@ -71,7 +74,12 @@ export class CallerNodes {
       throw new BadRequest('Invalid X-Rollcall-Node headers: only `rollcall agent` sends them');
     }
     const agentKey = createHash('sha256').update(header(agentHeaders.key)).digest('base64url');
-    return { node, isDirect: true, agentKey, ...context };
+    const [services, replaces] = [agentParameters.services, agentParameters.replaces].map((name) =>
+      header(agentHeaders.scoped) !== '' && parameters.has(name)
+        ? parameters.text(name).split(',').filter(Boolean)
+        : undefined,
+    );
+    return { node, isDirect: true, agentKey, services, replaces, ...context };
   }
 
   /** A program that bypasses its machine's agent must still find the registrations that the agent has adopted. */

@@ -1,6 +1,8 @@
+import { levelAllows } from '../../../base/feature-levels.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import { BadRequest } from '../parameters.ts';
 import type { Registered, RegisteredInstances } from '../registrations/registered.ts';
+import type { RegistrationDraft } from '../registrations/registration-draft.ts';
 import { NotFound } from '../request.ts';
 import type { AgentCaller } from './caller-nodes.ts';
 
@@ -9,6 +11,46 @@ export interface Lookup {
   readonly id: string;
   /** For reads and check updates, which do little harm if they reach the registration of another machine. */
   readonly isLenient?: boolean;
+}
+
+/** Whether the caller's agent keeps ids apart by service, and all members do too. */
+export function isScoped({ options }: RegistrationDraft, { services }: AgentCaller): boolean {
+  return services !== undefined && levelAllows(options.state.featureLevel, 'scoped-agent-ids');
+}
+
+/**
+ * Chooses the registration that a write changes. An agent then changes its own copy, so the choice must be one that the
+ * agent can follow, whatever else has that id.
+ *
+ * @throws NotFound, BadRequest, RollcallError
+ */
+export function registrationToChange(draft: RegistrationDraft, lookup: Lookup, by: AgentCaller): InstanceName {
+  const { access, caller, namespace, registered } = draft.options;
+  const { id, kind } = lookup;
+  const matches = kind === 'service' ? registered.withId(namespace, id) : registered.withCheck(namespace, id);
+  const chooseFrom = (found: readonly Registered[]): InstanceName =>
+    registrationFor(lookup, draft.preferChangeable(found), by, registered);
+  if (by.agentKey === undefined) return chooseFrom(matches);
+  const isOfAgent = ({ name }: Registered): boolean => {
+    const { agentRuns, checks = [] } = draft.get(name)?.written ?? {};
+    if (kind === 'service') return agentRuns === true;
+    return checks.some((check) => check.id === id && (check.byAgent === true || check.type === 'alias'));
+  };
+  const preferOfAgent = (found: readonly Registered[]): readonly Registered[] => {
+    const own = found.filter((each) => each.node === by.node.name && isOfAgent(each));
+    return own.length > 0 ? own : found;
+  };
+  if (!isScoped(draft, by)) return chooseFrom(preferOfAgent(matches));
+  const { services = [] } = by;
+  const service = services.find((each) => draft.mayChange({ namespace, service: each, id }));
+  if (service !== undefined) return chooseFrom(preferOfAgent(matches.filter(({ name }) => name.service === service)));
+  try {
+    return chooseFrom(matches);
+  } catch (error) {
+    // An agent applies a request whose registration is only missing here.
+    if (services.length > 0) access.check('Register', caller, () => services.map((each) => `${namespace}/${each}`));
+    throw error;
+  }
 }
 
 /**

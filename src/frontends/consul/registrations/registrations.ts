@@ -5,9 +5,10 @@ import { RollcallError } from '../../../base/errors.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import type { HealthReport } from '../../../registry/health/types.ts';
 import { must } from '../../../base/assert.ts';
+import type { WriteResponse } from '../agent-protocol.ts';
 import { isWorthWriting } from '../nodes/agent-reports.ts';
 import { type AgentCaller, isHeldBy, LeaseNotHeld } from '../nodes/caller-nodes.ts';
-import { registrationFor, unknownId } from '../nodes/id-lookup.ts';
+import { isScoped, registrationFor, registrationToChange, unknownId } from '../nodes/id-lookup.ts';
 import type { Fields } from '../body.ts';
 import { BadRequest } from '../parameters.ts';
 import type { Registered, RegisteredInstances } from './registered.ts';
@@ -22,7 +23,11 @@ import {
   reportStatus,
 } from './registration-edits.ts';
 import type { RegistrationWriter, RegistrationWriterOptions } from './registration-writer.ts';
+import { checkNodeCapacity } from './stored-checks.ts';
 import type { Status } from './consul-fields.ts';
+
+/** Undefined, unless the caller is an agent with scoped ids. */
+type Decision = WriteResponse | undefined;
 
 export interface RegistrationsOptions extends RegistrationWriterOptions {
   readonly traffic: Pick<TrafficApi, 'reportHealth'>;
@@ -43,58 +48,79 @@ export class Registrations {
     this.#registered = writer.registered;
   }
 
-  register(fields: Fields, replacesChecks: boolean, by: AgentCaller): Promise<void> {
+  register(fields: Fields, replacesChecks: boolean, by: AgentCaller): Promise<Decision> {
     const { isDirect, namespace, node } = by;
     const agentRuns = by.agentKey !== undefined;
-    return this.#write(by, (draft) => {
-      const name = putService(draft, { fields, namespace, node, isOfAgent: true, replacesChecks, agentRuns, isDirect });
-      if (agentRuns) takeIds(draft, name);
+    const definition = { fields, namespace, node, isOfAgent: true, replacesChecks, agentRuns, isDirect };
+    return this.#change(by, (draft) => {
+      const name = putService(draft, { keepsOtherServices: isRepair(draft, by), ...definition });
+      if (agentRuns)
+        takeIds(
+          draft,
+          name,
+          fields.parts('Checks').map((check) => check.text('CheckID')),
+          by,
+        );
+      return name;
     });
   }
 
-  deregister(id: string, by: AgentCaller): Promise<void> {
-    return this.#write(by, (draft) => draft.remove(this.#withId(draft, id, by)));
+  deregister(id: string, by: AgentCaller): Promise<Decision> {
+    return this.#change(by, (draft) => {
+      const name = registrationToChange(draft, { kind: 'service', id }, by);
+      draft.remove(name);
+      return name;
+    });
   }
 
-  registerCheck(fields: Fields, by: AgentCaller): Promise<void> {
+  registerCheck(fields: Fields, by: AgentCaller): Promise<Decision> {
     const id = fields.text('ServiceID');
-    return this.#write(by, (draft) => {
-      const name = id === '' ? putNode(draft, by.node) : this.#withId(draft, id, by);
+    return this.#change(by, (draft) => {
+      const name = id === '' ? putNode(draft, by.node) : registrationToChange(draft, { kind: 'service', id }, by);
       if (!draft.mayChange(name) && !this.#isReadable(name, by)) throw unknownId('service', id);
       const agentRuns = by.agentKey !== undefined;
       // An agent reports only on its own node.
       if (agentRuns && draft.get(name)?.written.node.name !== by.node.name) moveToNode(draft, name, by.node);
-      const [check] = putChecks(draft, name, [fields], agentRuns);
-      if (agentRuns) takeIds(draft, name);
-      if (check?.written.type === '') throw new BadRequest('Invalid check: TTL must be > 0 or Interval must be > 0');
+      const { written } = must(putChecks(draft, name, [fields], agentRuns)[0], 'a check');
+      if (agentRuns) takeIds(draft, name, [written.id], by);
+      if (written.type === '') throw new BadRequest('Invalid check: TTL must be > 0 or Interval must be > 0');
+      if (agentRuns && id === '') checkNodeCapacity(must(draft.get(name), 'a record').written);
+      return name;
     });
   }
 
-  deregisterCheck(id: string, by: AgentCaller): Promise<void> {
-    return this.#write(by, (draft) => removeCheck(draft, this.#withCheck(draft, id, by), id));
+  deregisterCheck(id: string, by: AgentCaller): Promise<Decision> {
+    return this.#change(by, (draft) => {
+      const name = registrationToChange(draft, { kind: 'check', id }, by);
+      removeCheck(draft, name, id);
+      return name;
+    });
   }
 
   /** Records the status that the owner reports for a check, and restarts its TTL. */
-  async setStatus(checkId: string, status: Status, output: string, by: AgentCaller): Promise<void> {
+  async setStatus(checkId: string, status: Status, output: string, by: AgentCaller): Promise<Decision> {
     const { clock } = this.#options;
     let report: HealthReport | undefined;
-    await this.#write(by, (draft) => {
-      const name = this.#withCheck(draft, checkId, by, true);
+    const decision = await this.#change(by, (draft) => {
+      const name = registrationToChange(draft, { kind: 'check', id: checkId, isLenient: true }, by);
       const instance = draft.get(name);
       const check = instance?.written.checks.find(({ id }) => id === checkId);
       const keepsOutput =
         instance && check?.byAgent && !isWorthWriting(instance, check, { status, output }, clock.wallMs());
       report = reportStatus(draft, name, checkId, status, keepsOutput ? (check.output ?? '') : output, clock.wallMs());
+      return name;
     });
     if (report !== undefined) await this.#restartTtl(report, by);
+    return decision;
   }
 
   /** @param reason Undefined ends the maintenance. As in Consul, a second reason does not replace the first. */
-  setMaintenance(id: string, reason: string | undefined, by: AgentCaller): Promise<void> {
-    return this.#write(by, (draft) => {
-      const name = this.#withId(draft, id, by);
+  setMaintenance(id: string, reason: string | undefined, by: AgentCaller): Promise<Decision> {
+    return this.#change(by, (draft) => {
+      const name = registrationToChange(draft, { kind: 'service', id }, by);
       const maintenance = reason && (draft.get(name)?.written.maintenance ?? reason);
       draft.edit(name, ({ checks, written }) => ({ checks, written: { ...written, maintenance } }));
+      return name;
     });
   }
 
@@ -137,6 +163,17 @@ export class Registrations {
     return registrationFor({ kind: 'service', id, isLenient: true }, own.length > 0 ? own : all, by, this.#registered);
   }
 
+  /** @param edit Returns the registration that it has changed. */
+  async #change(by: AgentCaller, edit: (draft: RegistrationDraft) => InstanceName): Promise<Decision> {
+    let decision: Decision;
+    await this.#write(by, (draft) => {
+      const name = edit(draft);
+      const Replaced = by.replaces?.filter((service) => draft.mayChange({ ...name, service })) ?? [];
+      decision = isScoped(draft, by) ? { Service: name.service, Replaced } : undefined;
+    });
+    return decision;
+  }
+
   #write(by: AgentCaller, edit: (draft: RegistrationDraft) => void): Promise<void> {
     return this.#writer.write(by, (draft) => {
       if (by.agentKey !== undefined && !isHeldBy(draft.recordOf(by.node.name), by)) {
@@ -164,30 +201,30 @@ export class Registrations {
   #isReadable(name: InstanceName, { caller }: AgentCaller): boolean {
     return this.#options.access.sees(caller, serviceTarget(name));
   }
-
-  #withId(draft: RegistrationDraft, id: string, by: AgentCaller): InstanceName {
-    const matches = draft.preferChangeable(this.#registered.withId(by.namespace, id));
-    return registrationFor({ kind: 'service', id }, matches, by, this.#registered);
-  }
-
-  #withCheck(draft: RegistrationDraft, id: string, by: AgentCaller, isLenient = false): InstanceName {
-    const matches = draft.preferChangeable(this.#registered.withCheck(by.namespace, id));
-    return registrationFor({ kind: 'check', id, isLenient }, matches, by, this.#registered);
-  }
 }
 
 function markNodeMaintenance(draft: RegistrationDraft, name: InstanceName, reason: string | undefined): void {
   draft.edit(name, ({ checks, written }) => ({ checks, written: { ...written, nodeMaintenance: reason } }));
 }
 
-/** An agent knows a registration only by its id. Taking an id thus removes its former user, which needs permission. */
-function takeIds(draft: RegistrationDraft, name: InstanceName): void {
+function isRepair(draft: RegistrationDraft, by: AgentCaller): boolean {
+  return isScoped(draft, by) && by.replaces === undefined;
+}
+
+/**
+ * As in Consul, a registration takes its ids from their former users on the node. With scoped ids, it leaves those
+ * alone that the caller may not change. Without, the agent could not hold both, so the caller needs the permission.
+ */
+function takeIds(draft: RegistrationDraft, name: InstanceName, checkIds: readonly string[], by: AgentCaller): void {
   const { namespace, registered } = draft.options;
-  const { checks, id, isNode, node } = must(draft.get(name), 'a registration').written;
-  const checkIds = new Set(checks.map((check) => check.id));
+  const { id, isNode, node } = must(draft.get(name), 'a registration').written;
+  const taken = new Set(checkIds);
+  const scoped = isScoped(draft, by);
+  const isKept = (other: InstanceName): boolean =>
+    other.service === name.service ? other.id === name.id : scoped && (isRepair(draft, by) || !draft.mayChange(other));
   for (const other of registered.onNode(namespace, node.name)) {
-    if (other.name.service === name.service && other.name.id === name.id) continue;
-    if (other.id === id && other.record === undefined && !isNode) draft.remove(other.name);
-    for (const checkId of other.checkIds) if (checkIds.has(checkId)) removeCheck(draft, other.name, checkId);
+    if (isKept(other.name)) continue;
+    if (!scoped && other.id === id && other.record === undefined && !isNode) draft.remove(other.name);
+    for (const checkId of other.checkIds) if (taken.has(checkId)) removeCheck(draft, other.name, checkId);
   }
 }

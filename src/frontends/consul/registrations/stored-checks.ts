@@ -2,8 +2,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { rollcall } from '../../../gen/rollcall.js';
 import { withSortedMetadata } from '../../../registry/api/registry/parse-spec.ts';
+import { BadRequest } from '../parameters.ts';
 import { type DefinedCheck, removeAfterMsDefault } from './check-definition.ts';
-import { checkStatus, instanceStatus } from './check-state.ts';
+import { checkStatus, instanceStatus, serfHealth } from './check-state.ts';
 import type { ConsulFields, StoredCheck } from './consul-fields.ts';
 
 // Reads and writes the checks of a registration in its spec.
@@ -25,6 +26,8 @@ export interface Editable {
 const { CheckKind, InstanceStatus } = rollcall.v1;
 /** Consul's default. */
 export const outputLengthMax = 4_096;
+/** Kept free in the record of a node, for its lease, address and maintenance. */
+const leaseBytes = 512;
 
 /** Pairs each stored check with its native check. */
 export function checksIn({ spec, written: { checks } }: Registration): readonly DefinedCheck[] {
@@ -100,10 +103,25 @@ export function continuedCheck(check: DefinedCheck, before: StoredCheck | undefi
   return { native, written: { ...written, status, output: output ?? written.output, failure: native && failure } };
 }
 
+/** Each renewal of an agent's lease stores the node's record again, so that must fit whatever its checks report. */
+export function checkNodeCapacity(record: ConsulFields): void {
+  const checks = record.checks.map((check) => ({ ...check, status: 'critical', output: undefined }));
+  const bytesMax = apiLimits.consulBytesMax - leaseBytes;
+  if (Buffer.byteLength(JSON.stringify({ ...record, checks })) <= bytesMax) return;
+  const others = checks.filter(({ id }) => id !== serfHealth.id).length - 1;
+  throw new BadRequest(
+    `Invalid check: the checks and the metadata of a node have ${apiLimits.consulBytesMax / 1_024} KiB together, which ` +
+      `its other ${others} checks use up; deregister some, shorten Name and Notes, or set a ServiceID`,
+  );
+}
+
 /** Shortens the outputs until the text fits. Keeps the former text if only the order of its fields would change. */
 function fieldsText(fields: ConsulFields, former: string): string {
   for (let length = outputLengthMax; ; length >>= 1) {
-    const checks = fields.checks.map((check) => ({ ...check, output: check.output?.slice(0, length) }));
+    const checks = fields.checks.map((check) => ({
+      ...check,
+      output: length === 0 ? undefined : check.output?.slice(0, length),
+    }));
     const text = JSON.stringify({ ...fields, checks });
     if (length > 0 && Buffer.byteLength(text) > apiLimits.consulBytesMax) continue;
     return text !== former && text.length === former.length && isSameJson(text, former) ? former : text;
