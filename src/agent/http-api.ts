@@ -43,7 +43,7 @@ export class HttpApi {
       return pageOf(await this.#respond(request, closed.signal));
     } catch (error) {
       if (error instanceof BadRequest || error instanceof URIError) return textPage(400, error.message);
-      if (error instanceof TooLarge) return { ...textPage(413, error.message), headers: { Connection: 'close' } };
+      if (error instanceof TooLarge) return textPage(413, error.message);
       if (error instanceof ServerError || error instanceof FileError) return textPage(500, error.message);
       if (request.socket.destroyed) return textPage(500, '');
       throw error;

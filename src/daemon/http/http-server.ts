@@ -7,6 +7,7 @@ import { internalError, RollcallError, type StatusCode } from '../../base/errors
 import { httpStatuses } from '../../base/net/http-statuses.ts';
 import { Quotas } from '../../base/limits/shared-quota.ts';
 import { firstBytes, TlsAcceptor, tlsHandshake, type ClientTlsOptions, mayBePlaintext } from '../net/tls.ts';
+import { discardBody } from './early-response.ts';
 import { type Page, type Route, textType } from './routes.ts';
 import { sendPage } from './send-page.ts';
 
@@ -132,15 +133,19 @@ export class HttpServer {
     const route = routes.find((each) => (each.isPrefix === true ? path.startsWith(each.path) : each.path === path));
     // No idle timeout while the member handles the call, which may be waiting for a lock.
     request.socket.setTimeout(0);
+    const send = async (page: Page): Promise<void> => {
+      if (!request.complete) await discardBody({ request, response, clock });
+      await sendPage(page, response, clock, limits.socketTimeoutMs);
+    };
     try {
-      await sendPage(await this.#page(request, route), response, clock, limits.socketTimeoutMs);
+      await send(await this.#page(request, route));
     } catch (error) {
       // After the status, only a closed connection tells the client that the response is incomplete.
       if (response.headersSent) throw error;
       onError(error);
       const failure = internalError();
       const page = route?.refusal?.(failure) ?? { status: 500, contentType: textType, body: `${failure.message}\n` };
-      await sendPage(page, response, clock, limits.socketTimeoutMs);
+      await send(page);
     }
   }
 

@@ -6,7 +6,7 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import { gatewayProtocol } from '../../client/resolve/fallback-places.ts';
 import type { PickedEndpoint } from '../../client/resolve/resolver-types.ts';
 import { endToEnd, type Headers } from '../headers.ts';
-import { endConnectionAfter } from './early-response.ts';
+import { endConnectionAfter } from '../../daemon/http/early-response.ts';
 import { throughGateway } from './location.ts';
 import { InstanceProblem, timeoutError, type Problem } from '../problem.ts';
 

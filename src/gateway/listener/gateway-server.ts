@@ -17,7 +17,7 @@ import { CallRecord, type CallRecordOptions } from '../telemetry/call-record.ts'
 import { handleCors } from './cors.ts';
 import { type Forwarded, fromGatewayHeader, isLoop, tokenHeader } from '../headers.ts';
 import { HttpForwarder } from '../http/http-forwarder.ts';
-import { endConnectionAfter } from '../http/early-response.ts';
+import { endConnectionAfter, linger } from '../../daemon/http/early-response.ts';
 import { headWithoutUpgrade, isOptionalUpgrade } from '../http/optional-upgrade.ts';
 import { Problem, problemOfRegistry } from '../problem.ts';
 import { jsonBody, send, sendProblem } from '../send-json.ts';
@@ -195,7 +195,8 @@ export class GatewayServer {
       const { headers, message, status } = report.refuse(this.problemOf(error));
       const all = { ...headers, 'content-type': 'text/plain; charset=utf-8', connection: 'close' };
       const lines = Object.entries(all).map(([name, value]) => `${name}: ${value}\r\n`);
-      socket.end(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${lines.join('')}\r\n${message}\n`);
+      socket.write(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${lines.join('')}\r\n${message}\n`);
+      linger(socket.resume(), this.#options.clock);
       report.end(status);
     }
   }

@@ -11,6 +11,7 @@ import type { HttpLimits } from '../../../src/daemon/http/http-server.ts';
 import { HttpServer, httpLimits } from '../../../src/daemon/http/http-server.ts';
 import { operatingRoutes } from '../../../src/daemon/http/operating-routes.ts';
 import { type Route, textType } from '../../../src/daemon/http/routes.ts';
+import { readBody } from '../../../src/frontends/http/request-body.ts';
 import { sampleStatus, until } from '../../kit/doubles/grpc-harness.ts';
 
 const { replica } = sampleStatus;
@@ -46,6 +47,19 @@ const refused: Route = {
   },
 };
 
+const small: Route = {
+  path: '/small',
+  text: 'a body of 1 KB',
+  methods: ['PUT'],
+  answer: async (request) => {
+    const status = await readBody(request, 1_000, () => new Error()).then(
+      () => 200,
+      () => 413,
+    );
+    return { status, contentType: textType, body: '' };
+  },
+};
+
 async function start(limits: Partial<HttpLimits> = {}): Promise<void> {
   errors.length = 0;
   scrapes = 0;
@@ -57,7 +71,7 @@ async function start(limits: Partial<HttpLimits> = {}): Promise<void> {
     },
   };
   server = new HttpServer({
-    routes: [...operatingRoutes({ metrics, health: () => report }), streamed, refused],
+    routes: [...operatingRoutes({ metrics, health: () => report }), streamed, refused, small],
     clock: new SystemClock(),
     limits: { ...httpLimits, ...limits },
     onError: (error) => errors.push(error),
@@ -126,6 +140,25 @@ describe('the HTTP port', () => {
     });
     expect((await ask('/livez')).status).toBe(200);
     report = healthOf(replica);
+  });
+
+  it.each([
+    ['/small', 5_000_000, '413', 'keep-alive'],
+    ['/metrics', 5_000_000, '405', 'close'],
+    ['/small', 70_000_000, '413', 'close'],
+  ])('responds at %s to a client that reads only after sending %i bytes', async (path, bytes, status, connection) => {
+    await start();
+    const peer = await rawSocket();
+    peer.socket.pause().write(`PUT ${path} HTTP/1.1\r\nHost: a\r\nContent-Length: ${bytes}\r\n\r\n`);
+    expect(await new Promise((resolve) => peer.socket.write(Buffer.alloc(bytes), resolve))).toBeFalsy();
+    peer.socket.resume();
+    await expect.poll(() => peer.received).toContain(`HTTP/1.1 ${status}`);
+    // A busy machine may exceed the time for discarding.
+    if (connection === 'keep-alive' && !/connection: close/i.test(peer.received)) {
+      peer.socket.write('GET /livez HTTP/1.1\r\nHost: a\r\n\r\n');
+      await expect.poll(() => peer.received).toContain('"live"');
+    } else await expect.poll(() => peer.closed).toBe(true);
+    peer.socket.destroy();
   });
 
   it('serves HEAD without a body, and rejects methods other than GET and HEAD', async () => {

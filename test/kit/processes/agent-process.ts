@@ -24,6 +24,10 @@ export class AgentProcess {
     ].flat();
   }
 
+  get httpAddress(): string {
+    return this.#http;
+  }
+
   writeConfig(name: string, text: string): void {
     writeFileSync(join(this.#directory, name), text);
   }
