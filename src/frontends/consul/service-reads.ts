@@ -127,7 +127,8 @@ export class ServiceReads {
     const entries = nearestFirst(near, () => chained(own, select(set, list)));
     const body = LazyJson.array(entries, render);
     if (own.length > 0 || parameters.has('pretty')) return { index, body };
-    const key = `${namespace} ${parameters.question} ${near}`;
+    // The view of a service does not cover the records of its nodes.
+    const key = `${registered.recordChanges} ${namespace} ${parameters.question} ${near}`;
     return { index, body: this.#shared.of(key, view.read(question), asked.work, (work) => body.chunks(work, false)) };
   }
 

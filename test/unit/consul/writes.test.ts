@@ -65,6 +65,21 @@ describe.each([8, 9])('a write at feature level %i', (level) => {
     expect(await cluster.json('health/checks/web')).toHaveLength(4);
   });
 
+  it.each([{ Address: '10.0.0.8' }, { Name: 'api' }])(
+    'keeps one of two concurrent uses of an id: %o',
+    async (other) => {
+      const cluster = await ConsulCluster.started({ level });
+      const first = { ...web, ID: 'one' };
+      const both = [
+        cluster.send(register, first, { at: 'a' }),
+        cluster.send(register, { ...first, ...other }, { at: 'b' }),
+      ];
+      expect(await cluster.outcome(Promise.all(both))).toMatchObject([{ status: 200 }, { status: 200 }]);
+      expect(await cluster.json('health/state/passing?consistent&filter=ServiceID==one')).toHaveLength(1);
+      expect((await cluster.call('PUT agent/service/deregister/one')).status).toBe(200);
+    },
+  );
+
   it('stops an oversized transaction at the first excess', async () => {
     const cluster = await ConsulCluster.started({ level });
     for (const i of range(30))
@@ -100,6 +115,14 @@ describe('catalog/register', () => {
     });
     expect(revision()).toBe(before + 1);
     expect(await cluster.json('health/node/rds')).toMatchObject([{ CheckID: 'disk' }, { ServiceID: 'rds' }]);
+  });
+
+  it("shows a node check's new output in the next consistent read of a service", async () => {
+    const cluster = await ConsulCluster.started();
+    for (const Output of ['first', 'second']) {
+      await cluster.call('PUT catalog/register', { ...node, Check: { Name: 'disk', Status: 'passing', Output } });
+      expect(await cluster.json('health/service/rds?consistent')).toMatchObject([{ Checks: [{ Output }] }]);
+    }
   });
 
   it.each([900, 5_000])('writes nothing if it rejects %i checks', async (count) => {

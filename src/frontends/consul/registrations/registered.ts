@@ -87,6 +87,7 @@ export class RegisteredInstances implements InstanceReader {
   readonly #byAlias = new Map<string, Set<Registered>>();
   readonly #listeners: ((changed: Registered) => void)[] = [];
   readonly #records = new Map<string, Registered>();
+  #recordChanges = 0;
   #found = new Set<string>();
   #isWhole = false;
   readonly #waiting = new Set<() => void>();
@@ -97,6 +98,11 @@ export class RegisteredInstances implements InstanceReader {
 
   get isWhole(): boolean {
     return this.#isWhole;
+  }
+
+  /** Rises with each change to the record of a node. */
+  get recordChanges(): number {
+    return this.#recordChanges;
   }
 
   /** Resolves once the index covers the whole applied state. */
@@ -183,7 +189,10 @@ export class RegisteredInstances implements InstanceReader {
     const key = keyOf(name.namespace, `${name.service}/${name.id}`);
     const registered = registeredOf(name, { spec: spec ?? {}, condition, meta, written });
     this.#all.set(key, registered);
-    if (registered.record !== undefined) this.#records.set(keyOf(name.namespace, registered.node), registered);
+    if (registered.record !== undefined) {
+      this.#records.set(keyOf(name.namespace, registered.node), registered);
+      this.#recordChanges += 1;
+    }
     if (!this.#isWhole) this.#found.add(key);
     for (const [index, text] of this.#places(registered)) {
       const set = index.get(text) ?? new Set();
@@ -198,6 +207,7 @@ export class RegisteredInstances implements InstanceReader {
     const registered = this.#all.get(key);
     if (registered === undefined) return;
     this.#all.delete(key);
+    if (registered.record !== undefined) this.#recordChanges += 1;
     const place = keyOf(name.namespace, registered.node);
     if (this.#records.get(place) === registered) this.#records.delete(place);
     for (const [index, text] of this.#places(registered)) {

@@ -25,7 +25,7 @@ import {
   withChecks,
   withResults,
 } from './stored-checks.ts';
-import { type ConsulFields, type Instance, consulFieldsOf } from './consul-fields.ts';
+import { type ConsulFields, type Instance, type StoredCheck, consulFieldsOf } from './consul-fields.ts';
 
 export interface DraftOptions {
   readonly access: Access;
@@ -55,6 +55,8 @@ interface Entry {
 /** Edits of registrations, on top of the applied state. Create, edit and read it within one turn of the event loop. */
 export class RegistrationDraft {
   readonly options: DraftOptions;
+  /** Edits to try once the command is applied. They change something only after a race. */
+  readonly followUps: ((after: RegistrationDraft) => void)[] = [];
   /** Every instance that was read: each becomes a condition of the command. */
   readonly #entries = new Map<string, Entry>();
   #bytes = 0;
@@ -113,7 +115,7 @@ export class RegistrationDraft {
     // The instance becomes persistent.
     entry.current = instanceOf(name, { ...entry.stored, meta: { ...entry.stored?.meta, leaseId: 0 }, spec }, false);
     entry.currentSpec = bytes;
-    entry.isStatusOnly &&= kind !== 'definition';
+    entry.isStatusOnly &&= kind !== 'definition' || this.#addsNoDefinition(entry.stored, entry.current);
   }
 
   /** Does nothing if the instance does not exist. */
@@ -147,6 +149,14 @@ export class RegistrationDraft {
     const bytes = items.reduce((sum, item) => sum + ('spec' in item ? item.spec.length : 0), 0);
     if (bytes > commandLimits.specBytesMax) throw tooLarge();
     return items;
+  }
+
+  /** External monitors report a status by registering again, and the maintenance of a node needs its record. */
+  #addsNoDefinition(stored: DraftInstance | undefined, current: DraftInstance): boolean {
+    if (stored !== undefined) return definitionSize(current) <= definitionSize(stored);
+    const { checks, isNode, node } = current.written;
+    const { namespace, registered } = this.options;
+    return isNode === true && checks.length === 0 && registered.onNode(namespace, node.name).length > 0;
   }
 
   /** An edit that changes nothing needs the permission too. */
@@ -183,6 +193,25 @@ function instanceOf({ id }: InstanceName, instance: Instance, converts: boolean)
   const stored = { spec: spec ?? {}, written, condition, meta };
   if (!converts) return stored;
   return { ...stored, written: withCheckStates(instance, written, mayAwaitPass(stored.spec, checksIn(stored))) };
+}
+
+const checkStateFields = new Set<keyof StoredCheck>(['failure', 'output', 'pending', 'status']);
+const stateFields = new Set<keyof ConsulFields>([
+  'checks',
+  'hostFailure',
+  'maintenance',
+  'nodeDigest',
+  'nodeMaintenance',
+  'nodeStatus',
+  'warning',
+]);
+
+/** The size of a registration without the state of its checks and its maintenance, whose size is limited. */
+function definitionSize({ spec, written }: Registration): number {
+  const without = (names: ReadonlySet<string>, fields: object): unknown =>
+    Object.entries(fields).filter(([name, value]) => value !== undefined && !names.has(name));
+  const checks = written.checks.map((check) => without(checkStateFields, check));
+  return encodedSpec({ ...spec, status: null, consul: JSON.stringify([without(stateFields, written), checks]) }).length;
 }
 
 function changeOf(

@@ -30,14 +30,7 @@ const agentCheck = {
 export function putService(draft: RegistrationDraft, definition: Definition): InstanceName {
   const { node } = definition;
   const name = instanceNameOf(draft, definition);
-  const sameId = draft.withId(node.name, serviceIn(definition, draft.isSeparate).id).map((each) => each.name);
-  const replaced = sameId.filter((other) => {
-    const isSelf = other.service === name.service && other.id === name.id;
-    // A service may have the name of its node as its id.
-    const isSameKind = (other.service === nodeService) === (name.service === nodeService);
-    const isKept = definition.keepsOtherServices === true && other.service !== name.service;
-    return !isSelf && isSameKind && !isKept && draft.mayChange(other);
-  });
+  const replaced = replacedBy(draft, definition, name);
   // A service that is renamed through the catalog keeps its checks.
   const [renamed] = definition.isOfAgent ? [] : replaced;
   const former = draft.get(name) ?? (renamed && draft.get(renamed));
@@ -45,7 +38,28 @@ export function putService(draft: RegistrationDraft, definition: Definition): In
   const authorize = (check: DefinedCheck): DefinedCheck => authorizedCheck(draft, node.name, check);
   draft.put(name, specOf(definition, { name, former, isSeparate: draft.isSeparate, nodeMaintenance, authorize }));
   for (const other of replaced) draft.remove(other);
+  // No command can require that an id is unused, so a concurrent registration may have taken it too. The later stays.
+  draft.followUps.push((after) => {
+    const incarnationOf = ({ namespace, service, id }: InstanceName): number =>
+      after.options.state.incarnationOf(namespace, service, id) ?? 0;
+    for (const other of replacedBy(after, definition, name)) {
+      if (incarnationOf(other) < incarnationOf(name) && after.get(name) !== undefined) after.remove(other);
+    }
+  });
   return name;
+}
+
+function replacedBy(draft: RegistrationDraft, definition: Definition, name: InstanceName): InstanceName[] {
+  const sameId = draft
+    .withId(definition.node.name, serviceIn(definition, draft.isSeparate).id)
+    .map((each) => each.name);
+  return sameId.filter((other) => {
+    const isSelf = other.service === name.service && other.id === name.id;
+    // A service may have the name of its node as its id.
+    const isSameKind = (other.service === nodeService) === (name.service === nodeService);
+    const isKept = definition.keepsOtherServices === true && other.service !== name.service;
+    return !isSelf && isSameKind && !isKept && draft.mayChange(other);
+  });
 }
 
 /** A Consul id is unique only on its node, so the native id adds the instance's address or the node's name. */

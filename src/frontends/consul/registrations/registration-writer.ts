@@ -53,15 +53,34 @@ export class RegistrationWriter {
   }
 
   /** @param edit May run several times. If it throws, nothing is written. */
-  async write({ caller, namespace, signal }: WriteContext, edit: (draft: RegistrationDraft) => void): Promise<void> {
+  async write(context: WriteContext, edit: (draft: RegistrationDraft) => void): Promise<void> {
+    const { followUps } = await this.#commit(context, edit);
+    const followUp = (draft: RegistrationDraft): void => followUps.forEach((each) => each(draft));
+    const trial = this.#newDraft(context);
+    followUp(trial);
+    if (trial.changed().length === 0) return;
+    // The request has taken effect, so it must not fail now. The next registration of the id does the same.
+    await this.#commit(context, followUp).catch((error: unknown) => {
+      if (!(error instanceof RollcallError)) throw error;
+    });
+  }
+
+  #newDraft({ caller, namespace }: WriteContext): RegistrationDraft {
+    const { access, replica } = this.#options;
+    return new RegistrationDraft({ access, caller, namespace, registered: this.registered, state: replica.state });
+  }
+
+  /** Resolves with the draft of the last attempt. */
+  async #commit(context: WriteContext, edit: (draft: RegistrationDraft) => void): Promise<RegistrationDraft> {
+    const { caller, signal } = context;
     const { access, clock, replica } = this.#options;
     await needFeature(replica, 'service', 'several-checks');
     const committed = new Set<string>();
-    const attempt = async (): Promise<void> => {
+    const attempt = async (): Promise<RegistrationDraft> => {
       await this.caughtUp(signal);
       checkCredential(access, caller);
       const { state } = replica;
-      const draft = new RegistrationDraft({ access, caller, namespace, registered: this.registered, state });
+      const draft = this.#newDraft(context);
       edit(draft);
       updateAffectedServices(draft);
       updateAffectedAliases(draft);
@@ -70,10 +89,12 @@ export class RegistrationWriter {
         await this.#execute(body, changes, caller);
         for (const { name } of changes) committed.add(printedName(name));
       }
+      return draft;
     };
-    await retried(attempt, clock, conflicts).catch((error: unknown) => {
+    return retried(attempt, clock, conflicts).catch((error: unknown) => {
       // Below feature level 9, a second attempt misses the instance that the first one has removed.
       if (!(error instanceof NotFound && committed.size > 0)) throw error;
+      return this.#newDraft(context);
     });
   }
 

@@ -54,7 +54,6 @@ export class SharedResponses {
     const shared: Shared = { version, work, chunks: collected(compute(work), work), users: 1 };
     this.#shared.set(key, shared);
     this.#clock.setTimer(keptMs, () => {
-      // The version of a service does not cover the records of nodes, so a response must not be reused for long.
       if (this.#shared.get(key) === shared) this.#shared.delete(key);
       this.#leave(shared);
     });
