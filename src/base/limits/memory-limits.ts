@@ -1,6 +1,8 @@
 const mib = 1024 * 1024;
 
 export interface MemoryThresholds {
+  /** From here on, the cluster keeps less history. */
+  readonly shortBytes: number;
   /** From here on, the member warns. */
   readonly warnBytes: number;
   /** From here on, the member is full. The rest of the budget is for requests in flight and for removals. */
@@ -11,5 +13,6 @@ export interface MemoryThresholds {
 
 export function memoryThresholds(budgetBytes: number): MemoryThresholds {
   const reserveBytes = Math.min(budgetBytes / 12, 128 * mib);
-  return { warnBytes: 0.85 * budgetBytes, fullBytes: budgetBytes - reserveBytes, marginBytes: reserveBytes / 4 };
+  const [warnBytes, marginBytes] = [0.85 * budgetBytes, reserveBytes / 4];
+  return { shortBytes: warnBytes - 2 * marginBytes, warnBytes, fullBytes: budgetBytes - reserveBytes, marginBytes };
 }

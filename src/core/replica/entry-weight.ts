@@ -32,6 +32,20 @@ export function weightOf(state: Registry, { body }: Command): number {
   return changes * (mayChangeMissing ? changeUs + missingUs : changeUs);
 }
 
+/** Measured: a new service takes 4 KB, and the bytes of a command exist about four times until they are stored. */
+export function memoryOf(commands: number, bytes: number, weight: number): number {
+  return 4 * bytes + 4_096 * (commands + weight / changeUs);
+}
+
+/** The size of a command's specs or values. */
+export function payloadBytesOf({ body }: Command): number {
+  if (body.kind === 'change-table') return body.command.length;
+  const parts: readonly object[] = 'items' in body ? body.items : 'operations' in body ? body.operations : [body];
+  let bytes = 0;
+  for (const part of parts) if ('spec' in part) bytes += (part.spec as Uint8Array).length;
+  return bytes;
+}
+
 function changesOf(state: Registry, body: CommandBody): number {
   if ('items' in body) return body.items.length;
   if ('operations' in body) return body.operations.length;

@@ -1,12 +1,12 @@
 import { RollcallError } from '../../base/errors.ts';
 import { fitsReserve } from '../../base/limits/reserve.ts';
 import { commandWeightMax, weightOf } from './entry-weight.ts';
-import { specOf, statusOf, statusUp } from '../state-machine/codecs/view-codec.ts';
+import { addsData } from './growth.ts';
 import { drainTableName } from '../state-machine/tables/drain-table.ts';
 import { policyTableName } from '../state-machine/tables/policy-table.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 import type { FullMember } from './serving/full-disk.ts';
-import { type Command, type CommandBody, type InstanceName, mayGrantLease, mayGrow } from '../state-machine/types.ts';
+import { type Command, type InstanceName, mayGrantLease, mayGrow } from '../state-machine/types.ts';
 
 /** Limits of a cluster, since small data on disk may need much memory. */
 export const growthLimits = {
@@ -66,7 +66,6 @@ export function admit(command: Command, state: Registry, bytesMax: number): numb
  */
 export function checkGrowthLimits(command: Command, state: Registry, bytesMax: number): void {
   if (!mayGrow(command)) return;
-  const { body } = command;
   const { leases, services } = state.counts();
   const { leasesMax, servicesMax } = growthLimits;
   const ownLeases = (): number => (command.actor === 'anonymous' ? leases : state.leasesOf(command.actor));
@@ -79,38 +78,18 @@ export function checkGrowthLimits(command: Command, state: Registry, bytesMax: n
     throw full(`there are ${servicesMax} services, the maximum; deregister the instances of some first`);
   }
   const { storedBytes } = state;
-  if (storedBytes < bytesMax || reportsStatus(body, state)) return;
-  if (body.kind === 'change-table' && onlyRemoves(body, state)) return;
+  if (storedBytes < bytesMax || !addsData(command, state)) return;
   throw full(
     `the registry holds ${storedBytes} bytes, and storage.stateBytesMax is ${bytesMax}; deregister instances ` +
       'or delete keys that are not needed, or raise the limit on every member',
   );
 }
 
-/** What an instance may add to its spec, such as a reason, when it reports that it cannot serve. */
-const statusReportBytesMax = 256;
-
-/** Sessions report a status by updating the whole spec. If that were rejected, a broken instance would keep its calls. */
-function reportsStatus(body: CommandBody, state: Registry): boolean {
-  if (body.kind !== 'write-session') return false;
-  return body.operations.every((operation) => {
-    if (operation.kind !== 'update') return operation.kind === 'deregister';
-    const { name, spec } = operation;
-    const view = state.view(name.namespace, name.service, name.id);
-    if (view === undefined) return false;
-    const stored = specOf(view);
-    const addedBytes = spec.length - stored.length;
-    const status = statusOf(spec);
-    return status !== statusOf(stored) && addedBytes <= (status === statusUp ? 0 : statusReportBytesMax);
-  });
-}
-
 function needsSpace(command: Command, state: Registry): boolean {
   const { body } = command;
-  if (!mayGrow(command) || reportsStatus(body, state)) return false;
   // Drains and routes are allowed: they are few, and steer traffic away from failures.
   const isOfTraffic = body.kind === 'change-table' && [drainTableName, policyTableName].includes(body.table);
-  return !isOfTraffic && !(body.kind === 'change-table' && onlyRemoves(body, state));
+  return !isOfTraffic && addsData(command, state);
 }
 
 /** Throws if the command needs memory on members that have used up their budgets. */
@@ -120,6 +99,13 @@ export function rejectOnFullMemory(command: Command, state: Registry, members: r
     `the memory budget is used up on member ${members.join(', ')}; deregister instances or delete keys, or raise ` +
       'limits.memoryBytes or the limit of the container. Reads, renewals and removals still work',
   );
+}
+
+/** Throws if the command needs memory that the pending writes may use up. */
+export function rejectOnPendingGrowth(command: Command, state: Registry): void {
+  if (!needsSpace(command, state)) return;
+  const message = 'too many pending writes for the free memory; nothing was proposed, try again';
+  throw new RollcallError('OVERLOADED', message, { retryAfterMs: 50 });
 }
 
 /** Throws if the command needs space on disks that are nearly full. */
@@ -142,10 +128,6 @@ function registered({ body }: Command): readonly InstanceName[] {
   if (body.kind === 'batch-register') return body.items.map(({ name }) => name);
   if (body.kind === 'change-instances') return body.items.flatMap((item) => ('spec' in item ? item.name : []));
   return body.kind === 'write-session' ? body.operations.map(({ name }) => name) : [];
-}
-
-function onlyRemoves({ table, command }: Extract<CommandBody, { kind: 'change-table' }>, state: Registry): boolean {
-  return state.table(table).onlyRemoves(command);
 }
 
 function full(message: string): RollcallError {

@@ -13,8 +13,8 @@ export interface TableHistory extends TableReader {
   /** Changes after this revision are available. */
   readonly floor: number;
   readonly size: TableSize;
-  /** Whether an encoded command only frees space. */
-  onlyRemoves(command: Uint8Array): boolean;
+  /** Whether an encoded command only frees space or hands locks on. */
+  needsNoSpace(command: Uint8Array): boolean;
   /** Decodes a command for display. Throws InvariantError if it is malformed. */
   readCommand(command: Uint8Array): unknown;
   /** Bytes of records that an encoded command may move. */

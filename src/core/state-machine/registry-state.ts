@@ -31,6 +31,8 @@ import { decodeMeta, encodeMeta, initialMeta } from './codecs/meta-codec.ts';
 import { PersistedRecords } from './persistence/persisted-records.ts';
 import { policyTable, policyTableName } from './tables/policy-table.ts';
 import { applyCommand, recordLoaders } from './apply/record-kinds.ts';
+import { purgeDeletedKeys, configTableName } from './tables/config-table.ts';
+import { retainedBytesMax, retentionTable, retentionTableName } from './tables/retention-table.ts';
 import { RequestTable } from './request-table.ts';
 import { SessionTable } from './leases/session-table.ts';
 import type { Table } from './tables/table.ts';
@@ -46,7 +48,7 @@ import { missingTable, missingTableName } from './tables/missing-table.ts';
  * Memory that is handed out (views, events, frozen values) is never written again, so holding it is safe; holding much
  * of it for long keeps the chunks around it (at most 256 KiB each) alive.
  *
- * @param bounds The same on every member; other than the default only in tests.
+ * @param fullLimits The same on every member; other than the default only in tests.
  * @param levels Feature levels that this build supports.
  * @param tables Further kinds of records.
  */
@@ -58,6 +60,9 @@ export class RegistryState implements Registry {
   readonly #bulk: BulkLoader;
   readonly #load: ReturnType<typeof recordLoaders>;
   readonly #levels: LevelRange;
+  readonly #fullLimits: StateMachineLimits;
+  /** All parts share this object. See retention-table.ts for what lowers its limits. */
+  readonly #limits: { -readonly [Name in keyof StateMachineLimits]: number };
   #phase: 'new' | 'loading' | 'ready' = 'new';
   #index = 0;
   #term = 0;
@@ -68,17 +73,24 @@ export class RegistryState implements Registry {
   readonly #keys = new KeyParser();
 
   constructor(
-    bounds: StateMachineLimits = stateMachineLimits,
+    fullLimits: StateMachineLimits = stateMachineLimits,
     levels: LevelRange = supportedLevels,
     tables: readonly Table<unknown, unknown>[] = [],
   ) {
     this.#levels = levels;
+    this.#fullLimits = fullLimits;
+    const bounds = (this.#limits = { ...fullLimits });
     const arenas = new ArenaTable();
     const leases = new LeaseTable(this.#records, arenas);
-    const ownTables = [accessTable, configTable, drainTable, lockTable, missingTable, policyTable] as Table<
-      unknown,
-      unknown
-    >[];
+    const ownTables = [
+      accessTable,
+      configTable,
+      drainTable,
+      lockTable,
+      missingTable,
+      policyTable,
+      retentionTable,
+    ] as Table<unknown, unknown>[];
     this.#tables = new TableStore([...ownTables, ...tables], bounds, this.#records);
     this.#parts = {
       bounds,
@@ -190,6 +202,7 @@ export class RegistryState implements Registry {
     if (this.#loadedKey === '') assertEqual(this.#parts.counters.revision, 0, 'revision of an empty store');
     else this.#requests.finishLoad(decodeMeta(this.#metaFrozen).nextRequestSequence);
     this.#parts.leases.assertLoaded();
+    this.#readRetention();
     const { counters } = this.#parts;
     this.#parts.history.finishLoad(counters.revision, counters.featureLevel >= tablesLevel);
     if (this.#knownHash !== undefined) this.#records.hash.setWithout(this.#knownHash, metaKey, this.#metaFrozen);
@@ -393,9 +406,31 @@ export class RegistryState implements Registry {
   #applyCommand(turn: ApplyTurn, command: Command): CommandResult {
     const { body } = command;
     if (body.kind !== 'change-table') return applyCommand(turn, body, command.reason);
+    const { revision } = turn;
     const result = this.#tables.apply(body.table, body.command, turn);
     if (result === undefined) return turn.refuse('INVALID_FIELD', '', 'change-too-large');
+    if (body.table === retentionTableName && turn.revision > revision) this.#trimHistories(turn);
     return { kind: 'table-changed', revision: turn.revision, result };
+  }
+
+  #trimHistories(turn: ApplyTurn): void {
+    this.#readRetention();
+    const keys = this.#tables.of(configTableName);
+    keys.amend(turn, purgeDeletedKeys);
+    keys.trimChanges();
+    this.#parts.history.trim(Infinity);
+  }
+
+  #readRetention(): void {
+    const bytes = retainedBytesMax(this.#tables.of(retentionTableName));
+    const limits = [
+      ['historyBytesMax', bytes],
+      ['keyChangeBytesMax', bytes],
+      ['deletedKeyBytesMax', bytes >>> 1],
+    ] as const;
+    for (const [name, limit] of limits) {
+      this.#limits[name] = limit < this.#fullLimits[name] ? limit : this.#fullLimits[name];
+    }
   }
 
   #encodeMeta(): Uint8Array {

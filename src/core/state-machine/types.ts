@@ -456,6 +456,8 @@ export const stateMachineLimits = {
   historyTrimmedMin: 8,
   /** Changes that a table remembers, unless it asks for fewer. */
   tableChangesMax: 10_000,
+  /** The changes of keys, which are kept so that watches can resume. */
+  keyChangeBytesMax: 64 * 1024 * 1024,
   /** Versions that a key keeps, with the present one and deletions. */
   keyVersionsMax: 10,
   /** Count and size limits for deleted keys whose versions are retained. */

@@ -15,10 +15,11 @@ import {
   encodeAccessCommand,
   type Rule,
 } from '../../../src/core/state-machine/tables/access-table.ts';
-import { MemoryCluster } from './memory-cluster.ts';
+import { MemoryCluster, type MemoryClusterOptions } from './memory-cluster.ts';
 
 export interface ConsulClusterOptions
-  extends Pick<ConsulOptions, 'retainedBytesMax' | 'trustedProxies' | 'waitingMax'> {
+  extends Pick<ConsulOptions, 'retainedBytesMax' | 'trustedProxies' | 'waitingMax'>,
+    Pick<MemoryClusterOptions, 'memory'> {
   readonly level?: number;
   /** The size of the view cache, by member. */
   readonly viewBytesMax?: Readonly<Record<string, number>>;
@@ -66,6 +67,7 @@ export class ConsulCluster extends MemoryCluster {
 
   private constructor(options: ConsulClusterOptions) {
     super({
+      ...(options.memory && { memory: options.memory }),
       levels: { min: 1, max: options.level ?? supportedLevels.max },
       duties: (parts, id) => this.#compose(id, options).health.duties(parts),
     });

@@ -32,7 +32,6 @@ import { stateMachineLimits } from '../../../src/core/state-machine/types.ts';
 import { limitBytesMax } from '../../../src/core/storage/disk/disk-space.ts';
 import { logBufferBytesMax } from '../../../src/daemon/telemetry/log-destination.ts';
 import { watchHubLimits } from '../../../src/core/watch/watch-limits.ts';
-import { configTable } from '../../../src/core/state-machine/tables/config-commands.ts';
 import { configTableLimits } from '../../../src/core/state-machine/tables/config-table.ts';
 import { xdsLimits } from '../../../src/frontends/xds/limits.ts';
 import { readText } from '../../kit/project/project.ts';
@@ -187,7 +186,7 @@ const limits: readonly (readonly [string, string])[] = [
   ],
   [
     'changes kept for watches of settings that resume',
-    `${count(stateMachineLimits.tableChangesMax)} changes, ${bytes(configTable.changeBytesMax ?? 0)}`,
+    `${count(stateMachineLimits.tableChangesMax)} changes, ${bytes(stateMachineLimits.keyChangeBytesMax)}`,
   ],
   ['locks that are held', count(lockLimits.locksMax)],
   ['calls that wait for locks', count(lockLimits.waitersMax)],

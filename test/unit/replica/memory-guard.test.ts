@@ -1,8 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { retainedBytesMax, retentionTableName } from '../../../src/core/state-machine/tables/retention-table.ts';
 import { MemoryCluster, type MemoryClusterOptions } from '../../kit/doubles/memory-cluster.ts';
 import { othersOf, refusalOf, started } from './cluster-helpers.ts';
 
 const mib = 1024 * 1024;
+let next = 0;
 
 async function budgeted(budgetMib: number = 384, options: MemoryClusterOptions = {}) {
   const used = new Map<string, number>();
@@ -20,9 +22,10 @@ async function budgeted(budgetMib: number = 384, options: MemoryClusterOptions =
   const [one = '', other = ''] = othersOf(cluster, leader);
   /** Sets a member's memory, and returns the outcome of a registration through a follower. */
   const registerAt = async (id: string, usedMib: number): Promise<string> => {
+    const isFirst = used.size === 0;
     used.set(id, usedMib);
     await cluster.run(4_500);
-    return refusalOf(cluster, cluster.register(one, 'x'));
+    return refusalOf(cluster, cluster.register(one, isFirst ? 'x' : `x${next++}`));
   };
   const events = (id: string): string[] =>
     cluster.member(id).events.flatMap(({ kind }) => (kind.startsWith('memory-') ? kind : []));
@@ -56,12 +59,63 @@ describe('the memory budget', () => {
     expect(cluster.replica(leader).state.counts()).toMatchObject({ instances: 0, leases: 0 });
   });
 
-  it('applies everything on one full follower, and rejects growth for a full majority', async () => {
-    const { cluster, one, other, registerAt, events } = await budgeted();
-    expect([await registerAt(one, 384), events(one)]).toEqual(['no refusal', ['memory-nearly-full']]);
-    expect(new Set(await cluster.hashes()).size).toBe(1);
+  it('rejects growth for one full voter, also while that restarts', async () => {
+    const { cluster, other, registerAt, events } = await budgeted();
+    expect([await registerAt(other, 384), events(other)]).toEqual(['OVERLOADED', ['memory-nearly-full']]);
+    cluster.crash(other);
+    await cluster.run(30_000);
+    expect(await registerAt(other, 384)).toBe('OVERLOADED');
+    await cluster.run(30_000);
+    expect(await registerAt(other, 384)).toBe('no refusal');
+    await cluster.start(other);
     expect(await registerAt(other, 384)).toBe('OVERLOADED');
     expect(await registerAt(other, 100)).toBe('no refusal');
+  });
+
+  it('limits the pending writes to the free memory', async () => {
+    const { cluster, leader, registerAt } = await budgeted();
+    const burst = async (): Promise<number> => {
+      const writes = Array.from({ length: 40 }, (_, i) => cluster.register(leader, `large-${i}`, 100_000 + next++));
+      const outcomes = await cluster.outcome(Promise.allSettled(writes));
+      return outcomes.filter(({ status }) => status === 'fulfilled').length;
+    };
+    await registerAt(leader, 100);
+    expect(await burst()).toBe(40);
+    await registerAt(leader, 340);
+    expect(await burst()).toBe(21);
+  });
+
+  it('shrinks the histories while a voter is short of memory, and lets them grow again later', async () => {
+    const { cluster, leader, other, registerAt } = await budgeted();
+    const limitMib = () => retainedBytesMax(cluster.replica(leader).state.table(retentionTableName)) / mib;
+    await registerAt(other, 310);
+    expect(limitMib()).toBe(64);
+    expect([await registerAt(other, 311), limitMib()]).toEqual(['no refusal', 4]);
+    await registerAt(other, 100);
+    await cluster.run(61_000);
+    expect(limitMib()).toBe(8);
+    await cluster.run(182_000);
+    expect(cluster.replica(leader).state.table(retentionTableName).size.bytes).toBe(0);
+    expect(new Set(await cluster.hashes()).size).toBe(1);
+  });
+
+  it('lets request ids expire in a full cluster that accepts no write', async () => {
+    const { cluster, leader, registerAt } = await budgeted();
+    const removal = { kind: 'revoke-lease', leaseId: 1 } as const;
+    await cluster.outcome(
+      Promise.all(Array.from({ length: 5_000 }, (_, i) => cluster.execute(leader, removal, `${i}`))),
+    );
+    await registerAt(leader, 384);
+    expect(cluster.replica(leader).state.storedBytes).toBeGreaterThan(100_000);
+    await cluster.run(62_000);
+    expect(cluster.replica(leader).state.storedBytes).toBeLessThan(1_000);
+  });
+
+  it('leaves the histories alone at feature level 9', async () => {
+    const { cluster, leader, other, registerAt } = await budgeted(384, { levels: { min: 1, max: 9 } });
+    expect(await registerAt(other, 330)).toBe('no refusal');
+    expect(await registerAt(leader, 384)).toBe('OVERLOADED');
+    expect(cluster.replica(leader).state.table(retentionTableName).size.bytes).toBe(0);
   });
 
   it('sends no report to a leader of an older version', async () => {

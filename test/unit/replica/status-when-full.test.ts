@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { checkGrowthLimits, rejectOnFullDisk, rejectOnFullMemory } from '../../../src/core/replica/rejections.ts';
+import type { CommandBody } from '../../../src/core/state-machine/types.ts';
 import { refusalOf, specBytes } from '../../kit/support/api/requests.ts';
 import { command, Driver, nameOf } from '../../kit/support/state-machine/driver.ts';
 
@@ -13,6 +14,8 @@ it.each([
   ['accepts its recovery', { ...down, ...padding(256) }, up, true],
   ['rejects a longer reason', up, { ...down, ...padding(257) }, false],
   ['rejects a recovery that adds data', down, { ...up, ...padding(200) }, false],
+  ['accepts a weight of 0', up, { ...up, weight: 0 }, true],
+  ['accepts an update that frees data', { ...up, ...padding(200) }, up, true],
   ['rejects other updates', down, { ...down, ...padding(200) }, false],
 ])('a full cluster %s', (_, before, after, isAccepted) => {
   const driver = new Driver();
@@ -20,11 +23,20 @@ it.each([
   const lifetime = { kind: 'persistent' } as const;
   driver.apply({ kind: 'register', name, spec: specBytes(before), lifetime, ifAbsent: false, ifIncarnation: 0 });
   const operations = [{ kind: 'update', name, spec: specBytes(after), incarnation: 0 }] as const;
-  const write = command({ kind: 'write-session', sessionId: 1, attachment: 1, sequence: 1, operations });
-  const rejections = [
-    () => rejectOnFullMemory(write, driver.state, ['a']),
-    () => rejectOnFullDisk(write, driver.state, [{ memberId: 'a', freeBytes: 0 }]),
-    () => checkGrowthLimits(write, driver.state, 1),
-  ].map(refusalOf);
-  expect(rejections.map((reason) => reason === '')).toEqual([isAccepted, isAccepted, isAccepted]);
+  const [{ spec }] = operations;
+  const bodies: CommandBody[] = [
+    { kind: 'write-session', sessionId: 1, attachment: 1, sequence: 1, operations },
+    { kind: 'update', name, spec, incarnation: 1 },
+    { kind: 'register', name, spec, lifetime, ifAbsent: false, ifIncarnation: 0 },
+    { kind: 'batch-register', lifetime, items: [{ name, spec, ifAbsent: false, ifIncarnation: 0, keepEqual: true }] },
+    { kind: 'change-instances', items: [{ kind: 'put', name, spec, ifRevision: 1 }] },
+  ];
+  for (const write of bodies.map((body) => command(body))) {
+    const rejections = [
+      () => rejectOnFullMemory(write, driver.state, ['a']),
+      () => rejectOnFullDisk(write, driver.state, [{ memberId: 'a', freeBytes: 0 }]),
+      () => checkGrowthLimits(write, driver.state, 1),
+    ].map(refusalOf);
+    expect(rejections.map((reason) => reason === '')).toEqual([isAccepted, isAccepted, isAccepted]);
+  }
 });

@@ -5,10 +5,13 @@ import type { ConsensusPort } from '../consensus/consensus-port.ts';
 import type { ReplicaObserver } from '../events.ts';
 import type { LeaderTask } from '../leader-task.ts';
 
-/** How often an idle member measures, and a full one reports to the leader. */
+/** How often an idle member measures, and one that lacks memory reports to the leader. */
 const everyMs = 1_000;
 /** A report expires after this many intervals. */
 const reportLasts = 3;
+/** The report of a silent voter lasts this many, so that the state does not outgrow it while it restarts. */
+const silentReportLasts = 60;
+const measureEveryBytes = 2 * 1024 * 1024;
 
 export interface MemoryGauge {
   /** Infinity if the member has no budget. */
@@ -18,6 +21,9 @@ export interface MemoryGauge {
   measure(): void;
 }
 
+/** `short`: the histories must shrink. `full`: the state must not grow. */
+export type MemoryShortage = 'short' | 'full';
+
 export interface MemoryGuardOptions {
   readonly memberId: MemberId;
   readonly tickMs: number;
@@ -26,24 +32,39 @@ export interface MemoryGuardOptions {
   readonly consensus: Pick<ConsensusPort, 'status'>;
   readonly observer: ReplicaObserver;
   readonly voters: () => readonly MemberId[];
-  /** Notifies the leader that this member is full. It receives that in `reported`. */
-  readonly report: (leader: MemberId) => void;
+  /** Notifies the leader, which receives that in `reported`. */
+  readonly report: (leader: MemberId, shortage: MemoryShortage) => void;
+  /** Whether the member loads a snapshot beside its former state. */
+  readonly holdsTwoStates: () => boolean;
+  readonly onFatal: (error: unknown) => void;
+}
+
+/** The member has stored a snapshot, and can load it only without its former state. It must start again. */
+export class SnapshotNeedsRestart extends Error {
+  constructor() {
+    super('the member restarts to load the snapshot that it has received: its memory cannot hold two states');
+  }
 }
 
 /**
- * Compares this member's memory with its budget. A leader rejects growth while it is full, or while no majority of
- * voters has free memory. That is decided before a command enters the log, so budgets never affect replicated state.
+ * Compares this member's memory with its budget. A leader rejects growth while any voter is full. That is decided
+ * before a command enters the log, so `apply` never depends on a budget.
  */
 export class MemoryGuard implements LeaderTask {
   readonly #options: MemoryGuardOptions;
   readonly #ticksBetween: number;
-  /** The tick at which each report expires. */
-  readonly #reports = new Map<MemberId, number>();
+  readonly #reports = new Map<MemberId, { readonly shortage: MemoryShortage; readonly tick: number }>();
   #tick = 0;
+  /** Of the commands that have arrived since the last measurement. */
+  #receivedBytes = 0;
   #hasApplied = false;
-  #isNearlyFull = false;
-  #isFull = false;
+  /** The last tick at which the memory was nearly full. Undefined once that is over. */
+  #nearlyFullAt: number | undefined;
+  #own: MemoryShortage | undefined;
+  /** The leader that knows `#own`. */
+  #reportedTo: MemberId | undefined;
   #leads = false;
+  #isAnyShort = false;
   #limitedBy: readonly MemberId[] | undefined;
 
   constructor(options: MemoryGuardOptions) {
@@ -51,18 +72,32 @@ export class MemoryGuard implements LeaderTask {
     this.#ticksBetween = Math.ceil(everyMs / options.tickMs);
   }
 
-  /** The full members that make this leader reject growth; undefined if it accepts all writes. */
+  /** The full voters that make this leader reject growth; undefined if it accepts all writes. */
   get limitedBy(): readonly MemberId[] | undefined {
     return this.#limitedBy;
   }
 
+  /** The worst shortage among the voters. Only a leader knows it. */
+  get shortage(): MemoryShortage | undefined {
+    if (this.#limitedBy !== undefined) return 'full';
+    return this.#isAnyShort ? 'short' : undefined;
+  }
+
+  /** How much memory the writes that this member has accepted, but not applied, may need. */
+  get pendingBytesMax(): number {
+    const { budgetBytes = Infinity, usedBytes = 0 } = this.#options.memory ?? {};
+    const { fullBytes, marginBytes } = memoryThresholds(budgetBytes);
+    return Math.max(this.#isAnyShort ? 0 : (fullBytes - usedBytes) / 2, marginBytes);
+  }
+
   lead(): void {
     this.#leads = true;
-    this.#decide();
+    this.#update(true);
   }
 
   follow(): void {
     this.#leads = false;
+    this.#isAnyShort = false;
     this.#limitedBy = undefined;
   }
 
@@ -70,52 +105,86 @@ export class MemoryGuard implements LeaderTask {
     this.#hasApplied = this.#options.memory?.budgetBytes !== Infinity;
   }
 
-  reported(memberId: MemberId): void {
-    this.#reports.set(memberId, this.#tick + reportLasts * this.#ticksBetween);
+  /** Large commands leave garbage, also if they are rejected, and many may arrive between two ticks. */
+  received(bytes: number): void {
+    this.#receivedBytes += bytes;
+    if (this.#receivedBytes > measureEveryBytes && this.#options.memory?.budgetBytes !== Infinity) this.#update(false);
+  }
+
+  reported(memberId: MemberId, shortage: MemoryShortage): void {
+    const known = this.#reports.get(memberId);
+    // `full` ends only by expiry, since garbage makes a member's figure swing.
+    const isStillFull = known?.shortage === 'full' && this.#tick - known.tick < reportLasts * this.#ticksBetween;
+    if (shortage === 'full' || !isStillFull) this.#reports.set(memberId, { shortage, tick: this.#tick });
+    this.#decideIfLeading();
   }
 
   tick(nowTick: number): void {
     this.#tick = nowTick;
     const isDue = nowTick % this.#ticksBetween === 0;
-    // Writes can use up the reserve within a second, so measure at each tick while they arrive.
-    if (!isDue && !this.#hasApplied) return;
+    const { budgetBytes = Infinity, usedBytes = 0 } = this.#options.memory ?? {};
+    // Requests can use up the reserve within a second.
+    if (isDue || this.#hasApplied || usedBytes >= budgetBytes / 2 || this.#options.holdsTwoStates())
+      this.#update(isDue);
+  }
+
+  #update(isDue: boolean): void {
     this.#hasApplied = false;
-    const wasFull = this.#isFull;
+    this.#receivedBytes = 0;
+    const before = this.#own;
     this.#measure();
-    if (this.#leads) this.#decide();
-    else if (this.#isFull && (isDue || !wasFull)) this.#report();
+    if (this.#own === 'full' && this.#options.holdsTwoStates()) this.#options.onFatal(new SnapshotNeedsRestart());
+    else if (this.#own === undefined) this.#decideIfLeading();
+    else if (this.#leads) this.reported(this.#options.memberId, this.#own);
+    else this.#report(this.#own, isDue || this.#own !== before);
   }
 
   #measure(): void {
     const { memory, observer } = this.#options;
-    memory?.measure();
-    if (memory === undefined || memory.budgetBytes === Infinity) return;
+    if (memory === undefined) return;
+    memory.measure();
     const { budgetBytes, usedBytes } = memory;
-    const { fullBytes, marginBytes, warnBytes } = memoryThresholds(budgetBytes);
-    this.#isFull = usedBytes >= fullBytes - (this.#isFull ? marginBytes : 0);
-    const isNearlyFull = usedBytes >= warnBytes - (this.#isNearlyFull ? marginBytes : 0);
-    if (isNearlyFull === this.#isNearlyFull) return;
-    this.#isNearlyFull = isNearlyFull;
+    const { fullBytes, marginBytes, shortBytes, warnBytes } = memoryThresholds(budgetBytes);
+    const exceeds = (bytes: number, did: boolean): boolean => usedBytes >= bytes - (did ? marginBytes : 0);
+    if (exceeds(fullBytes, this.#own === 'full')) this.#own = 'full';
+    else this.#own = exceeds(shortBytes, false) ? 'short' : undefined;
+    const wasNearlyFull = this.#nearlyFullAt !== undefined;
+    // Garbage makes the figure swing, so the warning ends only after a while.
+    if (exceeds(warnBytes, wasNearlyFull)) this.#nearlyFullAt = this.#tick;
+    else if (this.#tick - (this.#nearlyFullAt ?? 0) >= reportLasts * this.#ticksBetween) this.#nearlyFullAt = undefined;
+    const isNearlyFull = this.#nearlyFullAt !== undefined;
+    if (isNearlyFull === wasNearlyFull) return;
     observer.event({ kind: isNearlyFull ? 'memory-nearly-full' : 'memory-recovered', usedBytes, budgetBytes });
   }
 
-  #report(): void {
+  #report(shortage: MemoryShortage, isDue: boolean): void {
     const { core, peers } = this.#options.consensus.status();
     const leader = peers.find(({ memberId }) => memberId === core?.leader);
-    // Older versions do not understand the report.
-    if (leader !== undefined && levelAllows(leader.levels?.max ?? 0, 'memory-report')) {
-      this.#options.report(leader.memberId);
+    if (leader === undefined || (!isDue && leader.memberId === this.#reportedTo)) return;
+    this.#reportedTo = leader.memberId;
+    // Older versions do not understand the report, or read each one as `full`.
+    if (levelAllows(leader.levels?.max ?? 0, shortage === 'full' ? 'memory-report' : 'history-limit')) {
+      this.#options.report(leader.memberId, shortage);
     }
   }
 
-  #decide(): void {
-    const { memberId, observer } = this.#options;
-    for (const [id, expiry] of this.#reports) if (expiry <= this.#tick) this.#reports.delete(id);
-    const voters = this.#options.voters();
-    const members = [...(this.#isFull ? [memberId] : []), ...voters.filter((id) => this.#reports.has(id))];
-    const isLimited = this.#isFull || (members.length > 0 && members.length * 2 >= voters.length);
+  #decideIfLeading(): void {
+    if (!this.#leads) return;
+    const { observer, voters } = this.#options;
+    for (const [id, { tick }] of this.#reports) {
+      const intervals = (this.#tick - tick) / this.#ticksBetween;
+      if (intervals >= reportLasts && (intervals >= silentReportLasts || !this.#isSilent(id))) this.#reports.delete(id);
+    }
+    const members = voters().filter((id) => this.#reports.get(id)?.shortage === 'full');
+    this.#isAnyShort = voters().some((id) => this.#reports.has(id));
+    const isLimited = members.length > 0;
     if (isLimited && this.#limitedBy === undefined) observer.event({ kind: 'memory-limited', members });
     if (!isLimited && this.#limitedBy !== undefined) observer.event({ kind: 'memory-unlimited' });
     this.#limitedBy = isLimited ? members : undefined;
+  }
+
+  #isSilent(memberId: MemberId): boolean {
+    const { core } = this.#options.consensus.status();
+    return core?.peers.some(({ id, recentlyActive }) => id === memberId && !recentlyActive) ?? false;
   }
 }

@@ -15,20 +15,13 @@ import { LeaseService, renewAt, unavailable } from '../leases/lease-service.ts';
 import { heldKeys, heldLocks, LockReleases } from '../leases/lock-releases.ts';
 import { AdminOperations } from '../membership/admin-operations.ts';
 import { closeRecovered } from '../recovery.ts';
-import {
-  admit,
-  fenced,
-  rejectOnFullDisk,
-  rejectOnFullMemory,
-  removed,
-  restoring,
-  split,
-  stopping,
-} from '../rejections.ts';
+import { fenced, removed, restoring, split, stopping } from '../rejections.ts';
 import type { RenewResult } from '../types.ts';
+import { Admission } from './admission.ts';
 import { Freshness } from './freshness.ts';
 import { FullDisk } from './full-disk.ts';
 import { HashCheck } from './hash-check.ts';
+import { HistoryLimiter } from './history-limiter.ts';
 import { MemoryGuard } from './memory-guard.ts';
 import { PeerRequests } from './peer-requests.ts';
 import { ReadBarriers } from './read-barriers.ts';
@@ -53,6 +46,7 @@ export class Serving {
   readonly #options: ServingOptions;
   readonly #consensus: ConsensusPort;
   readonly #calls: WriteCalls;
+  readonly #admission: Admission;
   readonly #barriers: ReadBarriers;
   readonly #hashes: HashCheck;
   readonly #duties: LeaderTasks;
@@ -94,6 +88,8 @@ export class Serving {
     this.fullDisk = this.#makeFullDisk();
     this.memory = this.#makeMemoryGuard();
     this.state = this.#makeState();
+    const parts = { calls: this.#calls, fullDisk: this.fullDisk, memory: this.memory };
+    this.#admission = new Admission({ ...options, ...parts, state: () => this.state.registry });
     this.backups = new StateBackups({
       ...options,
       directory: recovered.directory,
@@ -119,6 +115,11 @@ export class Serving {
       this.#hashes,
       this.fullDisk,
       this.memory,
+      new HistoryLimiter(
+        duty,
+        () => this.memory.shortage,
+        (error) => this.onFatal(error),
+      ),
       ...(options.duties?.(duty) ?? []),
     ]);
     this.#requests = this.#makeRequests();
@@ -152,7 +153,7 @@ export class Serving {
   async execute(command: Command, deadlineMs?: number): Promise<CommandResult> {
     this.assertServing();
     if (this.#split) throw split();
-    const weight = this.#soft.role === 'leader' ? this.#admit(command) : weightOf(this.state.registry, command);
+    const weight = this.#admission.admit(command, this.#soft.role === 'leader');
     const result = this.#calls.execute(command, { deadlineMs, weight });
     this.#schedule();
     return result;
@@ -320,15 +321,6 @@ export class Serving {
     if (this.state.restore.isOpen) throw restoring(this.state.restore.waitingFor);
   }
 
-  /** Throws if a leader must not propose the command. Otherwise returns its weight. */
-  #admit(command: Command): number {
-    const { refusal } = this.fullDisk;
-    if (refusal !== undefined) rejectOnFullDisk(command, this.state.registry, refusal);
-    const { limitedBy } = this.memory;
-    if (limitedBy !== undefined) rejectOnFullMemory(command, this.state.registry, limitedBy);
-    return admit(command, this.state.registry, this.#options.stateBytesMax);
-  }
-
   #fence(index: number, own: string, majority: string): void {
     this.#withdraw({ kind: 'fenced', index, own, majority }, (applied) =>
       this.state.restore.fenced(applied, `at index ${index}: ${own}, the majority has ${majority}`),
@@ -400,15 +392,18 @@ export class Serving {
 
   #makeMemoryGuard(): MemoryGuard {
     const { memberId, questions, times } = this.#options;
-    questions.set('memory', async (from) => {
-      this.memory.reported(from);
+    questions.set('memory', async (from, isOnlyShort) => {
+      this.memory.reported(from, isOnlyShort.length > 0 ? 'short' : 'full');
       return new Uint8Array();
     });
     return new MemoryGuard({
       ...this.#options,
       ...times,
       voters: () => this.orders.voters,
-      report: (leader) => void questions.ask(memberId, this.forwarder, leader, 'memory', new Uint8Array()),
+      report: (leader, shortage) =>
+        void questions.ask(memberId, this.forwarder, leader, 'memory', new Uint8Array(shortage === 'short' ? 1 : 0)),
+      holdsTwoStates: () => this.state.install.isLoading,
+      onFatal: (error) => this.onFatal(error),
     });
   }
 
@@ -458,7 +453,7 @@ export class Serving {
       nowMs: () => this.#options.clock.monotonicMs(),
       admit: (command) => {
         if (this.#fenced || this.#split) throw fenced();
-        return this.#admit(command);
+        return this.#admission.admit(command, true);
       },
       schedule: () => this.#schedule(),
       onFatal: (error) => this.onFatal(error),

@@ -23,10 +23,16 @@ export class SnapshotInstall {
   readonly #options: SnapshotInstallOptions;
   #durable: (() => void) | undefined;
   #serving: { readonly resolve: () => void; readonly reject: (error: Error) => void } | undefined;
+  #isLoading = false;
   #stopped = false;
 
   constructor(options: SnapshotInstallOptions) {
     this.#options = options;
+  }
+
+  /** The snapshot is durable, and its state is being loaded beside the former one. */
+  get isLoading(): boolean {
+    return this.#isLoading;
   }
 
   /** The snapshot replaces the state at this point in the order of entries. */
@@ -40,7 +46,9 @@ export class SnapshotInstall {
     apply.replace(async () => {
       await durable;
       const { store } = recovered.directory;
+      this.#isLoading = true;
       const state = await loadRegistry(store, createState);
+      this.#isLoading = false;
       flusher.resumeWith(state, store);
       return state;
     });

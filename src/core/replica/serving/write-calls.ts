@@ -6,7 +6,7 @@ import { encodeBatch, encodeCommand } from '../../state-machine/codecs/command-c
 import { decodeResult, encodeResult } from '../../state-machine/codecs/result-codec.ts';
 import { type Command, type CommandResult, isIdempotentCommand } from '../../state-machine/types.ts';
 import type { ProposalOutcome } from '../consensus/consensus-turn.ts';
-import { entryWeightMax } from '../entry-weight.ts';
+import { entryWeightMax, memoryOf } from '../entry-weight.ts';
 import type { ExecuteOutcome, ForwardResponse, ForwardRequest } from '../forwarding/forward-codec.ts';
 import { forwardLimits, resultBytesOf } from '../forwarding/forward-limits.ts';
 import { TickDeadlines } from '../tick-deadlines.ts';
@@ -59,6 +59,7 @@ export class WriteCalls {
   readonly #deadlines: TickDeadlines<Call>;
   #waiting: Call[] = [];
   #openBytes = 0;
+  #openWeight = 0;
   /** `forwardBytes` of the calls whose responses are outstanding. */
   #windowBytes = 0;
   /**
@@ -88,6 +89,11 @@ export class WriteCalls {
   /** The number of calls without an outcome. */
   get open(): number {
     return this.#open;
+  }
+
+  /** The memory that these calls may need once they are applied. */
+  get pendingBytes(): number {
+    return memoryOf(this.#open, this.#openBytes, this.#openWeight);
   }
 
   /** Accepts a command from a caller of this member. */
@@ -140,6 +146,7 @@ export class WriteCalls {
       }
       this.#open++;
       this.#openBytes += command.length;
+      this.#openWeight += weight;
       this.#deadlines.add(call, this.#nowTick);
     }
     this.#waiting.push(call);
@@ -461,6 +468,7 @@ export class WriteCalls {
     if (call.source !== 'own') {
       this.#open--;
       this.#openBytes -= call.command.length;
+      this.#openWeight -= call.weight;
     }
     call.command = nothing;
     call.onOutcome(outcome.ok || !call.isInDoubt ? outcome : { ok: false, error: unknownOutcome() });

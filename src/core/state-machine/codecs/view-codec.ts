@@ -39,6 +39,7 @@ const routeField = 4;
 const endpointsField = 4;
 const versionField = 5;
 const localityField = 9;
+const weightField = 6;
 const statusField = 10;
 const zoneField = 2;
 export const statusUp = 2;
@@ -79,16 +80,21 @@ export function specOf(view: Uint8Array): Uint8Array {
 
 /** Returns the status that the instance reports. The default is up. */
 export function statusOf(spec: Uint8Array): number {
+  return numberIn(spec, statusField) || statusUp;
+}
+
+/** Undefined if the spec leaves the weight to its default. */
+export function weightIn(spec: Uint8Array): number | undefined {
+  return numberIn(spec, weightField);
+}
+
+function numberIn(spec: Uint8Array, field: number): number | undefined {
   const reader = new WireReader(spec);
   while (reader.next()) {
-    if (reader.field !== statusField) {
-      reader.skip();
-      continue;
-    }
-    const status = reader.uint();
-    return status === 0 ? statusUp : status;
+    if (reader.field === field) return reader.uint();
+    reader.skip();
   }
-  return statusUp;
+  return undefined;
 }
 
 /** Version and zone of an instance, as drains name them. */

@@ -25,6 +25,7 @@ import {
 import {
   applySteps,
   onlyDeletes,
+  passesLocks,
   stepBytes,
   type StepsCommand,
   stepsResultShape,
@@ -37,8 +38,6 @@ import type { Table } from './table.ts';
 /** Commands issued through the Consul API. */
 export type KeyCommand = StepsCommand | OpenSessionCommand | EndSessionCommand;
 
-/** Size limit of the change history, which is kept in memory and on disk so that watches can resume. */
-const changeBytesMax = 64 * 1024 * 1024;
 const keyCommandShape = variant<KeyCommand>('change of keys', {
   steps: stepsShape,
   'open-session': openSessionShape,
@@ -81,7 +80,7 @@ export const configTable: Table<ConfigCommand | KeyCommand, ConfigResult | Steps
       else resultShape.write(writer, result);
     },
   },
-  changeBytesMax,
+  changeBytesMax: (limits) => limits.keyChangeBytesMax,
   // An id may also have a namespace and a number.
   idLengthMax: keyBytesMax + 256,
   isFollowed: (scope) => scope.startsWith('=') || scope === keySessionsScope,
@@ -90,6 +89,7 @@ export const configTable: Table<ConfigCommand | KeyCommand, ConfigResult | Steps
     if (!('kind' in command)) return [...command.then, ...command.otherwise].every(({ kind }) => kind === 'delete');
     return command.kind === 'end-session' || (command.kind === 'steps' && onlyDeletes(command));
   },
+  passesLocks: (table, command) => 'kind' in command && command.kind === 'steps' && passesLocks(table, command),
   movedBytes: (table, command) => {
     if ('kind' in command) return command.kind === 'steps' ? stepBytes(table, command) : 0;
     const moved = [...command.then, ...command.otherwise].map((each) => movedBytes(table, command.namespace, each));

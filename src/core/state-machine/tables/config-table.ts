@@ -410,12 +410,16 @@ function keep(turn: TableTurn, within: string, name: string, version: number, fo
   turn.put(versionsScope(within), numberedId(name, version), encoded(formerShape, former), '');
 }
 
-/** Records a deletion, and purges the oldest deleted keys if a limit is exceeded. */
 function noteDeleted(turn: TableTurn, revision: number, within: string, name: string): void {
   const kept = formerVersions(turn, within, name).reduce((sum, { former }) => sum + former.version.length, 0);
   turn.put(deletedScope, deletedId(revision, within, name), encoded(varint, kept), '');
   const { bytes: before, versionMax } = totalOf(turn);
   setTotal(turn, { bytes: before + kept, versionMax });
+  purgeDeletedKeys(turn);
+}
+
+/** Purges the oldest deleted keys until the others fit the limits. */
+export function purgeDeletedKeys(turn: TableTurn): void {
   const { deletedKeyBytesMax, deletedKeysMax } = turn.bounds;
   while (turn.count(deletedScope) > deletedKeysMax || totalOf(turn).bytes > deletedKeyBytesMax) {
     const id = must(firstOf(turn.records(deletedScope)), 'a deleted key').id;

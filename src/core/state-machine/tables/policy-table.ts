@@ -108,7 +108,7 @@ export const policyTable: Table<PolicyCommand, PolicyResult> = {
   commands: commandShape,
   results: resultShape,
   changesMax: 1_000,
-  changeBytesMax: 4 * 1024 * 1024,
+  changeBytesMax: () => 4 * 1024 * 1024,
   onlyRemoves: (command) => command.kind !== 'set' || isEmptyPolicy(command.policy),
   apply: (turn, command) => ({
     existed: command.kind === 'set' ? set(turn, command, command.policy) : forgetRoute(turn, command),

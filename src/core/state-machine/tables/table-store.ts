@@ -159,8 +159,15 @@ export class StoredTable implements TableReader {
     this.#keep(draft);
   }
 
-  onlyRemoves(command: Uint8Array): boolean {
-    return this.#table.onlyRemoves?.(this.#decoded(command)) ?? false;
+  /** Forgets the oldest changes until the others fit their limit in bytes. */
+  trimChanges(): void {
+    const bytesMax = this.#table.changeBytesMax?.(this.#bounds) ?? Infinity;
+    while (this.#changes.bytes > bytesMax && this.#changes.count > 1) this.#forget();
+  }
+
+  needsNoSpace(encodedCommand: Uint8Array): boolean {
+    const command = this.#decoded(encodedCommand);
+    return this.#table.onlyRemoves?.(command) === true || this.#table.passesLocks?.(this, command) === true;
   }
 
   readCommand(command: Uint8Array): unknown {
@@ -327,13 +334,13 @@ export class StoredTable implements TableReader {
   }
 
   #remember(revision: number, scope: string, change: Uint8Array): void {
-    const { changeBytesMax = Infinity, changesMax = this.#bounds.tableChangesMax } = this.#table;
+    const { changesMax = this.#bounds.tableChangesMax } = this.#table;
     const key = tableChangeKey(this.#table.name, this.#changes.next);
     this.#records.changed(key, undefined, this.#changes.push(change));
     this.#changedAt.set(scope, revision);
     this.#lastChangedAt = revision;
     for (let left = forgottenMax; left > 0 && this.#changes.count > changesMax; left -= 1) this.#forget();
-    while (this.#changes.bytes > changeBytesMax && this.#changes.count > 1) this.#forget();
+    this.trimChanges();
   }
 
   #forget(): void {

@@ -18,13 +18,15 @@ export interface Table<Command, Result> {
   /** Number of changes retained for watchers. Default: `tableChangesMax`. */
   readonly changesMax?: number;
   /** Size limit of the retained changes, including old and new values. Default: no limit. */
-  readonly changeBytesMax?: number;
+  readonly changeBytesMax?: (limits: StateMachineLimits) => number;
   /** Whether a scope is watchable, so that its changes are retained. Default: true. */
   readonly isFollowed?: (scope: string) => boolean;
   /** Whether the ids of a scope are names with numbers: see numbered-ids.ts. Default: none are. */
   readonly isNumbered?: (scope: string) => boolean;
   /** Whether a command only frees space, and so is accepted however large the state is. Default: false. */
   onlyRemoves?(command: Command): boolean;
+  /** Whether a command only hands locks on, and so is accepted likewise. Default: false. */
+  passesLocks?(table: TableReader, command: Command): boolean;
   /** Maximum bytes of records that a command may move besides its own. Default: negligible. */
   movedBytes?(table: TableReader, command: Command): number;
   /** Runs on every member, so it must depend only on its arguments and change records only through `turn`. */
