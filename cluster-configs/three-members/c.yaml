@@ -224,7 +224,8 @@ storage:
   logKeepBytes: 64 MiB
   # How often changes are written to the state store. The log alone makes a write durable. Default: 100
   flushIntervalMs: 100
-  # Changes that are not yet in the state store. At this limit, writes wait. Default: 256 MiB
+  # Changes that are not yet in the state store. At this limit, or at 1/64 of the memory budget, writes wait.
+  # Default: 256 MiB
   unflushedBytesMax: 256 MiB
   # The size of the whole registry. Above it, a member rejects writes that add data. Give all members the same value.
   # Default: 2 GiB

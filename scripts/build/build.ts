@@ -34,7 +34,8 @@ const programs = {
 const withoutMember: Plugin = {
   name: 'without-member',
   setup: (build) => {
-    const server = 'config|config-schema|former-state|member-rules|restored-content|run-member|stopped-member';
+    const server =
+      'config|config-schema|former-state|member-rules|restored-content|run-member|serving-thread|stopped-member';
     const others = 'sync/(?:config|once|run-sync)|authority|snapshot-content|restoration';
     const late = new RegExp(`/(?:server/(?:${server})|gateway/\\w[\\w-]*|${others})\\.ts$`);
     build.onResolve({ filter: late }, ({ path }) => ({ path: path.replace(/\.ts$/, '.js'), external: true }));

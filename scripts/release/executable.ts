@@ -1,4 +1,4 @@
-// Makes `rollcall` as one file: Node.js, with the programs of dist/ and the library of LevelDB inside.
+// Makes `rollcall` as one file: Node.js, with the programs of dist/ and their native libraries inside.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { chmodSync, copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -9,9 +9,10 @@ import type protobuf from 'protobufjs';
 import { executableRoot } from '../../src/base/system-files.ts';
 import { packAsset, packOf, writePackOffset } from '../../src/base/system-pack.ts';
 import { programFrame } from '../../src/base/system-program.ts';
-import { type BundledPackage, packagesOf } from '../build/licences.ts';
+import { type BundledPackage, packageAt, packagesOf } from '../build/licences.ts';
+import { type Architecture, fetchPackage } from './node-binary.ts';
 
-export type Architecture = 'x64' | 'arm64';
+export type { Architecture };
 
 export interface ExecutableOptions {
   readonly out: string;
@@ -22,15 +23,12 @@ export interface ExecutableOptions {
   readonly maker: string;
 }
 
-/**
- * Node.js 24 lets young objects take four times as much memory as 20 does. V8 accepts cached code only if it was made
- * with the same flags.
- */
-export const v8Flag = '--max-semi-space-size=16';
+/** Node.js 24 lets young objects take four times as much memory as 20 does. The launcher unsets it for other threads. */
+const youngHeapFlag = '--max-semi-space-size=16';
 
 const root = join(import.meta.dirname, '../..');
 const fuse = 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2';
-const addonLoader = 'src/cli/executable/level-addon.ts';
+const addonLoader = 'src/cli/executable/addons.ts';
 const addons = { x64: 'linux-x64/classic-level.node', arm64: 'linux-arm64/classic-level.armv8.node' };
 
 /** Whether a program can be injected into this Node.js. Shared-library builds, as in most distributions, fail. */
@@ -43,7 +41,7 @@ const withoutFiles: Plugin = {
   name: 'without-files',
   setup: (bundle) => {
     bundle.onLoad({ filter: /classic-level\/binding\.js$/ }, () => ({
-      contents: `module.exports = require('./${addonLoader}').loadLevelAddon();`,
+      contents: `module.exports = require('./${addonLoader}').loadAddon('level');`,
       resolveDir: root,
     }));
     bundle.onLoad({ filter: /@grpc\/reflection\/.*reflection-v1(?:alpha)?\.js$/ }, ({ path }) => {
@@ -68,13 +66,14 @@ export async function makeExecutable(options: ExecutableOptions): Promise<readon
       'executable/level.cjs': join(work, 'level.js'),
       'executable/packages.cjs': join(work, 'packages.js'),
       'level.node': join(root, 'node_modules/classic-level/prebuilds', addons[architecture]),
+      'koffi.node': join(koffiFolder(architecture, work), `linux_${architecture}/koffi.node`),
     };
     const pack = packOf(Object.entries(files).map(([name, path]) => [name, readFileSync(path)]));
     writeFileSync(join(work, packAsset), pack);
     const assets = { [packAsset]: packAsset };
     // NODE_OPTIONS is meant for the programs that `rollcall run` starts.
     const flags = {
-      execArgv: ['--disable-sigusr1', v8Flag],
+      execArgv: ['--disable-sigusr1', youngHeapFlag],
       execArgvExtension: 'none',
       disableExperimentalSEAWarning: true,
     };
@@ -87,10 +86,21 @@ export async function makeExecutable(options: ExecutableOptions): Promise<readon
     const inject = [join(root, 'node_modules/postject/dist/cli.js'), out, 'NODE_SEA_BLOB', join(work, 'blob')];
     execFileSync(process.execPath, [...inject, '--sentinel-fuse', fuse], { stdio: 'pipe' });
     writePackOffset(out, pack);
-    return packages;
+    return [...packages, packageAt(join(root, 'node_modules/koffi'))];
   } finally {
     rmSync(work, { recursive: true, force: true });
   }
+}
+
+/** npm installs only the package for this machine. */
+function koffiFolder(architecture: Architecture, work: string): string {
+  const name = `@koromix/koffi-linux-${architecture}`;
+  if (architecture === process.arch) return join(root, 'node_modules', name);
+  type Lockfile = { packages: Record<string, { version: string; integrity: string } | undefined> };
+  const { packages } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')) as Lockfile;
+  const { integrity = '', version = '' } = packages[`node_modules/${name}`] ?? {};
+  execFileSync('tar', ['-xzf', fetchPackage(`${name}@${version}`, integrity, work), '--no-same-owner', '-C', work]);
+  return join(work, 'package');
 }
 
 async function bundleInto(outdir: string): Promise<readonly BundledPackage[]> {

@@ -6,7 +6,7 @@ import { join, resolve } from 'node:path';
 import { readOptions, exitWithError } from '../command-line.ts';
 import { type BundledPackage, noticeOf, packageAt } from '../build/licences.ts';
 import { libraryFolderOf, makeArchive, makeDebianPackage, makeImage, sha256Of } from './archives.ts';
-import { type Architecture, makeExecutable, v8Flag } from './executable.ts';
+import { type Architecture, makeExecutable } from './executable.ts';
 import { nodeVersion, unpackNode } from './node-binary.ts';
 import { notesOf, webAddress, withAbsoluteLinks } from './texts.ts';
 
@@ -119,7 +119,7 @@ function buildWithNode(architecture: Architecture): string {
   };
   move(dist, kept);
   process.prependOnceListener('exit', () => move(kept, dist));
-  run('env', [`NODE_OPTIONS=${v8Flag}`, join(folder, 'bin/node'), '--import', 'tsx', 'scripts/build/build.ts']);
+  run(join(folder, 'bin/node'), ['--import', 'tsx', 'scripts/build/build.ts']);
   mkdirSync(out, { recursive: true });
   return folder;
 }

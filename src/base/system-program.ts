@@ -58,7 +58,7 @@ export function requireOf(file: string): (name: string) => unknown {
   if (!isInExecutable(file)) return createRequire(file);
   return (name) => {
     if (isBuiltin(name)) return process.getBuiltinModule(name);
-    const bundle = `${executableRoot}executable/${name === 'classic-level' ? 'level' : 'packages'}.cjs`;
+    const bundle = `${executableRoot}executable/${/^(?:classic-level|@koromix\/)/.test(name) ? 'level' : 'packages'}.cjs`;
     const packages = bundles.get(bundle) ?? (runProgram(bundle).exports as { packages: Packages }).packages;
     bundles.set(bundle, packages);
     const load = packages[name];

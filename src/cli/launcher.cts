@@ -12,6 +12,11 @@ process.env['UV_THREADPOOL_SIZE'] ??= '16';
 // By default, SIGUSR1 opens Node's debugger to every local user. `run` and `watch` forward the signal.
 process.on('SIGUSR1', () => undefined);
 
+// The executable sets this flag for the main thread, whose heap exists by now. It would override the limits of workers.
+if (__dirname.startsWith('/:rollcall:/')) {
+  (require('node:v8') as { setFlagsFromString(flags: string): void }).setFlagsFromString('--max-semi-space-size=0');
+}
+
 /**
  * PID 1 of a container receives only signals that it handles. A stop signal during loading would be lost, and the
  * container killed after its grace period. Handlers that are installed later take precedence.

@@ -1,10 +1,16 @@
 import { StorageError } from '../base/errors.ts';
 import { isListenError, listenErrorText } from '../base/net/listen-error.ts';
+import { SnapshotNeedsRestart } from '../core/replica/serving/memory-guard.ts';
 import { UnappliedEntryError } from '../core/replica/serving/skipped-entries.ts';
 import type { Log } from '../daemon/telemetry/logger.ts';
+import { restartExitCode } from './serving-thread.ts';
 
 /** Logs why a member exits, with the facts of each kind of failure. */
-export function logFatal({ logger }: Log, error: unknown, dataDirectory: string): void {
+export function logFatal({ logger }: Log, error: unknown, dataDirectory: string): number {
+  if (error instanceof SnapshotNeedsRestart) {
+    logger.warn(error.message);
+    return restartExitCode;
+  }
   if (error instanceof StorageError) {
     const { file, offset, kind } = error;
     // Shows the full path: with a relative one, another working directory looks like an emptied data directory.
@@ -17,4 +23,5 @@ export function logFatal({ logger }: Log, error: unknown, dataDirectory: string)
   } else if (isListenError(error)) {
     logger.fatal({ code: error.code }, listenErrorText(error));
   } else logger.fatal({ err: error }, 'fatal error; the member exits immediately');
+  return 1;
 }

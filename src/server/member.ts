@@ -247,6 +247,7 @@ export class Member {
       const made: { member?: Member } = {};
       const replica = new MemberReplica({
         ...options,
+        unflushedBytesMax: Math.min(options.unflushedBytesMax, memoryShares(options.memory?.budgetBytes).unflushed),
         consensus,
         storage,
         observer: {

@@ -486,8 +486,7 @@ class MemberRun {
     // One failure may be reported several times, for example if a stop waits for the start.
     if (this.#failed) return;
     this.#failed = true;
-    logFatal(this.#log, error, this.#config.dataDirectory);
-    this.#finish(1);
+    this.#finish(logFatal(this.#log, error, this.#config.dataDirectory));
   }
 }
 

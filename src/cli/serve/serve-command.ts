@@ -50,7 +50,9 @@ export function addServeCommand(program: Command, io: CliIo, done: (exitCode: nu
 }
 
 async function serve(flags: ServeFlags, io: CliIo, command: Command): Promise<number> {
-  const config = await memberConfigFrom(flags.config, io);
+  const { joinServingThread, runInServingThread } = await import('../../server/serving-thread.ts');
+  const given = joinServingThread();
+  const config = given ?? (await memberConfigFrom(flags.config, io));
   const servers = [...new Set(flags.join?.flat() ?? config.join)];
   const learner = flags.readReplica ?? flags.learner ?? config.learner;
   if (learner && servers.length === 0) {
@@ -58,6 +60,8 @@ async function serve(flags: ServeFlags, io: CliIo, command: Command): Promise<nu
     const [role, field] = flags.readReplica ? ['read replica', 'read-replica'] : ['learner', 'learner'];
     throw new CliError(exitCodes.usage, `a ${role} needs a cluster to join`, hint, { field });
   }
+  const exitCode = given === undefined ? await runInServingThread(config) : undefined;
+  if (exitCode !== undefined) return exitCode;
   if (config.consensusThread) startWorkerEarly();
   const { runMember } = await import('../../server/run-member.ts');
   const version = packageVersion();

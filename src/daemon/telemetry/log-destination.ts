@@ -1,5 +1,6 @@
 import { fstatSync } from 'node:fs';
 import { Socket } from 'node:net';
+import { isatty } from 'node:tty';
 import { destination as fileDestination } from 'pino';
 import type { Clock } from '../../base/clock.ts';
 
@@ -24,8 +25,8 @@ export const logBufferBytesMax: number = 4 * 1024 * 1024;
 export function openLogDestination(descriptor: 1 | 2, clock: Clock): LogDestination {
   const status = fstatSync(descriptor);
   if (status.isFIFO() || status.isSocket()) return new PipeDestination(descriptor, clock);
-  const terminal = descriptor === 1 ? process.stdout : process.stderr;
-  return terminal.isTTY ? new TerminalDestination(terminal) : new FileDestination(descriptor, clock);
+  if (!isatty(descriptor)) return new FileDestination(descriptor, clock);
+  return new TerminalDestination(descriptor === 1 ? process.stdout : process.stderr);
 }
 
 class PipeDestination implements LogDestination {

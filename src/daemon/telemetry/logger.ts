@@ -1,3 +1,4 @@
+import { isatty } from 'node:tty';
 import type { Logger } from 'pino';
 import { pino, stdTimeFunctions } from 'pino';
 import { prettyFactory } from 'pino-pretty';
@@ -42,7 +43,7 @@ export function openLog(options: LogOptions): Log {
   const { colours = true, descriptor = 1 } = options;
   const target = options.destination ?? openLogDestination(descriptor, options.clock);
   const stream = isPretty(options.format, descriptor)
-    ? prettyOver(target, colours && isTerminal(descriptor))
+    ? prettyOver(target, colours && isatty(descriptor))
     : { write: (line: string) => target.write(printableJson(line)) };
   const logger = pino(
     {
@@ -62,11 +63,7 @@ export function openLog(options: LogOptions): Log {
 }
 
 function isPretty(format: LogOptions['format'], descriptor: 1 | 2): boolean {
-  return format === 'auto' ? isTerminal(descriptor) : format === 'pretty';
-}
-
-function isTerminal(descriptor: 1 | 2): boolean {
-  return (descriptor === 1 ? process.stdout : process.stderr).isTTY;
+  return format === 'auto' ? isatty(descriptor) : format === 'pretty';
 }
 
 function prettyOver(target: LogDestination, colorize: boolean): { write(line: string): void } {

@@ -1,4 +1,3 @@
-import { totalmem } from 'node:os';
 import type { LogLine } from '../replica-log.ts';
 
 const mib = 1024 * 1024;
@@ -8,12 +7,6 @@ const recommendedBytesMin = 384 * mib;
 
 /** `limits.memoryBytes`. */
 export type MemorySetting = number | 'auto' | 'off';
-
-/** The memory limit of this process's cgroup, or Infinity. */
-export function containerLimit(reported: number = process.constrainedMemory(), machine: number = totalmem()): number {
-  // Without a limit, Node.js reports 0 or a number near 2^63 or 2^64.
-  return reported > 0 && reported <= machine ? reported : Infinity;
-}
 
 /** Returns the budget, which is Infinity if there is none, and the log line that explains it. */
 export function chooseBudget(setting: MemorySetting, containerBytes: number): { bytes: number; line: LogLine } {

@@ -1,11 +1,15 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import type { Clock } from '../../base/clock.ts';
+import { isInExecutable } from '../../base/system-files.ts';
 
 /** The heap of one thread. */
 export interface Heap {
   /** Objects and buffers, including garbage. */
   bytes(): number;
+  /** Objects alone, and the size at which V8 ends the thread. */
+  objectBytes(): number;
+  objectBytesMax(): number;
   collect(generation: 'young' | 'all'): void;
 }
 
@@ -15,6 +19,15 @@ export const threadHeap: Heap = {
   bytes: () => {
     const { used_heap_size: objects, external_memory: buffers } = getHeapStatistics();
     return objects + buffers;
+  },
+  objectBytes: () => getHeapStatistics().used_heap_size,
+  objectBytesMax: () => {
+    // V8's figure includes the young generation, which can be larger than a small limit that a user has set.
+    const flags = [isInExecutable(import.meta.dirname) ? '' : process.env['NODE_OPTIONS'], ...process.execArgv].join(
+      ' ',
+    );
+    const [, mib = Infinity] = [...flags.matchAll(/--max[-_]old[-_]space[-_]size=([1-9]\d*)/g)].at(-1) ?? [];
+    return Math.min(getHeapStatistics().heap_size_limit, Number(mib) * 1024 * 1024);
   },
   collect: (generation) => {
     if (collectGarbage === undefined) {
@@ -55,17 +68,22 @@ export class HeapLimiter {
     return this.#liveBytes;
   }
 
-  /** @param isShort Memory is short: also collect now and then without growth, to find what removals have freed. */
-  check(isShort: boolean = false): void {
+  /**
+   * @param pressure `short`: also collect now and then without growth, to find what removals have freed. `critical`: the
+   * process is about to be killed, so pauses do not matter.
+   */
+  check(pressure?: 'short' | 'critical'): void {
     const bytes = this.#heap.bytes();
     this.#liveBytes = Math.min(this.#liveBytes, bytes);
     const startMs = this.#clock.monotonicMs();
     const restedMs = startMs - this.#collectedMs;
-    const hasGrown = bytes - this.#liveBytes > this.#garbageBytesMax && restedMs >= restFactor * this.#pauseMs;
+    const garbageBytesMax = pressure === undefined ? this.#garbageBytesMax : this.#garbageBytesMax / 2;
+    const hasGrown = bytes - this.#liveBytes > garbageBytesMax;
+    const mayPause = restedMs >= (pressure === 'critical' ? 1 : restFactor) * this.#pauseMs;
     // Most garbage is young, and far cheaper to collect. The next check shows whether that was enough.
-    this.#hasTriedYoung = hasGrown && !this.#hasTriedYoung;
+    this.#hasTriedYoung = hasGrown && !(this.#hasTriedYoung && mayPause);
     if (this.#hasTriedYoung) return this.#heap.collect('young');
-    if (!hasGrown && !(isShort && restedMs >= Math.max(2_000, 50 * this.#pauseMs))) return;
+    if (!hasGrown && !(pressure !== undefined && restedMs >= Math.max(2_000, 50 * this.#pauseMs))) return;
     this.#heap.collect('all');
     this.#collectedMs = this.#clock.monotonicMs();
     this.#pauseMs = this.#collectedMs - startMs;

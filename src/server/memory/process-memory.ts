@@ -1,55 +1,115 @@
 import { readFileSync } from 'node:fs';
+import { totalmem } from 'node:os';
 import type { Clock } from '../../base/clock.ts';
 import { memoryThresholds } from '../../base/limits/memory-limits.ts';
 import type { MemoryGauge } from '../../core/replica/serving/memory-guard.ts';
 import type { LogLine } from '../replica-log.ts';
-import { chooseBudget, containerLimit, type MemorySetting } from './budget.ts';
+import { type Allocator, tuneAllocator } from './allocator.ts';
+import { chooseBudget, type MemorySetting } from './budget.ts';
+import { containerLimit } from './container-limit.ts';
 import { type Heap, HeapLimiter, threadHeap } from './heap-limiter.ts';
 import { memoryShares } from './shares.ts';
 
 /** Measured: the most that a busy member needs beside the live objects and buffers of its serving thread. */
 const overhead = { fixedBytes: 150 * 1024 * 1024, factor: 1.25 } as const;
+/** V8 gives up on a heap that stays above this share of its limit. */
+const usableHeapShare = 0.8;
+/** The system needs the rest of the machine's memory. */
+const usableMachineShare = 0.9;
+/** The limits of the heap and the machine count as the budget once this share of them is used. */
+const ceilingShareMin = 0.75;
+const trimEveryMs = 200;
+/** A container also pays for the program's code and for the kernel's buffers. */
+const allowanceBytes = 32 * 1024 * 1024;
 
 /** Chooses and logs the budget of this process. */
 export function openMemory(setting: MemorySetting, clock: Clock, log: (line: LogLine) => void): ProcessMemory {
   const { bytes, line } = chooseBudget(setting, containerLimit());
   log(line);
-  return new ProcessMemory(bytes, clock);
+  const machineBytes = totalmem();
+  const resident = (): number => residentBytes() + (bytes === Infinity ? 0 : allowanceBytes);
+  const sources = { heap: threadHeap, resident, allocator: tuneAllocator(), machineBytes };
+  return new ProcessMemory(setting === 'off' ? undefined : bytes, clock, sources);
 }
 
-/** Measures the member's memory against its budget, and limits the garbage of the serving thread. */
-export class ProcessMemory implements MemoryGauge {
-  readonly budgetBytes: number;
-  readonly #limiter: HeapLimiter;
-  readonly #resident: () => number;
-  #usedBytes: number;
+export interface MemorySources {
+  readonly heap: Heap;
+  readonly resident: () => number;
+  readonly allocator: Allocator | undefined;
+  readonly machineBytes: number;
+}
 
-  constructor(budgetBytes: number, clock: Clock, heap: Heap = threadHeap, resident: () => number = residentBytes) {
-    this.budgetBytes = budgetBytes;
-    this.#limiter = new HeapLimiter(clock, memoryShares(budgetBytes).garbage, heap);
-    this.#resident = resident;
-    this.#usedBytes = resident();
+/**
+ * Measures the member's memory against its budget, and limits the garbage of the serving thread. If V8's heap or the
+ * machine would run out sooner, it reports that limit as the budget.
+ */
+export class ProcessMemory implements MemoryGauge {
+  readonly #budgetBytes: number;
+  readonly #machineBytes: number;
+  readonly #heapBytes: number;
+  readonly #garbageBytes: number;
+  readonly #clock: Clock;
+  readonly #sources: MemorySources;
+  readonly #limiter: HeapLimiter;
+  #reading: Pick<MemoryGauge, 'budgetBytes' | 'usedBytes'>;
+  #trimDueMs = 0;
+
+  /** @param budgetBytes Undefined turns all limits off. */
+  constructor(budgetBytes: number | undefined, clock: Clock, sources: MemorySources) {
+    const ceiling = (bytes: number): number => (budgetBytes === undefined ? Infinity : Math.floor(bytes));
+    this.#budgetBytes = budgetBytes ?? Infinity;
+    this.#machineBytes = ceiling(usableMachineShare * sources.machineBytes);
+    this.#heapBytes = ceiling(usableHeapShare * sources.heap.objectBytesMax());
+    this.#garbageBytes = memoryShares(Math.min(this.#budgetBytes, this.#machineBytes, this.#heapBytes)).garbage;
+    this.#clock = clock;
+    this.#sources = sources;
+    this.#limiter = new HeapLimiter(clock, this.#garbageBytes, sources.heap);
+    this.#reading = { budgetBytes: this.#budgetBytes, usedBytes: sources.resident() };
   }
 
-  /**
-   * Resident memory, but no more than the live data can explain. The allocator keeps freed memory for reuse, so by
-   * resident memory alone, a member would stay full after removals.
-   */
+  get budgetBytes(): number {
+    return this.#reading.budgetBytes;
+  }
+
   get usedBytes(): number {
-    return this.#usedBytes;
+    return this.#reading.usedBytes;
   }
 
   measure(): void {
-    const resident = this.#resident();
+    const { allocator, heap, resident } = this.#sources;
+    const { budgetBytes, usedBytes } = this.#read(resident(), heap.objectBytes());
     // Unlike V8's own collections, forced ones pause the thread, so avoid them while memory is plentiful.
-    if (resident < this.budgetBytes / 2) {
-      this.#usedBytes = resident;
+    if (usedBytes < budgetBytes / 2) {
+      this.#reading = { budgetBytes, usedBytes };
       return;
     }
-    const { marginBytes, warnBytes } = memoryThresholds(this.budgetBytes);
-    this.#limiter.check(this.#usedBytes >= warnBytes - marginBytes);
-    const heapBytes = this.#limiter.liveBytes + memoryShares(this.budgetBytes).garbage;
-    this.#usedBytes = Math.min(resident, Math.round(overhead.fixedBytes + overhead.factor * heapBytes));
+    const { fullBytes, marginBytes, shortBytes } = memoryThresholds(this.budgetBytes);
+    const isShort = this.usedBytes >= shortBytes - marginBytes;
+    const isCritical = this.usedBytes >= fullBytes + 2 * marginBytes;
+    this.#limiter.check(isCritical ? 'critical' : isShort ? 'short' : undefined);
+    if (allocator !== undefined) this.#trim(allocator);
+    // An allocator that cannot be trimmed keeps freed memory for reuse. Count no more than the live data explains.
+    const liveBytes = overhead.fixedBytes + overhead.factor * (this.#limiter.liveBytes + this.#garbageBytes);
+    this.#reading = this.#read(Math.min(resident(), allocator ? Infinity : Math.round(liveBytes)), heap.objectBytes());
+  }
+
+  /** The limit that is closest to being used up. */
+  #read(processBytes: number, objectBytes: number): Pick<MemoryGauge, 'budgetBytes' | 'usedBytes'> {
+    const ceilings = [
+      { budgetBytes: this.#machineBytes, usedBytes: processBytes },
+      { budgetBytes: this.#heapBytes, usedBytes: objectBytes },
+    ].filter(({ budgetBytes, usedBytes }) => usedBytes >= ceilingShareMin * budgetBytes);
+    return ceilings.reduce(
+      (one, other) => (other.usedBytes / other.budgetBytes > one.usedBytes / one.budgetBytes ? other : one),
+      { budgetBytes: this.#budgetBytes, usedBytes: processBytes },
+    );
+  }
+
+  #trim(allocator: Allocator): void {
+    const startMs = this.#clock.monotonicMs();
+    if (startMs < this.#trimDueMs) return;
+    allocator.trim();
+    this.#trimDueMs = startMs + Math.max(trimEveryMs, 20 * (this.#clock.monotonicMs() - startMs));
   }
 }
 

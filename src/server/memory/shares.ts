@@ -7,6 +7,8 @@ const mib = 1024 * 1024;
 /** Limits of local caches and buffers, in bytes. They are ceilings, not reservations, so their sum may be larger. */
 export interface MemoryShares {
   readonly logCache: number;
+  /** Applied changes that wait for LevelDB, which holds two more copies while it writes them. */
+  readonly unflushed: number;
   readonly views: number;
   /** For gRPC and for the HTTP API, each. */
   readonly unreadResponses: number;
@@ -26,6 +28,7 @@ export function memoryShares(budgetBytes: number = Infinity): MemoryShares {
   const scaled = (bytes: number): number => Math.floor(bytes * Math.min(1, budgetBytes / ampleBytes));
   return {
     logCache: scaled(8 * mib),
+    unflushed: budgetBytes / 64,
     views: Math.min(Math.floor(budgetBytes / 16), viewCacheLimits.bytesMax),
     unreadResponses: scaled(responseLimits.unreadBytesMax),
     consulResponses: scaled(512 * mib),

@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { consulResponseLimits } from '../../../src/frontends/consul/responses/response-work.ts';
 import { configSchema } from '../../../src/server/config-schema.ts';
-import { chooseBudget, containerLimit } from '../../../src/server/memory/budget.ts';
+import { chooseBudget } from '../../../src/server/memory/budget.ts';
+import { containerLimit } from '../../../src/server/memory/container-limit.ts';
 import type { Heap } from '../../../src/server/memory/heap-limiter.ts';
 import { ProcessMemory } from '../../../src/server/memory/process-memory.ts';
 import { memoryShares } from '../../../src/server/memory/shares.ts';
@@ -21,34 +22,86 @@ describe('the memory budget', () => {
     expect(chooseBudget(setting, container * mib)).toMatchObject({ bytes: budget * mib, line: { level } });
   });
 
-  it('recognizes a container without a limit', () => {
-    expect([0, 2 ** 64, mib].map((bytes) => containerLimit(bytes, 2 ** 34))).toEqual([Infinity, Infinity, mib]);
-  });
-
   it.each(['255 MiB', 512, 'none', true])('rejects the setting %s', (memoryBytes) => {
     expect(() => configSchema.shape.limits.parse({ memoryBytes })).toThrow('write auto, off, or at least 256 MiB');
   });
 
   it('shrinks limits only for small budgets', () => {
     expect(memoryShares().consulResponses).toBe(consulResponseLimits.retainedBytesMax);
-    expect({ ...memoryShares(4096 * mib), garbage: Infinity }).toEqual(memoryShares());
+    expect({ ...memoryShares(4096 * mib), garbage: Infinity, unflushed: Infinity }).toEqual(memoryShares());
     expect(memoryShares(512 * mib)).toMatchObject({ logCache: 4 * mib, views: 32 * mib, unreadResponses: 128 * mib });
   });
 });
 
-function measured(budgetMib: number) {
+describe('the limit of the container', () => {
+  const [cgroup, mountinfo, root] = ['/proc/self/cgroup', '/proc/self/mountinfo', '/sys/fs/cgroup'];
+  const v1Mount = (group: string) => `40 36 0:36 ${group} ${root}/memory ro master:1 - cgroup cgroup rw,memory\n`;
+  const none = '9223372036854771712\n';
+
+  it.each<[string, Record<string, string>, number]>([
+    ['no cgroups', {}, Infinity],
+    ['version 2 without a limit', { [cgroup]: '0::/\n', [`${root}/memory.max`]: 'max\n' }, Infinity],
+    ['a container', { [cgroup]: '0::/\n', [`${root}/memory.max`]: '500\n', [`${root}/memory.high`]: '100\n' }, 500],
+    ['a limit above the machine', { [cgroup]: '0::/\n', [`${root}/memory.max`]: '99000\n' }, Infinity],
+    [
+      'a systemd slice',
+      {
+        [cgroup]: '0::/team.slice/rollcall.service\n',
+        [`${root}/team.slice/memory.max`]: '700\n',
+        [`${root}/team.slice/rollcall.service/memory.max`]: '900\n',
+      },
+      700,
+    ],
+    [
+      'version 2 in another folder',
+      { [cgroup]: '0::/a\n', [mountinfo]: '1 2 0:3 / /c\\040g rw - cgroup2 none rw\n', '/c g/a/memory.max': '300\n' },
+      300,
+    ],
+    [
+      "Docker's reservation under version 1",
+      {
+        [cgroup]: '4:memory:/docker/abc\n0::/\n',
+        [mountinfo]: v1Mount('/docker/abc'),
+        [`${root}/memory/memory.limit_in_bytes`]: '2048\n',
+        [`${root}/memory/memory.soft_limit_in_bytes`]: '128\n',
+      },
+      2_048,
+    ],
+    [
+      'a pod that limits a container under version 1',
+      {
+        [cgroup]: '4:hugetlb,memory:/pod/abc\n',
+        [mountinfo]: v1Mount('/pod/abc'),
+        [`${root}/memory/memory.limit_in_bytes`]: none,
+        [`${root}/memory/memory.stat`]: 'cache 0\nhierarchical_memory_limit 600\n',
+      },
+      600,
+    ],
+  ])('is read for %s', (_, files, bytes) => {
+    expect(containerLimit((path) => files[path] ?? '', 16_000)).toBe(bytes);
+  });
+});
+
+function measured(budgetMib: number | undefined, { heapMib = Infinity, machineMib = Infinity, canTrim = false } = {}) {
   const clock = new ManualClock();
   const sizes = { live: 20, young: 0, old: 0, resident: 192 };
   const collections: string[] = [];
   const heap: Heap = {
     bytes: () => (sizes.live + sizes.young + sizes.old) * mib,
+    objectBytes: () => heap.bytes(),
+    objectBytesMax: () => heapMib * mib,
     collect: (generation) => {
       collections.push(generation);
       sizes.young = 0;
       if (generation === 'all') sizes.old = 0;
     },
   };
-  const memory = new ProcessMemory(budgetMib * mib, clock, heap, () => sizes.resident * mib);
+  const memory = new ProcessMemory(budgetMib && budgetMib * mib, clock, {
+    heap,
+    resident: () => sizes.resident * mib,
+    allocator: canTrim ? { trim: () => void (sizes.resident = 100 + heap.bytes() / mib) } : undefined,
+    machineBytes: machineMib * mib,
+  });
   const usedAfter = (change: Partial<typeof sizes>): number => {
     Object.assign(sizes, change);
     for (let second = 0; second < 2; second++) {
@@ -57,7 +110,7 @@ function measured(budgetMib: number) {
     }
     return memory.usedBytes / mib;
   };
-  return { collections, usedAfter };
+  return { collections, memory, usedAfter };
 }
 
 describe('the memory of the process', () => {
@@ -71,6 +124,23 @@ describe('the memory of the process', () => {
     const { usedAfter } = measured(384);
     expect(usedAfter({ live: 200, resident: 360 })).toBe(360);
     expect(usedAfter({ live: 90, old: 110 })).toBeLessThan(318);
+  });
+
+  it('counts what stays resident if the allocator can return the rest', () => {
+    const { usedAfter } = measured(384, { canTrim: true });
+    expect(usedAfter({ live: 260, resident: 370 })).toBe(360);
+    expect(usedAfter({ live: 10, old: 250 })).toBe(110);
+  });
+
+  it.each([
+    ['a heap that is smaller than the budget', 2_048, { heapMib: 500 }, [390, 400]],
+    ['the heap of a member without a budget', Infinity, { heapMib: 500 }, [390, 400]],
+    ['the machine of a member without a budget', Infinity, { machineMib: 600 }, [490, 540]],
+    ['no limit if they are off', undefined, { heapMib: 500, machineMib: 600 }, [490, Infinity]],
+  ])('reports %s', (_, budgetMib, limits, wanted) => {
+    const { memory, usedAfter } = measured(budgetMib, limits);
+    expect([usedAfter({}), memory.budgetBytes / mib]).toEqual([192, budgetMib ?? Infinity]);
+    expect([usedAfter({ live: 390, resident: 490 }), memory.budgetBytes / mib]).toEqual(wanted);
   });
 
   it.each([4_096, Infinity])('leaves garbage to V8 below half of a budget of %d MiB', (budgetMib) => {

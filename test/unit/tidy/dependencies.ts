@@ -5,6 +5,7 @@ import type { SourceFile } from '../../kit/project/source-text.ts';
 /** The dependency sections of package.json. */
 export type Manifest = {
   readonly dependencies: Readonly<Record<string, string>>;
+  readonly optionalDependencies?: Readonly<Record<string, string>>;
   readonly devDependencies: Readonly<Record<string, string>>;
 };
 
@@ -14,6 +15,8 @@ const exactVersion = /^\d+\.\d+\.\d+(?:-[\w.]+)?$/;
 const loadedByName: ReadonlySet<string> = new Set([
   '@fontsource-variable/inter',
   '@grpc/grpc-js-xds',
+  '@koromix/koffi-linux-arm64',
+  '@koromix/koffi-linux-x64',
   '@types/dns-packet',
   'pino-pretty',
   'postject',
@@ -23,6 +26,7 @@ const loadedByName: ReadonlySet<string> = new Set([
   '@types/node-zookeeper-client',
   'js-hcl-parser',
   'knip',
+  'koffi',
   'oxc-parser',
   'oxlint',
   'oxlint-tsgolint',
@@ -70,7 +74,7 @@ export function packageOf(specifier: string): string | undefined {
 /** Reports packages that are unpinned, undeclared, unused, or have no reason in the docs. */
 export function dependencyFaults(
   files: readonly SourceFile[],
-  { dependencies, devDependencies }: Manifest,
+  { dependencies, devDependencies, optionalDependencies }: Manifest,
   architecture: string,
 ): string[] {
   const complaints: string[] = [];
@@ -86,7 +90,7 @@ export function dependencyFaults(
         complaints.push(`${file.path}:${line}: ${name} is no dependency of package.json`);
     }
   }
-  for (const [name, version] of Object.entries({ ...dependencies, ...devDependencies })) {
+  for (const [name, version] of Object.entries({ ...dependencies, ...optionalDependencies, ...devDependencies })) {
     if (!exactVersion.test(version))
       complaints.push(`package.json: ${name} is "${version}", expected one exact version`);
     if (!used.has(name) && !loadedByName.has(name)) complaints.push(`package.json: nothing imports ${name}`);

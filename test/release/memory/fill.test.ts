@@ -1,0 +1,169 @@
+// Three members under a limit that the kernel enforces. One cluster takes all loads in turn, since memory that one kind
+// of data has freed must serve the next kind.
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { ServiceError } from '@grpc/grpc-js';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
+import { GrpcCalls, retryable } from '../../kit/processes/grpc-calls.ts';
+import { canLimitMemory, MemoryGroups } from '../../kit/processes/memory-groups.ts';
+import { launcher, planMembers, ProcessCluster, sleep } from '../../kit/processes/process-cluster.ts';
+import { root } from '../../kit/project/project.ts';
+import { type Call, largeKeys, type Load, loads } from './loads.ts';
+
+const mib = 1024 * 1024;
+const writers = 32;
+const waitMs = 180_000;
+const eventually = { timeout: waitMs, interval: 500 };
+
+function executable(directory: string): string[] {
+  execFileSync('npm', ['run', '--silent', 'release', '--', '--only-executable', '--out', directory], { cwd: root });
+  return [join(directory, 'rollcall')];
+}
+
+describe.each([
+  { name: 'the npm package in 512 MiB', commandIn: () => [process.execPath, launcher], limits: [512, 512, 512] },
+  { name: 'the executable in 512 MiB', commandIn: executable, limits: [512, 512, 512] },
+  { name: 'one smaller voter', commandIn: () => [process.execPath, launcher], limits: [1_024, 1_024, 384] },
+])('$name', { timeout: 900_000 }, ({ commandIn, limits }) => {
+  let directory: string;
+  let groups: MemoryGroups;
+  let cluster: ProcessCluster;
+  let consul: string;
+  let sampler: NodeJS.Timeout;
+  /** The members that ended, as `ID SIGNAL`. */
+  const exits: string[] = [];
+  const peaks = new Map<string, number>();
+  const calls = new GrpcCalls();
+  let callCount = 0;
+  const call: Call = (method, request) => {
+    const running = cluster.members.filter(({ id }) => cluster.isRunning(id));
+    const address = `127.0.0.1:${running[callCount++ % running.length]?.client}`;
+    return calls.call(address, `/rollcall.v1.${method}`, request.finish(), 30_000);
+  };
+
+  beforeEach((context) => {
+    if (!canLimitMemory()) context.skip('needs root, and the memory controller of cgroups');
+    exits.length = 0;
+    peaks.clear();
+  });
+  beforeAll(async () => {
+    if (!canLimitMemory()) return;
+    directory = mkdtempSync(join(tmpdir(), 'rollcall-memory-'));
+    const members = await planMembers(limits.length, true);
+    groups = new MemoryGroups(directory, new Map(members.map(({ id }, i) => [id, (limits[i] ?? 0) * mib])));
+    const onExit = (id: string, code: number | null, signal: string | null) => exits.push(`${id} ${signal ?? code}`);
+    cluster = new ProcessCluster({ directory, members, launcher: groups.launcher(commandIn(directory)), onExit });
+    cluster.startAll();
+    await cluster.whole(waitMs);
+    consul = `http://127.0.0.1:${members[0]?.web}`;
+    sampler = setInterval(() => {
+      for (const { id } of members) peaks.set(id, Math.max(peaks.get(id) ?? 0, groups.anonymousBytes(id)));
+    }, 20);
+  }, 600_000);
+  afterAll(async () => {
+    clearInterval(sampler);
+    calls.close();
+    await cluster?.stop();
+    groups?.remove();
+    if (canLimitMemory()) rmSync(directory, { recursive: true, force: true });
+  });
+
+  /** Returns false if the cluster rejects the write for lack of memory. */
+  async function accepts(load: Load): Promise<boolean> {
+    const isFull = await load.add().then(
+      () => false,
+      async (error: ServiceError) => {
+        if (!retryable.has(error.code)) throw error;
+        await sleep(50);
+        return error.message.includes('memory budget');
+      },
+    );
+    expect(exits).toEqual([]);
+    return !isFull;
+  }
+
+  /** Trimmed histories and collected garbage end the first rejections, so this writes until they last. */
+  async function fill(load: Load): Promise<void> {
+    let rejectedRounds = 0;
+    await vi.waitUntil(
+      async () => {
+        let accepted = 0;
+        const write = async (): Promise<void> => {
+          while (accepted < 10_000 && (await accepts(load))) accepted++;
+        };
+        await Promise.all(Array.from({ length: writers }, write));
+        rejectedRounds = accepted === 0 ? rejectedRounds + 1 : 0;
+        return rejectedRounds === 5;
+      },
+      { timeout: 600_000, interval: 500 },
+    );
+  }
+
+  async function stateMib(): Promise<number> {
+    const text = await (await fetch(`http://127.0.0.1:${cluster.members[0]?.http}/metrics`)).text();
+    return Math.round(Number(/^rollcall_state_bytes\S* (\d+)/m.exec(text)?.[1]) / mib);
+  }
+
+  const put = async (path: string, body?: object): Promise<void> => {
+    const response = await fetch(`${consul}/v1/${path}`, { method: 'PUT', body: JSON.stringify(body) });
+    expect([response.status, await response.text()]).toEqual([200, 'true']);
+  };
+  const setStatus = (Status: string, Output: string) =>
+    put('catalog/register', {
+      Node: 'db',
+      Address: '127.0.0.1',
+      Service: { Service: 'db', Port: 5432 },
+      Check: { CheckID: 'up', Name: 'up', ServiceID: 'db', Status, Output },
+    });
+  const passing = async () => (await fetch(`${consul}/v1/health/service/db?passing&consistent`)).json();
+
+  it.each(Object.entries(loads))('survives %s, and recovers when they are deleted', async (name, loadOf) => {
+    const load = loadOf(call, consul);
+    await vi.waitFor(() => setStatus('passing', ''), eventually);
+    await fill(load);
+    const [fullMib, instances] = [await stateMib(), (await cluster.whole(waitMs)).instances];
+
+    await vi.waitFor(() => setStatus('critical', 'connection refused'), { timeout: 4_000 });
+    expect(await passing()).toEqual([]);
+
+    expect(exits).toEqual([]);
+    for (const [i, { id }] of cluster.members.entries()) {
+      await cluster.kill(id, i === 0 ? 'SIGTERM' : 'SIGKILL');
+      exits.length = 0;
+      cluster.start(id);
+      await cluster.whole(waitMs);
+      expect(exits).toEqual([]);
+    }
+
+    await load.removeAll();
+    await vi.waitFor(() => load.add(), eventually);
+    await load.removeAll();
+    await vi.waitFor(async () => {
+      for (const status of (await cluster.converged(waitMs)).values()) {
+        expect(Number(status.memoryUsedBytes)).toBeLessThan(0.75 * Number(status.memoryBudgetBytes));
+      }
+    }, eventually);
+    expect(exits).toEqual([]);
+    const peakMib = [...peaks.values()].map((bytes) => Math.round(bytes / mib)).join(', ');
+    process.stdout.write(`${name}: full at ${fullMib} MiB of state, ${instances} instances; peaks ${peakMib} MiB\n`);
+  });
+
+  it('lets a full voter catch up by a snapshot', async () => {
+    const load = largeKeys(call, consul);
+    await fill(load);
+    await cluster.kill('c', 'SIGKILL');
+    exits.length = 0;
+    // More than the log that members keep, and about as much state as before.
+    const size = await stateMib();
+    for (let round = 0; round < 2; round++) {
+      await load.removeAll();
+      while ((await stateMib()) < 0.8 * size) await accepts(load);
+    }
+    cluster.start('c');
+    await cluster.converged(waitMs);
+    expect(exits).toEqual([]);
+    expect(readFileSync(cluster.logFileOf('c'), 'utf8')).toContain('restarts to load the snapshot');
+  });
+});
