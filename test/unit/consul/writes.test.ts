@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { rollcall } from '../../../src/gen/rollcall.js';
 import { ConsulCluster, kv } from '../../kit/doubles/consul-cluster.ts';
 
 const register = 'PUT agent/service/register';
@@ -152,6 +153,19 @@ it('drains and removes a node that is too large for one command', async () => {
   await cluster.call('PUT catalog/deregister', { Node: '10.0.0.1' });
   expect(await cluster.json('catalog/node/10.0.0.1')).toBeNull();
   expect(new Set(await cluster.hashes()).size).toBe(1);
+});
+
+it('deregisters both registrations that a race in an earlier version has left with one id', async () => {
+  const cluster = await ConsulCluster.started();
+  await cluster.call(register, web);
+  const [view] = cluster.replica(cluster.follower).state.views('default', 'web', '', 1, Infinity).views;
+  const name = { namespace: 'default', service: 'web', id: 'other' };
+  const spec = { ...rollcall.v1.InstanceView.decode(view ?? new Uint8Array()).spec, id: name.id };
+  const items = [{ kind: 'put', name, ifRevision: 0, spec: rollcall.v1.InstanceSpec.encode(spec).finish() }] as const;
+  await cluster.outcome(cluster.execute(cluster.follower, { kind: 'change-instances', items }));
+  expect(await cluster.json('catalog/service/web?consistent')).toHaveLength(2);
+  expect((await cluster.call('PUT agent/service/deregister/web')).status).toBe(200);
+  expect(await cluster.json('catalog/service/web?consistent')).toEqual([]);
 });
 
 it('treats an index above 2^53 as outdated', async () => {

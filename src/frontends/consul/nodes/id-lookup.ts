@@ -53,6 +53,17 @@ export function registrationToChange(draft: RegistrationDraft, lookup: Lookup, b
   }
 }
 
+/** The services that a race has left with one id on the caller's node. Empty unless there are several of one team. */
+export function duplicatesOf(draft: RegistrationDraft, id: string, by: AgentCaller): readonly InstanceName[] {
+  const { access, namespace, registered } = draft.options;
+  if (by.agentKey !== undefined) return [];
+  const names = registered
+    .withIdOnNode(namespace, by.node.name, id)
+    .flatMap(({ name, record }) => (record === undefined && draft.mayChange(name) ? name : []));
+  const isOneTeam = access.enforcement !== 'on' || new Set(names.map(({ service }) => service)).size === 1;
+  return names.length > 1 && isOneTeam ? names : [];
+}
+
 /**
  * Chooses the registration that a request means by an id, which is unique only on one node.
  *

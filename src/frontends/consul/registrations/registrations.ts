@@ -8,7 +8,7 @@ import { must } from '../../../base/assert.ts';
 import type { WriteResponse } from '../agent-protocol.ts';
 import { isWorthWriting } from '../nodes/agent-reports.ts';
 import { type AgentCaller, isHeldBy, LeaseNotHeld } from '../nodes/caller-nodes.ts';
-import { isScoped, registrationFor, registrationToChange, unknownId } from '../nodes/id-lookup.ts';
+import { duplicatesOf, isScoped, registrationFor, registrationToChange, unknownId } from '../nodes/id-lookup.ts';
 import type { Fields } from '../body.ts';
 import { BadRequest } from '../parameters.ts';
 import type { Registered, RegisteredInstances } from './registered.ts';
@@ -67,8 +67,8 @@ export class Registrations {
 
   deregister(id: string, by: AgentCaller): Promise<Decision> {
     return this.#change(by, (draft) => {
-      const name = registrationToChange(draft, { kind: 'service', id }, by);
-      draft.remove(name);
+      const [name = registrationToChange(draft, { kind: 'service', id }, by), ...others] = duplicatesOf(draft, id, by);
+      for (const each of [name, ...others]) draft.remove(each);
       return name;
     });
   }
