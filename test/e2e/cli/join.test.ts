@@ -47,7 +47,7 @@ describe('a member that joins a running cluster', () => {
   it('is listed as a read replica, and serves the commands that prefer it', async () => {
     await joined.says('"event":"joined"');
     const roles = async (): Promise<string> => (await cli('cluster', 'status')).stdout;
-    await expect.poll(roles, { timeout: 60_000 }).toMatch(/^d +learner +0 /m);
+    await expect.poll(roles, { timeout: 60_000 }).toMatch(/^d +learner \(read replica\) +0 /m);
     expect((await cli('status', '--timeout', '10s')).stdout).toContain('\n1 read replica: d\n');
     vi.stubEnv('ROLLCALL_PREFERRED_SERVER', replica);
     const listing = async (...flags: string[]): Promise<string> =>

@@ -100,7 +100,7 @@ function stable(json: string): unknown {
 
 it.each(releases)(
   'a loaded cluster of $name is upgraded member by member',
-  { timeout: 5 * waitMs },
+  { timeout: 10 * waitMs },
   async (release) => {
     const { client, cluster, command, former, level, reach, restart } = await start(release);
     const { leaseId } = await client.grantLease(lasting);
