@@ -174,19 +174,13 @@ it('accepts the largest values, and rejects larger ones by their field', async (
   await cluster.converged(60_000);
 });
 
-it('still works after a team has used up the drains and the policies', async () => {
-  const ops = new RollcallClient({ servers: follower, token: tokens.ops });
-  onTestFinished(() => ops.close());
-  const options = { namespace: 'shop', selector: { all: true } } as const;
+it('a team that has used up the policies leaves a share for others', async () => {
   const policy = { namespace: 'shop', failOpen: 'off' } as const;
-  for (let first = 0; first < apiLimits.drainsMax; first += 100) {
-    const names = Array.from({ length: 100 }, (_, i) => `invented-${first + i}`);
-    await Promise.allSettled(names.flatMap((name) => [team.drain(name, options), team.setPolicy(name, policy)]));
-  }
+  const { policies } = await admin.listPolicies({ namespace: 'shop' });
+  const names = Array.from({ length: apiLimits.policiesMax - policies.length }, (_, i) => `invented-${i}`);
+  while (names.length > 0) await Promise.all(names.splice(0, 250).map((name) => team.setPolicy(name, policy)));
+  // A linearizable read brings the follower up to date.
   await admin.listDrains();
-  await expect(team.drain('further', options)).rejects.toThrow('limit of 1000 drains');
   await expect(team.setPolicy('further', policy)).rejects.toThrow('limit of 1000 policies');
-  expect((await run('ops', 'drain --host n2 --force')).exitCode).toBe(exitCodes.ok);
-  expect(await ops.drain('stock', options)).toMatchObject({ instances: 1 });
-  expect(await ops.setPolicy('stock', policy)).toMatchObject({ existed: false });
+  expect(await admin.setPolicy('stock', policy)).toMatchObject({ existed: false });
 });

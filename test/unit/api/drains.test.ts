@@ -125,7 +125,7 @@ describe('a drain', () => {
     expect(await callable(double)).toEqual(['a', 'b', 'c']);
   });
 
-  it('is rejected above drainsMax, unless it replaces an existing one', async () => {
+  it('is rejected above drainsMax, unless it replaces one or its caller has a share left', async () => {
     const double = filled();
     const nth = (i: number) => drain(double, { selector: { id: `i${i}` } });
     for (let i = 1; i < apiLimits.drainsMax; i++) {
@@ -150,6 +150,10 @@ describe('a drain', () => {
     await nth(0);
     await undrain(double, { selector: { id: 'i0' } });
     await nth(apiLimits.drainsMax);
+    double.replica.driver.raiseLevel(10);
+    await drain(double, { namespace: '*', service: '*', selector: { host: 'n1' } });
+    const request = parseDrain(v1.DrainRequest.encode({ service: 'web', selector: { all: true } }).finish());
+    await expect(double.api.drain(request, { ...caller, actor: 'token:other' })).resolves.toHaveProperty('header');
   });
 
   it('of a whole host needs feature level 10', async () => {

@@ -116,6 +116,9 @@ export class Values implements Observer {
       if (!this.#closed.has(leaseId)) this.#breach(`${where}: nobody has closed its session`);
       return;
     }
+    // A client that closes an expired session deregisters its instances, which the leader may not have reaped yet.
+    const hasExpired = this.#ledger.leases.get(leaseId)?.ended !== undefined;
+    if (hasExpired && command.kind === 'deregister' && command.reason === 'the session was closed') return;
     const asked = this.#removals.get(key) ?? [];
     const isAsked = asked.some(({ operation, incarnation }) => {
       return !isDead(operation) && (incarnation === 0 || incarnation === before?.incarnation);
