@@ -85,7 +85,8 @@ export function checkGrowthLimits(command: Command, state: Registry, bytesMax: n
   );
 }
 
-function needsSpace(command: Command, state: Registry): boolean {
+/** Whether a lack of memory or disk space rejects the command. */
+export function needsSpace(command: Command, state: Registry): boolean {
   const { body } = command;
   // Drains and routes are allowed: they are few, and steer traffic away from failures.
   const isOfTraffic = body.kind === 'change-table' && [drainTableName, policyTableName].includes(body.table);

@@ -195,6 +195,8 @@ export interface Registry {
   liveLeases(afterLeaseId: number, countMax: number): readonly LeaseInfo[];
   /** Undefined if the session has ended. */
   session(sessionId: number): SessionInfo | undefined;
+  /** The number of request ids whose results are stored. */
+  readonly rememberedRequests: number;
   /** Ended leases that still hold instances (to be reaped). */
   endedLeases(): Iterable<LeaseInfo>;
   counts(): {

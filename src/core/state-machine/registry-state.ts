@@ -365,6 +365,10 @@ export class RegistryState implements Registry {
     };
   }
 
+  get rememberedRequests(): number {
+    return this.#requests.count;
+  }
+
   get historyFloor(): number {
     return this.#parts.history.floor;
   }
