@@ -239,7 +239,7 @@ export class Member {
       const disk = measuredDisk(await NodeDisk.open(root, isTemporary), clock, options.onDiskWrite);
       // Completes a restore that was interrupted after it had written all its files.
       await activateNewDirectory(disk);
-      const engine = new LevelStateEngine({ disk, root, clock, reader: threadReader() });
+      const engine = new LevelStateEngine({ disk, root, clock, reader: threadReader(options.memory?.budgetBytes) });
       const storage = await openServingStorage({ clock, disk, engine });
       const { tickMs, heartbeatTicks, electionTicksMin, electionTicksMax } = options;
       const times = replicaTimes(tickMs, heartbeatTicks, electionTicksMin, electionTicksMax);

@@ -8,9 +8,12 @@ import type { PackedRecordSink } from '../core/storage/state/state-store.ts';
 import type { FromReader, ToReader } from './reader-worker.ts';
 import { hasThreads, startReaderWorker } from './worker-start.ts';
 
-/** Returns undefined if worker threads are unavailable or there is only one core. */
-export function threadReader(): ThreadReader | undefined {
-  return hasThreads() && availableParallelism() > 1 ? readInThread : undefined;
+/** A full member with a smaller budget has no memory for another thread. */
+const budgetBytesMin = 1024 * 1024 * 1024;
+
+/** Returns undefined if worker threads are unavailable, there is only one core, or the memory budget is small. */
+export function threadReader(budgetBytes: number = Infinity): ThreadReader | undefined {
+  return hasThreads() && availableParallelism() > 1 && budgetBytes >= budgetBytesMin ? readInThread : undefined;
 }
 
 async function readInThread(path: string, add: PackedRecordSink): Promise<void> {

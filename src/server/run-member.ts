@@ -34,7 +34,7 @@ import { logFatal } from './fatal-log.ts';
 import { openJwtVerifier } from './jwt-keys.ts';
 import { openCertificates } from './certificates.ts';
 import { Member, type MemberTls } from './member.ts';
-import { openMemory } from './memory/process-memory.ts';
+import { openMemory, type ProcessMemory } from './memory/process-memory.ts';
 import { OutageLog } from './outage-log.ts';
 import { ownNames } from './own-names.ts';
 import { type LogLine, logLineOf } from './replica-log.ts';
@@ -183,7 +183,8 @@ class MemberRun {
     if (this.#stopping) return this.#finish(0);
     await this.#awaitRoom();
     if (this.#stopping) return this.#finish(0);
-    this.#opening = this.#open();
+    const memory = openMemory(this.#config.limits.memoryBytes, this.#clock, (line) => this.#tell(line));
+    this.#opening = memory.during(this.#open(memory));
     const member = await this.#opening;
     this.#member = member;
     if (this.#stopping) return;
@@ -209,7 +210,7 @@ class MemberRun {
     await this.#options.releasePorts?.();
     if (this.#stopping) return;
     this.#watchHealth(member);
-    await member.start();
+    await memory.during(member.start());
     if (this.#stopping) return;
     this.#look();
     this.#backUp(member);
@@ -245,7 +246,7 @@ class MemberRun {
     return { source, paths, validity: () => source.validity, allowsPlaintext: insecure, ...allowed };
   }
 
-  async #open(): Promise<Member> {
+  async #open(memory: ProcessMemory): Promise<Member> {
     const config = this.#config;
     this.#jwt = await openJwtVerifier(config.issuers, this.#clock, (message) =>
       this.#tell({ level: 'warn', message, fields: {} }),
@@ -278,7 +279,7 @@ class MemberRun {
       backupError: () => this.#backups?.error ?? '',
       furtherListeners: () => this.#httpListeners,
       limits: config.limits,
-      memory: openMemory(config.limits.memoryBytes, this.#clock, (line) => this.#tell(line)),
+      memory,
       tls: this.#tls,
       administrators: config.administrators,
       alwaysEnforces: config.alwaysEnforces,

@@ -19,6 +19,7 @@ const usableMachineShare = 0.9;
 /** The limits of the heap and the machine count as the budget once this share of them is used. */
 const ceilingShareMin = 0.75;
 const trimEveryMs = 200;
+const startCheckEveryMs = 10;
 /** A container also pays for the program's code and for the kernel's buffers. */
 const allowanceBytes = 32 * 1024 * 1024;
 
@@ -91,6 +92,21 @@ export class ProcessMemory implements MemoryGauge {
     // An allocator that cannot be trimmed keeps freed memory for reuse. Count no more than the live data explains.
     const liveBytes = overhead.fixedBytes + overhead.factor * (this.#limiter.liveBytes + this.#garbageBytes);
     this.#reading = this.#read(Math.min(resident(), allocator ? Infinity : Math.round(liveBytes)), heap.objectBytes());
+  }
+
+  /** Limits the garbage of a start, during which no tick measures. */
+  async during<T>(start: Promise<T>): Promise<T> {
+    if (this.#budgetBytes === Infinity) return start;
+    const check = (): void => {
+      this.measure();
+      timer = this.#clock.setTimer(startCheckEveryMs, check);
+    };
+    let timer = this.#clock.setTimer(startCheckEveryMs, check);
+    try {
+      return await start;
+    } finally {
+      timer.cancel();
+    }
   }
 
   /** The limit that is closest to being used up. */
