@@ -70,35 +70,32 @@ describe.each([
     if (canLimitMemory()) rmSync(directory, { recursive: true, force: true });
   });
 
-  /** Returns false if the cluster rejects the write for lack of memory. */
-  async function accepts(load: Load): Promise<boolean> {
-    const isFull = await load.add().then(
-      () => false,
+  /** A rejected writer pauses, as clients do. */
+  async function attempt(load: Load): Promise<'accepted' | 'full' | 'busy'> {
+    const outcome = await load.add().then(
+      () => 'accepted' as const,
       async (error: ServiceError) => {
         if (!retryable.has(error.code)) throw error;
-        await sleep(50);
-        return error.message.includes('memory budget');
+        await sleep(1_000);
+        return error.message.includes('memory budget') ? 'full' : 'busy';
       },
     );
     expect(exits).toEqual([]);
-    return !isFull;
+    return outcome;
   }
 
   /** Trimmed histories and collected garbage end the first rejections, so this writes until they last. */
   async function fill(load: Load): Promise<void> {
-    let rejectedRounds = 0;
-    await vi.waitUntil(
-      async () => {
-        let accepted = 0;
-        const write = async (): Promise<void> => {
-          while (accepted < 10_000 && (await accepts(load))) accepted++;
-        };
-        await Promise.all(Array.from({ length: writers }, write));
-        rejectedRounds = accepted === 0 ? rejectedRounds + 1 : 0;
-        return rejectedRounds === 5;
-      },
-      { timeout: 600_000, interval: 500 },
-    );
+    let rejections = 0;
+    const write = async (): Promise<void> => {
+      for (let attempts = 0; attempts < 2_000 && rejections < 6 * writers; attempts++) {
+        const outcome = await attempt(load);
+        if (outcome === 'accepted') rejections = 0;
+        else if (outcome === 'full') rejections++;
+      }
+    };
+    await Promise.all(Array.from({ length: writers }, write));
+    expect(rejections).toBeGreaterThan(0);
   }
 
   async function stateMib(): Promise<number> {
@@ -159,7 +156,7 @@ describe.each([
     const size = await stateMib();
     for (let round = 0; round < 2; round++) {
       await load.removeAll();
-      while ((await stateMib()) < 0.8 * size) await accepts(load);
+      while ((await stateMib()) < 0.8 * size) await attempt(load);
     }
     cluster.start('c');
     await cluster.converged(waitMs);

@@ -11,7 +11,7 @@ const monitored = (Status: string, Output: string, more: object = {}) => ({
 
 describe('a full cluster', () => {
   let cluster: ConsulCluster;
-  let sessions: { first: string; second: string; deleting: string };
+  let sessions: { first: string; second: string };
   const statusOf = async (line: string, body?: unknown) => (await cluster.call(line, body)).status;
   const passing = (service: string) => cluster.json(`health/service/${service}?passing&consistent`);
 
@@ -28,7 +28,7 @@ describe('a full cluster', () => {
       const { text } = await cluster.call('PUT session/create', { Behavior, TTL: '1h', LockDelay: '0s', Checks: [] });
       return (JSON.parse(text) as { ID: string }).ID;
     };
-    sessions = { first: await session('release'), second: await session('release'), deleting: await session('delete') };
+    sessions = { first: await session('release'), second: await session('release') };
     await cluster.call(`PUT kv/leader?acquire=${sessions.first}`, 'one');
     memory.usedBytes = memory.budgetBytes;
     await cluster.run(2_000);
@@ -57,13 +57,30 @@ describe('a full cluster', () => {
     expect(await cluster.json('health/checks/web?consistent')).toEqual([]);
   });
 
+  it.each([
+    ['agent/check/update/service:web', 'web', (Output: string) => ({ Status: 'critical', Output })],
+    ['catalog/register', 'rds', (output: string) => monitored('critical', output)],
+  ])('stores the status from %s with a short output', async (path, service, bodyOf) => {
+    expect(await statusOf(`PUT ${path}`, bodyOf('x'.repeat(4_000)))).toBe(200);
+    const checks = await cluster.json(`health/checks/${service}?consistent`);
+    expect(checks).toMatchObject([{ Status: 'critical', Output: 'x'.repeat(100) }]);
+  });
+
   it('hands locks on, but stores no other keys', async () => {
-    const { deleting, first, second } = sessions;
-    for (const line of [`leader?release=${first}`, `leader?acquire=${second}`, 'leader', `new?acquire=${deleting}`]) {
+    const { first, second } = sessions;
+    for (const line of [`leader?release=${first}`, `leader?acquire=${second}`, 'leader', `new?acquire=${first}`]) {
       expect(await cluster.call(`PUT kv/${line}`, `${line} holds it`)).toMatchObject({ status: 200, text: 'true' });
     }
-    expect(await statusOf(`PUT kv/leader?acquire=${second}`, 'x'.repeat(4_097))).toBe(429);
-    expect(await statusOf(`PUT kv/other?acquire=${second}`, '')).toBe(429);
     expect(await statusOf('PUT kv/other', '')).toBe(429);
+  });
+
+  it('stops a lock for each job from adding keys without end, but not an existing lock', async () => {
+    const { first, second } = sessions;
+    let jobs = 0;
+    while (jobs < 100 && (await statusOf(`PUT kv/job${jobs}?acquire=${first}`, 'x'.repeat(4_000))) === 200) jobs++;
+    expect(jobs).toBeLessThan(15);
+    for (const line of [`leader?release=${first}`, `leader?acquire=${second}`]) {
+      expect(await cluster.call(`PUT kv/${line}`, 'two')).toMatchObject({ status: 200, text: 'true' });
+    }
   });
 });

@@ -6,10 +6,14 @@ import { refusalOf } from '../../kit/support/api/requests.ts';
 import { command } from '../../kit/support/state-machine/driver.ts';
 
 function leader() {
-  const now = { ms: 0, storedBytes: 0, requests: 0, limitedBy: undefined as string[] | undefined };
+  const now = { ms: 0, storedBytes: 0, instances: 0, requests: 0, limitedBy: undefined as string[] | undefined };
   class State extends RegistryState {
     override get storedBytes(): number {
       return now.storedBytes;
+    }
+
+    override counts() {
+      return { ...super.counts(), instances: now.instances };
     }
 
     override get rememberedRequests(): number {
@@ -42,17 +46,21 @@ function leader() {
 }
 
 describe.each([{ storedBytes: 1_000 }, { limitedBy: ['a'] }])('a full cluster with %o', (full) => {
-  it('has a reserve for each identity, which is limited in total and returns after a recovery', () => {
+  it('has a reserve for each identity, which returns while the state has hardly grown', () => {
     const { accepted, now } = leader();
-    const empty = { ...now };
+    const [web, pay] = [{ actor: 'token:web' }, { actor: 'token:pay' }];
     Object.assign(now, full);
-    expect(accepted({ actor: 'anonymous' }, 100)).toBe(0);
-    const teams = Array.from({ length: 17 }, (_, i) => accepted({ actor: `token:team-${i}` }, 100));
-    expect(teams).toEqual([...Array.from({ length: 16 }, () => 64), 0]);
-    Object.assign(now, empty);
-    expect(accepted({ actor: 'token:team-0' }, 100)).toBe(100);
+    expect([accepted({ actor: 'anonymous' }, 100), accepted(web, 100)]).toEqual([0, 64]);
+    now.ms += 60_000;
+    expect(accepted(web, 100)).toBe(64);
+    Object.assign(now, { ms: now.ms + 60_000, instances: 512 });
+    expect([accepted(web, 100), accepted(pay, 10)]).toEqual([0, 10]);
+    now.instances = 1_024;
+    expect(accepted(pay, 10)).toBe(0);
+    Object.assign(now, { storedBytes: 0, limitedBy: undefined });
+    expect(accepted(web, 100)).toBe(100);
     Object.assign(now, full);
-    expect(accepted({ actor: 'token:team-0' }, 100)).toBe(64);
+    expect(accepted(web, 100)).toBe(64);
   });
 });
 

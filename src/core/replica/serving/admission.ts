@@ -2,14 +2,12 @@ import type { Clock } from '../../../base/clock.ts';
 import { RollcallError } from '../../../base/errors.ts';
 import type { Registry } from '../../state-machine/interfaces.ts';
 import { type Command, stateMachineLimits } from '../../state-machine/types.ts';
-import { memoryOf, payloadBytesOf, weightOf } from '../entry-weight.ts';
+import { payloadBytesOf, weightOf } from '../entry-weight.ts';
 import { admit, needsSpace, rejectOnFullDisk, rejectOnFullMemory, rejectOnPendingGrowth } from '../rejections.ts';
 import type { FullDisk } from './full-disk.ts';
+import { FullReserve } from './full-reserve.ts';
 import type { MemoryGuard } from './memory-guard.ts';
 import type { WriteCalls } from './write-calls.ts';
-
-/** The memory that identities may still use in a full cluster, so that one team does not stop the restarts of all. */
-export const fullReserveLimits = { bytesPerIdentityMax: 256 * 1024, bytesMax: 4 * 1024 * 1024 } as const;
 
 const { requestIdsMax, requestIdTtlMs } = stateMachineLimits;
 /** Callers with their own count of request ids. Further ones count as small. */
@@ -27,15 +25,14 @@ export interface AdmissionOptions {
 /** Decides whether the member and its cluster have capacity for a command. */
 export class Admission {
   readonly #options: AdmissionOptions;
-  /** By identity, since the cluster became full. */
-  readonly #reserveUse = new Map<string, number>();
-  #reserveBytes = 0;
+  readonly #reserve: FullReserve;
   /** By caller: the request ids that it has sent since `#countedFromMs`, while their table was more than half full. */
   readonly #requestCounts = new Map<string, number>();
   #countedFromMs = 0;
 
   constructor(options: AdmissionOptions) {
     this.#options = options;
+    this.#reserve = new FullReserve(options.clock);
   }
 
   /**
@@ -47,33 +44,17 @@ export class Admission {
     const { calls, fullDisk, memory, stateBytesMax } = this.#options;
     const state = this.#options.state();
     memory.received(payloadBytesOf(command));
+    const isFull = proposes && (memory.limitedBy !== undefined || state.storedBytes >= stateBytesMax);
+    if (!isFull) this.#reserve.close();
+    const usesReserve = isFull && needsSpace(command, state) && this.#reserve.fits(command, state);
+    if (proposes && fullDisk.refusal !== undefined) rejectOnFullDisk(command, state, fullDisk.refusal);
+    if (isFull && memory.limitedBy !== undefined && !usesReserve) rejectOnFullMemory(command, state, memory.limitedBy);
     if (calls.pendingBytes > memory.pendingBytesMax) rejectOnPendingGrowth(command, state);
     if (!proposes) return weightOf(state, command);
-    if (fullDisk.refusal !== undefined) rejectOnFullDisk(command, state, fullDisk.refusal);
-    const usesReserve = this.#takeReserve(command, state);
-    if (memory.limitedBy !== undefined && !usesReserve) rejectOnFullMemory(command, state, memory.limitedBy);
     const weight = admit(command, state, usesReserve ? Infinity : stateBytesMax);
     if (command.requestId !== '') this.#shareRequestIds(command, state);
+    if (usesReserve) this.#reserve.charge(command, state);
     return weight;
-  }
-
-  /** Returns true if the cluster is full, and the command adds data that fits its sender's part of the reserve. */
-  #takeReserve(command: Command, state: Registry): boolean {
-    const { memory, stateBytesMax } = this.#options;
-    if (memory.limitedBy === undefined && state.storedBytes < stateBytesMax) {
-      if (this.#reserveBytes > 0) this.#reserveUse.clear();
-      this.#reserveBytes = 0;
-      return false;
-    }
-    // Only identities such as `token:web` can be told apart.
-    if (!command.actor.includes(':') || !needsSpace(command, state)) return false;
-    const bytes = memoryOf(1, payloadBytesOf(command), weightOf(state, command));
-    const own = bytes + (this.#reserveUse.get(command.actor) ?? 0);
-    const { bytesMax, bytesPerIdentityMax } = fullReserveLimits;
-    if (own > bytesPerIdentityMax || this.#reserveBytes + bytes > bytesMax) return false;
-    this.#reserveUse.set(command.actor, own);
-    this.#reserveBytes += bytes;
-    return true;
   }
 
   /** Keeps the last tenth of the remembered request ids for callers that have sent less than a hundredth. */

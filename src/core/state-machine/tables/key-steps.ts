@@ -6,7 +6,6 @@ import {
   configKeyIn,
   configScope,
   deletedKey,
-  heldScope,
   isEqual,
   isLock,
   type KeyContent,
@@ -180,22 +179,20 @@ export function onlyDeletes({ steps }: StepsCommand): boolean {
 }
 
 /** The value of a lock names its holder, so it may grow to this size in a full cluster. */
-const lockBytesMax = 4_096;
-/** In a full cluster, a session may create keys until it holds this many, if they end with it. */
-const newLocksMax = 16;
+const lockBytesMax = 512;
 
-/** Whether every write acquires, releases or updates a lock. A lock has no former versions, so that adds little. */
+/** Whether every write acquires, releases or updates an existing lock, which has no former versions, and adds little. */
 export function passesLocks(table: TableReader, { namespace, steps }: StepsCommand): boolean {
   return steps.every((step) => {
     if (!('value' in step)) return true;
     const present = configKeyIn(table, namespace, step.key);
-    if (step.value.length > lockBytesMax && step.value.length > (present?.value.length ?? 0)) return false;
-    if (step.kind === 'unlock') return true;
-    if (present !== undefined) return step.kind === 'lock' || isLock(present);
-    // Such a session deletes its keys at its end, so the next holder finds none.
-    if (step.kind !== 'lock' || keySessionIn(table, step.leaseId)?.deletesKeys !== true) return false;
-    return table.count(heldScope(step.leaseId)) < newLocksMax;
+    if (present === undefined || !isLock(present)) return step.kind === 'unlock';
+    return step.value.length <= lockBytesMax || step.value.length <= present.value.length;
   });
+}
+
+export function onlyLocks({ steps }: StepsCommand): boolean {
+  return steps.every((step) => !('value' in step) || 'leaseId' in step);
 }
 
 /** The work of the steps, in bytes: those that they read or move, or the equivalent for many small keys. */

@@ -23,6 +23,7 @@ import {
   type Registration,
   type Spec,
   withChecks,
+  withCutOutputs,
   withResults,
 } from './stored-checks.ts';
 import { type ConsulFields, type Instance, type StoredCheck, consulFieldsOf } from './consul-fields.ts';
@@ -33,6 +34,8 @@ export interface DraftOptions {
   readonly namespace: string;
   readonly registered: RegisteredInstances;
   readonly state: Registry;
+  /** Outputs of checks may hardly grow, so that a full cluster accepts their statuses. */
+  readonly cutsOutputs?: boolean;
 }
 
 export type DraftInstance = Registration & Pick<Instance, 'condition' | 'meta'>;
@@ -60,6 +63,7 @@ export class RegistrationDraft {
   /** Every instance that was read: each becomes a condition of the command. */
   readonly #entries = new Map<string, Entry>();
   #bytes = 0;
+  #hasLongerOutputs = false;
 
   constructor(options: DraftOptions) {
     this.options = options;
@@ -68,6 +72,11 @@ export class RegistrationDraft {
   /** Work on a whole node continues in another command once this is true. */
   get isFull(): boolean {
     return this.#entries.size >= commandLimits.itemsMax / 4 || this.#bytes >= commandLimits.specBytesMax / 2;
+  }
+
+  /** Whether `cutsOutputs` would change the draft. */
+  get hasLongerOutputs(): boolean {
+    return this.#hasLongerOutputs;
   }
 
   /** Whether each check gets its own state. An edit converts a registration from below that feature level. */
@@ -104,13 +113,20 @@ export class RegistrationDraft {
     return changeable.length > 0 ? changeable : found;
   }
 
-  put(name: InstanceName, spec: Spec, kind: EditKind = 'definition'): void {
+  put(name: InstanceName, wanted: Spec, kind: EditKind = 'definition'): void {
     const moreMax = this.isSeparate ? checkLimits.moreMax : checkLimits.moreMaxBelowLevel9;
-    if (kind === 'definition' && (spec.moreChecks?.length ?? 0) > moreMax) {
+    if (kind === 'definition' && (wanted.moreChecks?.length ?? 0) > moreMax) {
       throw new BadRequest(`Invalid check: members run at most ${moreMax + 1} checks of one service or node`);
     }
-    const bytes = kind === 'definition' ? validatedSpec(spec) : encodedSpec(spec);
+    const wantedBytes = kind === 'definition' ? validatedSpec(wanted) : encodedSpec(wanted);
     const entry = this.#changeable(name);
+    const cut = entry.stored && withCutOutputs(wanted, entry.stored.written);
+    const spec = (this.options.cutsOutputs === true && cut) || wanted;
+    const bytes = spec === wanted ? wantedBytes : encodedSpec(spec);
+    if (cut !== undefined && spec === wanted) {
+      this.#hasLongerOutputs = true;
+      entry.isStatusOnly = false;
+    }
     this.#bytes += bytes.length;
     // The instance becomes persistent.
     entry.current = instanceOf(name, { ...entry.stored, meta: { ...entry.stored?.meta, leaseId: 0 }, spec }, false);

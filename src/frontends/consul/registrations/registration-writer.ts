@@ -65,9 +65,16 @@ export class RegistrationWriter {
     });
   }
 
-  #newDraft({ caller, namespace }: WriteContext): RegistrationDraft {
+  #newDraft({ caller, namespace }: WriteContext, cutsOutputs: boolean = false): RegistrationDraft {
     const { access, replica } = this.#options;
-    return new RegistrationDraft({ access, caller, namespace, registered: this.registered, state: replica.state });
+    return new RegistrationDraft({
+      access,
+      caller,
+      namespace,
+      cutsOutputs,
+      registered: this.registered,
+      state: replica.state,
+    });
   }
 
   /** Resolves with the draft of the last attempt. */
@@ -76,14 +83,16 @@ export class RegistrationWriter {
     const { access, clock, replica } = this.#options;
     await needFeature(replica, 'service', 'several-checks');
     const committed = new Set<string>();
-    const attempt = async (): Promise<RegistrationDraft> => {
+    let hasLongerOutputs = false;
+    const attemptWith = async (cutsOutputs: boolean): Promise<RegistrationDraft> => {
       await this.caughtUp(signal);
       checkCredential(access, caller);
       const { state } = replica;
-      const draft = this.#newDraft(context);
+      const draft = this.#newDraft(context, cutsOutputs);
       edit(draft);
       updateAffectedServices(draft);
       updateAffectedAliases(draft);
+      ({ hasLongerOutputs } = draft);
       const items = draft.items().filter(({ name }) => !committed.has(printedName(name)));
       for (const [body, changes] of commandsFor(items, state)) {
         await this.#execute(body, changes, caller);
@@ -91,6 +100,13 @@ export class RegistrationWriter {
       }
       return draft;
     };
+    // A status matters more than its output, which in an outage of many services could use up a full member's memory.
+    const attempt = (): Promise<RegistrationDraft> =>
+      attemptWith(false).catch((error: unknown) => {
+        if (hasLongerOutputs && error instanceof RollcallError && error.reason === 'OVERLOADED')
+          return attemptWith(true);
+        throw error;
+      });
     return retried(attempt, clock, conflicts).catch((error: unknown) => {
       // Below feature level 9, a second attempt misses the instance that the first one has removed.
       if (!(error instanceof NotFound && committed.size > 0)) throw error;

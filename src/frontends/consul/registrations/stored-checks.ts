@@ -5,7 +5,7 @@ import { withSortedMetadata } from '../../../registry/api/registry/parse-spec.ts
 import { BadRequest } from '../parameters.ts';
 import { type DefinedCheck, removeAfterMsDefault } from './check-definition.ts';
 import { checkStatus, instanceStatus, serfHealth } from './check-state.ts';
-import type { ConsulFields, StoredCheck } from './consul-fields.ts';
+import { type ConsulFields, consulFieldsOf, type StoredCheck } from './consul-fields.ts';
 
 // Reads and writes the checks of a registration in its spec.
 
@@ -79,6 +79,21 @@ export function withResults({ spec, written }: Registration, edited: Editable): 
   const { status } = spec;
   const isOverridden = status && status !== InstanceStatus.INSTANCE_STATUS_UP && status !== instanceStatus(written);
   return { ...withChecks(spec, edited), ...(isOverridden && written.separate ? { status } : {}) };
+}
+
+/** In a full cluster, an output may grow to this length. */
+const shortOutputLength = 100;
+
+/** Returns the spec with no output that is both long and longer than before. Undefined if it has none. */
+export function withCutOutputs(spec: Spec, before: ConsulFields): Spec | undefined {
+  const fields = consulFieldsOf({ spec });
+  const lengths = new Map(before.checks.map(({ id, output = '' }) => [id, output.length]));
+  const checks = fields?.checks.map((check) => {
+    const length = Math.max(lengths.get(check.id) ?? 0, shortOutputLength);
+    return (check.output?.length ?? 0) > length ? { ...check, output: check.output?.slice(0, length) } : check;
+  });
+  if (checks === undefined || checks.every((check, i) => check === fields?.checks[i])) return undefined;
+  return { ...spec, consul: JSON.stringify({ ...fields, checks }) };
 }
 
 /** Encodes without validation, since no limit may keep a result from being recorded. */
