@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
+import { SharedQuota } from '../base/limits/shared-quota.ts';
 import { FileError } from '../base/text/file-text.ts';
 import { type Page, textType } from '../daemon/http/routes.ts';
 import { bodyOf, TooLarge } from '../frontends/consul/body.ts';
@@ -26,22 +27,37 @@ export interface HttpApiOptions {
 
 const returnedHeaders = /^(?:x-consul-.*|x-rollcall-cluster|x-cache|age|allow|retry-after)$/;
 
+class Overloaded extends Error {
+  constructor() {
+    super(
+      `The agent has ${agentLimits.requestsMax} requests in flight, and no token has more of them than yours; ` +
+        'use fewer blocking queries, or retry later',
+    );
+  }
+}
+
 /** Consul's HTTP API as the programs of the node see it. */
 export class HttpApi {
   readonly #options: HttpApiOptions;
+  readonly #requests = new SharedQuota(agentLimits.requestsMax);
 
   constructor(options: HttpApiOptions) {
     this.#options = options;
   }
 
-  async answer(request: IncomingMessage): Promise<Page> {
+  /** @param onOverload Called if the request is rejected because its token has too many. */
+  async answer(request: IncomingMessage, onOverload?: () => void): Promise<Page> {
     if (isFromWebsite(request.headers)) return textPage(403, 'Requests from websites are not allowed');
     const closed = new AbortController();
     const onClose = (): void => closed.abort();
     request.socket.once('close', onClose);
     try {
-      return pageOf(await this.#respond(request, closed.signal));
+      return pageOf(await this.#admit(request, closed));
     } catch (error) {
+      if (error instanceof Overloaded) {
+        onOverload?.();
+        return { ...textPage(429, error.message), headers: { 'Retry-After': '1' } };
+      }
       if (error instanceof BadRequest || error instanceof URIError) return textPage(400, error.message);
       if (error instanceof TooLarge) return textPage(413, error.message);
       if (error instanceof ServerError || error instanceof FileError) return textPage(500, error.message);
@@ -52,16 +68,35 @@ export class HttpApi {
     }
   }
 
-  async #respond(incoming: IncomingMessage, signal: AbortSignal): Promise<MemberResponse> {
+  /** Programs of all teams call from one address, so only the token distinguishes them. */
+  async #admit(incoming: IncomingMessage, closed: AbortController): Promise<MemberResponse> {
+    const [, bearer] = /^bearer +(\S+)/i.exec(incoming.headers.authorization ?? '') ?? [];
+    const token = (consulToken(incoming) ?? bearer ?? this.#options.config().defaultToken).trim();
+    let isEvicted = false;
+    const holding = this.#requests.acquire(token || `from ${incoming.socket.remoteAddress}`, () => {
+      // A write may already have had its effect, and ends soon anyway.
+      if (incoming.method !== 'GET' && incoming.method !== 'HEAD') return;
+      isEvicted = true;
+      closed.abort();
+    });
+    if (holding === undefined) throw new Overloaded();
+    try {
+      return await this.#respond(incoming, token, closed.signal);
+    } catch (error) {
+      throw isEvicted && error instanceof ServerError ? new Overloaded() : error;
+    } finally {
+      holding.release();
+    }
+  }
+
+  async #respond(incoming: IncomingMessage, token: string, signal: AbortSignal): Promise<MemberResponse> {
     const { commands, config, forwarder, reads, started, writes } = this.#options;
-    const { headers, method = 'GET', url = '' } = incoming;
+    const { method = 'GET', url = '' } = incoming;
     const parameters = new Parameters(incoming);
-    const { defaultToken, restrictions } = config();
+    const { restrictions } = config();
     const decoded = `/v1/${decodeURIComponent(parameters.path)}`;
     const rejection = restrictions.rejectionOf(method, decoded, incoming.socket.remoteAddress ?? '');
     if (rejection !== undefined) return { status: 403, headers: {}, body: Buffer.from(rejection) };
-    const [, bearer] = /^bearer +(\S+)/i.exec(headers.authorization ?? '') ?? [];
-    const token = (consulToken(incoming) ?? bearer ?? defaultToken).trim();
     if (/[^ -~]/.test(token)) throw new BadRequest('Invalid token: it must be printable ASCII');
     const local = parameters.path.startsWith('agent/') ? decodeURIComponent(parameters.path.slice(6)) : undefined;
     if (local?.startsWith('rollcall/') === true) throw new BadRequest('This path is only for agents');

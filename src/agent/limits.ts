@@ -1,5 +1,8 @@
 export const agentLimits = {
-  connectionsMax: 2_000,
+  /** Requests in flight, which tokens share. */
+  requestsMax: 2_000,
+  /** Above `requestsMax`, since a request's token is known only after its connection is accepted. */
+  connectionsMax: 2_500,
   /** A transaction of 1 MiB, in base64. */
   requestBytesMax: 2 * 1024 * 1024,
   /** One registration with its checks. */

@@ -26,6 +26,7 @@ import { StateFile } from './node/state-file.ts';
 type OnSignal = (listener: (signal: string) => void) => unknown;
 
 const stopGraceMs = 1_000;
+const warningEveryMs = 60_000;
 
 /** Runs an agent until it is stopped by a signal or leaves. Rejects if it cannot start. */
 export async function runAgent(flags: AgentFlags, onSignal: OnSignal): Promise<void> {
@@ -110,17 +111,48 @@ async function createAgent(
 }
 
 function httpServer(agent: LocalAgent, clock: Clock, log: AgentLog): HttpServer {
+  const { connectionsMax, requestsMax } = agentLimits;
+  const overloaded = limitedWarning(clock, log);
+  const crowded = limitedWarning(clock, log);
   const route: Route = {
     path: '/v1/',
     text: "Consul's HTTP API",
     isPrefix: true,
     methods: ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'],
-    answer: (request) => agent.http.answer(request),
+    answer: (request) =>
+      agent.http.answer(request, () => {
+        // The path shows whose request it was. The query may hold a token.
+        const [path = ''] = (request.url ?? '').split('?', 1);
+        overloaded(
+          `${requestsMax} requests are in flight, so the token with the most got 429 for ${path.slice(0, 100)}`,
+        );
+      }),
   };
   // Consul keeps idle connections open, and not every client retries when one is closed.
   const reuse = { requestsPerConnectionMax: 0, keepAliveTimeoutMs: 600_000 };
-  const limits = { ...httpLimits, ...reuse, connectionsMax: agentLimits.connectionsMax };
-  return new HttpServer({ routes: [route], clock, limits, onError: (error) => log.error(error) });
+  const limits = { ...httpLimits, ...reuse, connectionsMax };
+  return new HttpServer({
+    routes: [route],
+    clock,
+    limits,
+    closesIdleAtLimit: true,
+    onConnectionLimit: () =>
+      crowded(`${connectionsMax} connections are open, so one was closed; look for a program that leaks them`),
+    onError: (error) => log.error(error),
+  });
+}
+
+function limitedWarning(clock: Clock, log: AgentLog): (message: string) => void {
+  let nextMs = -Infinity;
+  let omitted = 0;
+  return (message) => {
+    if (clock.monotonicMs() < nextMs) omitted += 1;
+    else {
+      log.warn(omitted === 0 ? message : `${message} (${omitted} more since the last warning)`);
+      nextMs = clock.monotonicMs() + warningEveryMs;
+      omitted = 0;
+    }
+  };
 }
 
 function dnsServer(agent: LocalAgent, clock: Clock, log: AgentLog): DnsServer {

@@ -6,6 +6,7 @@ import { DnsResponse } from '../../frontends/dns/response.ts';
 import { agentLimits } from '../limits.ts';
 import type { MemberPool } from './member-pool.ts';
 import { ResponseCache } from './response-cache.ts';
+import type { MemberResponse } from './transport.ts';
 
 /** How long a query waits for the members. Resolvers give up after 5 s. */
 const waitMs = { uncached: 4_500, cached: 1_000, down: 100 };
@@ -19,7 +20,7 @@ export class DnsForwarder {
 
   constructor(members: MemberPool, clock: Clock) {
     this.#members = members;
-    this.#cache = new ResponseCache(clock);
+    this.#cache = new ResponseCache(clock, cacheUserOf);
   }
 
   async answer(query: Query, { isTcp }: QuerySource): Promise<DnsResult> {
@@ -54,6 +55,13 @@ export class DnsForwarder {
   failure(query: Query): DnsResult {
     return empty(query, 'SERVFAIL');
   }
+}
+
+/** Queries have no token, so services share the cache. Names without records are countless, and count as one. */
+function cacheUserOf(key: string, { body }: MemberResponse): string {
+  const [labels] = JSON.parse(key) as [readonly string[]];
+  const hasRecords = body.length >= headerBytes && body.readUInt16BE(6) > 0;
+  return hasRecords ? (labels[labels.lastIndexOf('service') - 1] ?? '.') : '';
 }
 
 function empty(query: Query, code: ResponseCode, isTruncated = false): DnsResult {

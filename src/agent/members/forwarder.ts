@@ -20,12 +20,12 @@ export class Forwarder {
   constructor(members: MemberPool, clock: Clock) {
     this.#members = members;
     this.#clock = clock;
-    this.#cache = new ResponseCache(clock);
+    this.#cache = new ResponseCache(clock, (key) => key.slice(0, key.indexOf('\n')));
   }
 
   /** Drops the responses that are cached for a token. */
   forget(token: string | undefined): void {
-    this.#cache.deletePrefix(JSON.stringify(token ?? null));
+    this.#cache.deletePrefix(keyPrefixOf(token));
   }
 
   async forward(request: MemberRequest, parameters: Parameters, signal: AbortSignal): Promise<MemberResponse> {
@@ -37,7 +37,7 @@ export class Forwarder {
     const blocksMs = index > 0 ? givenMs : undefined;
     const options = { signal, waitMs: blocksMs, retryMs: isStale ? blocksMs : undefined };
     if (!cacheablePaths.test(path)) return members.send(request, options);
-    const key = JSON.stringify(request.token ?? null) + parameters.question;
+    const key = keyPrefixOf(request.token) + parameters.question;
     const cached = isStale || path === 'agent/self' ? this.#cache.get(key) : undefined;
     if (cached === undefined) {
       const response = await members.send(request, options);
@@ -61,4 +61,8 @@ export class Forwarder {
     };
     return { ...cached, headers: { ...cached.headers, ...staleness } };
   }
+}
+
+function keyPrefixOf(token: string | undefined): string {
+  return `${JSON.stringify(token ?? null)}\n`;
 }

@@ -1,3 +1,4 @@
+import { must } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import { agentLimits } from '../limits.ts';
 import { Unavailable } from './member-pool.ts';
@@ -7,21 +8,33 @@ export interface CachedResponse extends MemberResponse {
   readonly storedMs: number;
 }
 
+interface User {
+  readonly name: string;
+  bytes: number;
+  /** Oldest first. */
+  readonly keys: Set<string>;
+}
+
+type UserOf = (key: string, response: MemberResponse) => string;
+
 /** An estimate for the headers and objects of an entry. */
 const entryBytes = 1_024;
 
-/** The last response to each query, for use while no member responds. The least recently used is dropped first. */
+/** The last response to each query, for use while no member responds. The largest user loses its oldest first. */
 export class ResponseCache {
   readonly #clock: Clock;
-  readonly #entries = new Map<string, CachedResponse>();
+  readonly #userOf: UserOf;
+  readonly #entries = new Map<string, { readonly response: CachedResponse; readonly user: User }>();
+  readonly #users = new Map<string, User>();
   #bytes = 0;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, userOf: UserOf = () => '') {
+    this.#userOf = userOf;
     this.#clock = clock;
   }
 
   get(key: string): CachedResponse | undefined {
-    return this.#entries.get(key);
+    return this.#entries.get(key)?.response;
   }
 
   /** Any response replaces the former one, so that a token that was rejected gets nothing from the cache. */
@@ -31,11 +44,18 @@ export class ResponseCache {
     if (response.status !== 200 || response.rest !== undefined) return;
     // A small buffer would keep its whole pool in memory.
     const body = Buffer.from(new Uint8Array(response.body).buffer);
-    this.#entries.set(key, { storedMs: this.#clock.monotonicMs(), ...response, body });
+    const name = this.#userOf(key, response);
+    const user = this.#users.get(name) ?? { name, bytes: 0, keys: new Set() };
+    this.#users.set(name, user);
+    this.#entries.set(key, { user, response: { storedMs: this.#clock.monotonicMs(), ...response, body } });
+    user.keys.add(key);
+    user.bytes += sizeOf(key, response);
     this.#bytes += sizeOf(key, response);
-    for (const oldest of this.#entries.keys()) {
-      if (this.#bytes <= agentLimits.cacheBytesMax) break;
-      this.#delete(oldest);
+    while (this.#bytes > agentLimits.cacheBytesMax) {
+      let largest = user;
+      for (const other of this.#users.values()) if (other.bytes > largest.bytes) largest = other;
+      const [oldest] = largest.keys;
+      this.#delete(must(oldest, 'a response of the largest user'));
     }
   }
 
@@ -63,7 +83,12 @@ export class ResponseCache {
 
   #delete(key: string): void {
     const entry = this.#entries.get(key);
-    if (entry !== undefined) this.#bytes -= sizeOf(key, entry);
+    if (entry === undefined) return;
+    const { response, user } = entry;
+    this.#bytes -= sizeOf(key, response);
+    user.bytes -= sizeOf(key, response);
+    user.keys.delete(key);
+    if (user.keys.size === 0) this.#users.delete(user.name);
     this.#entries.delete(key);
   }
 }

@@ -8,6 +8,7 @@ import { httpStatuses } from '../../base/net/http-statuses.ts';
 import { Quotas } from '../../base/limits/shared-quota.ts';
 import { firstBytes, TlsAcceptor, tlsHandshake, type ClientTlsOptions, mayBePlaintext } from '../net/tls.ts';
 import { discardBody } from './early-response.ts';
+import { IdleConnections } from './idle-connections.ts';
 import { type Page, type Route, textType } from './routes.ts';
 import { sendPage } from './send-page.ts';
 
@@ -23,6 +24,10 @@ export interface HttpServerOptions {
   readonly tls?: ClientTlsOptions | undefined;
   /** Only with `tls`: called for each connection before its first request, also for one in plaintext. */
   readonly onConnection?: ((socket: Socket) => void) | undefined;
+  /** Only without `tls`: at the limit, a new connection replaces the one that has been idle the longest. */
+  readonly closesIdleAtLimit?: boolean;
+  /** Called for each connection that arrives at the limit. */
+  readonly onConnectionLimit?: () => void;
   /** Called when a request fails with an internal error. */
   readonly onError: (error: unknown) => void;
 }
@@ -71,9 +76,11 @@ const readMethods = ['GET', 'HEAD'];
 export class HttpServer {
   readonly #options: HttpServerOptions;
   readonly #server: Server;
+  readonly #idle: IdleConnections | undefined;
 
   constructor(options: HttpServerOptions) {
     this.#options = options;
+    this.#idle = options.closesIdleAtLimit === true ? new IdleConnections() : undefined;
     const limits = options.limits ?? httpLimits;
     this.#server = createServer({
       maxHeaderSize: limits.headerBytesMax,
@@ -88,9 +95,14 @@ export class HttpServer {
     secure(this.#server, options, limits.headersTimeoutMs);
     const connections = (options.quotas ?? new Quotas()).create('http_connections', limits.connectionsMax);
     this.#server.on('connection', (socket: Socket) => {
+      if (connections.used >= connections.limit) {
+        options.onConnectionLimit?.();
+        this.#idle?.closeOldest();
+      }
       const holding = connections.acquire(socket.remoteAddress ?? '', () => socket.destroy());
-      if (holding === undefined) socket.destroy();
-      else socket.once('close', () => holding.release());
+      if (holding === undefined) return void socket.destroy();
+      socket.once('close', () => holding.release());
+      this.#idle?.add(socket, holding);
     });
     this.#server.maxRequestsPerSocket = limits.requestsPerConnectionMax;
     this.#server.setTimeout(limits.socketTimeoutMs, (socket) => socket.destroy());
@@ -152,6 +164,7 @@ export class HttpServer {
   async #page(request: IncomingMessage, route: Route | undefined): Promise<Page> {
     const { admit, routes } = this.#options;
     const { methods = readMethods, refusal = rejectionPage } = route ?? {};
+    this.#idle?.count(request.socket, 1);
     try {
       await admit?.(request, route);
       if (!methods.includes(request.method ?? '')) {
@@ -164,6 +177,8 @@ export class HttpServer {
       const page = error instanceof RollcallError ? refusal(error) : undefined;
       if (page === undefined) throw error;
       return page;
+    } finally {
+      this.#idle?.count(request.socket, -1);
     }
   }
 }

@@ -1,0 +1,55 @@
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { connect, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { agentLimits } from '../../../src/agent/limits.ts';
+import { AgentProcess } from '../../kit/processes/agent-process.ts';
+import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
+
+const waitMs = 60_000;
+
+it('serves one token while another has too many queries and idle connections', { timeout: 3 * waitMs }, async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'rollcall-agent-'));
+  const cluster = new ProcessCluster({ directory, members: await planMembers(1, true) });
+  const agent = new AgentProcess(directory, 'one', cluster.members);
+  const sockets: Socket[] = [];
+  onTestFinished(async () => {
+    for (const socket of sockets) socket.destroy();
+    await agent.stop();
+    await cluster.stop();
+    rmSync(directory, { recursive: true, force: true });
+  });
+  cluster.startAll();
+  await cluster.whole(waitMs);
+  await agent.start();
+  const register = () => agent.call('PUT agent/service/register', { Name: 'web', Check: { TTL: '1h' } }, 'a');
+  await expect.poll(register, { timeout: waitMs }).toBeNull();
+  await agent.call('PUT kv/k', 1);
+  const [key] = await agent.call<{ ModifyIndex: number }[]>('GET kv/k');
+  const open = async (line: string, token: string): Promise<Socket> => {
+    const socket = connect(Number(agent.httpAddress.split(':')[1]), '127.0.0.1');
+    sockets.push(socket);
+    await once(socket, 'connect');
+    socket
+      .on('error', () => undefined)
+      .write(`${line} HTTP/1.1\r\nHost: 127.0.0.1\r\nX-Consul-Token: ${token}\r\n\r\n`);
+    return socket.resume();
+  };
+  const watch = `GET /v1/kv/k?index=${key?.ModifyIndex}`;
+  const otherQuery = await open(watch, 'a');
+  const excess = 50;
+  for (let i = 0; i < agentLimits.connectionsMax + excess; i++) await open(watch, 'secret-of-b');
+  // The rejected queries leave their connections idle.
+  await expect
+    .poll(() => sockets.filter(({ closed }) => closed).length, { timeout: waitMs })
+    .toBeGreaterThan(excess - 5);
+
+  const heartbeat = await open('PUT /v1/agent/check/pass/service:web', 'a');
+  expect(String(await once(heartbeat, 'data'))).toMatch(/^HTTP\/1.1 200/);
+  expect([otherQuery.closed, otherQuery.bytesRead]).toEqual([false, 0]);
+  expect(agent.log.match(/got 429 for \/v1\/kv\/k"/g)).toHaveLength(1);
+  expect(agent.log.match(/connections are open, so one was closed; [^"(]*"/g)).toHaveLength(1);
+  expect(agent.log).not.toContain('secret-of-b');
+});
