@@ -1,16 +1,10 @@
 import { RollcallError } from '../../base/errors.ts';
 import type { Replica } from '../../core/replica/types.ts';
-import { metaOf } from '../../core/state-machine/codecs/view-codec.ts';
-import type { Registry } from '../../core/state-machine/interfaces.ts';
-import {
-  allMissing,
-  findMissing,
-  lastViewOf,
-  missingTableName,
-} from '../../core/state-machine/tables/missing-table.ts';
+import { findMissing, missingTableName } from '../../core/state-machine/tables/missing-table.ts';
 import type { InstanceName } from '../../core/state-machine/types.ts';
 import type { Access } from '../auth/access.ts';
 import { serviceTarget, writeAllowed } from './allowed-commands.ts';
+import { missingOfLease } from './missing-leases.ts';
 import type { Caller } from './types.ts';
 
 // A program that leaves after its lease has expired must not keep its calls as a missing instance.
@@ -45,23 +39,11 @@ export function dropMissingOfLease(parts: Parts, leaseId: number, reason: string
   const { access, caller, replica } = parts;
   const isAllowed = (name: InstanceName): boolean =>
     access?.enforcement !== 'on' || access.may(caller.actor, 'register', serviceTarget(name));
-  const removals = missingOfLease(replica.state, leaseId, isAllowed);
+  const removals = missingOfLease(replica.state, leaseId).filter(({ name }) => isAllowed(name));
   return dropMissingInstances(
     parts,
     removals.map((each) => ({ reason, ...each })),
   );
-}
-
-function missingOfLease(
-  state: Registry,
-  leaseId: number,
-  isAllowed: (name: InstanceName) => boolean,
-): Omit<Removal, 'reason'>[] {
-  const table = state.table(missingTableName);
-  return [...allMissing(table)].filter(isAllowed).flatMap((name) => {
-    const meta = metaOf(lastViewOf(table, name));
-    return meta.leaseId === leaseId ? [{ name, incarnation: meta.incarnation }] : [];
-  });
 }
 
 async function drop({ access, caller, replica }: Parts, removal: Removal): Promise<number | undefined> {
