@@ -8,6 +8,7 @@ import { BackupFileError, type BackupHeader, readBackup } from '../../core/stora
 import type { StateChange } from '../../core/storage/state/state-store.ts';
 import type { JsonFields } from '../output/json-documents.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
+import { checkFreeMemory, withoutGarbage } from './command-memory.ts';
 
 /** Record counts by kind. */
 export type SnapshotCounts = JsonFields<'rollcall.snapshot.v1'>['counts'];
@@ -20,6 +21,7 @@ export interface SnapshotContent {
 
 /** Verifies and summarizes a backup as a stream, in little memory. @param file Its name, for messages. */
 export async function contentOf(chunks: AsyncIterable<Uint8Array>, file: string): Promise<SnapshotContent> {
+  checkFreeMemory();
   let bytes = 0;
   async function* measured(): AsyncGenerator<Uint8Array, void, undefined> {
     for await (const chunk of chunks) {
@@ -44,7 +46,7 @@ export async function eachPair(
     checkLevel(found, file);
   };
   try {
-    for await (const pairs of readBackup(chunks, onHead)) {
+    for await (const pairs of readBackup(withoutGarbage(chunks), onHead)) {
       for (const pair of pairs) {
         const taken = take(pair);
         if (taken !== undefined) await taken;

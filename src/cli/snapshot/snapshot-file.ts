@@ -10,7 +10,8 @@ export async function* chunksOf(file: string, { io }: CliContext): AsyncGenerato
   const path = resolve(io.workingDirectory, file);
   const source = file === '-' ? io.stdin() : createReadStream(path, { highWaterMark: chunkBytes });
   try {
-    for await (const chunk of source as AsyncIterable<Buffer | string>) yield Buffer.from(chunk);
+    for await (const chunk of source as AsyncIterable<Buffer | string>)
+      yield typeof chunk === 'string' ? Buffer.from(chunk) : chunk;
   } catch (error) {
     throw fileReadError(file, error);
   }
