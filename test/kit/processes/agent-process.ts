@@ -32,8 +32,9 @@ export class AgentProcess {
     writeFileSync(join(this.#directory, name), text);
   }
 
-  async start(): Promise<void> {
-    const child = (this.#child = spawn(...commandOf(launcher, this.#args)));
+  /** @param program The launcher of this build, or of a release. */
+  async start(program: string = launcher): Promise<void> {
+    const child = (this.#child = spawn(...commandOf(program, this.#args)));
     killOnExit(child);
     this.log = '';
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (this.log += String(chunk)));

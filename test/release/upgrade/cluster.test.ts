@@ -8,6 +8,7 @@ import { supportedLevels } from '../../../src/base/feature-levels.ts';
 import type { RollcallClient } from '../../../src/client/client.ts';
 import { runCommand } from '../../kit/processes/command.ts';
 import { launcher, planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
+import { hasConsul, storeConsulData } from './consul-data.ts';
 import { type Release, releases } from './releases.ts';
 import { recordsAt } from './records.ts';
 
@@ -25,11 +26,12 @@ function instanceOf(service: string, n: number) {
 }
 
 /** Three members that begin with a release, and that release's library and command line. */
-async function start({ folder }: Release) {
+async function start(release: Release) {
+  const { folder } = release;
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-upgrade-'));
   const former = join(folder, 'dist/cli/launcher.cjs');
   const launchers = new Map<string, string>();
-  const members = await planMembers(3);
+  const members = await planMembers(3, hasConsul(release));
   const library = createRequire(import.meta.url)(join(folder, 'dist/client/client.js')) as {
     RollcallClient: typeof RollcallClient;
   };
@@ -112,6 +114,7 @@ it.each(releases)(
     onTestFinished(() => session.abandon());
     await session.register(instanceOf('worker', 1));
     const { sessionId } = session;
+    const consul = hasConsul(release) ? await storeConsulData(cluster.members) : undefined;
     const records = recordsAt(level);
     for (const line of records.flatMap(({ writes }) => writes)) await command(line);
     const reads = ['discover bulk', 'discover worker', ...records.flatMap((each) => each.reads)];
@@ -145,6 +148,7 @@ it.each(releases)(
       await lead('c');
     }
     expect(await read()).toMatchObject(before);
+    await consul?.expectKept();
     await reach(level);
     await restart('c', 'SIGTERM', launcher);
     await reach(supportedLevels.max);
@@ -154,6 +158,8 @@ it.each(releases)(
     expect(writer.failures).toEqual([]);
     await cluster.converged(waitMs);
     expect(await read()).toMatchObject(before);
+    await consul?.expectKept();
+    await consul?.handOverLock();
     // The weight of an instance is the number of its last write.
     const latest = Array.from({ length: Math.min(written, bulkSize) }, (_, n) => written - 1 - n);
     const weights = (): number[] =>
