@@ -3,10 +3,14 @@ import { BadRequest } from '../../frontends/consul/parameters.ts';
 import { isScript } from '../checks/check-plan.ts';
 import {
   type Body,
+  type CheckDefinition,
   type Definitions,
+  type Identified,
+  keyOf,
   parseCheck,
   parseService,
   planFor,
+  type ServiceDefinition,
   serviceWithId,
   type Source,
 } from '../node/definitions.ts';
@@ -82,7 +86,7 @@ export function consulConfigOf(
     warn,
   );
   const checks = lastOfEachId(
-    definitions.flatMap((each) => each.checks),
+    definitions.flatMap((each) => each.checks).map((check) => ({ ...check, service: serviceOf(check, services) })),
     'check',
     warn,
   );
@@ -94,7 +98,7 @@ export function consulConfigOf(
     all((body) => new Fields(body['http_config'] ?? {}, 'http_config').texts(key).map(checked)).flat();
   return {
     services,
-    checks: checks.map((check) => ({ ...check, service: serviceWithId(check.serviceId, services) })),
+    checks,
     tokens: Object.fromEntries(all((body) => Object.entries(valueAt(body, 'acl.tokens', {}) ?? {})).flat()),
     persistsTokens: setting<boolean>('acl.enable_token_persistence', false),
     restrictions: new HttpRestrictions(
@@ -147,17 +151,28 @@ function definitionsIn(body: Body, token: string, runsScripts: boolean): readonl
   ];
 }
 
-function lastOfEachId<T extends { readonly id: string }>(
+/** Empty if the members must decide, by the check's token. */
+function serviceOf({ service, serviceId, token }: CheckDefinition, services: readonly ServiceDefinition[]): string {
+  const candidates = services.filter(({ id }) => id === serviceId);
+  const own = candidates.find((each) => each.service === service) ?? candidates.find((each) => each.token === token);
+  return own?.service ?? (candidates.length > 1 ? '' : serviceWithId(serviceId, candidates));
+}
+
+/** Teams may use one id for different services, so a definition replaces only those with its token or its service. */
+function lastOfEachId<T extends Identified & Source>(
   definitions: readonly T[],
   kind: string,
   warn: (message: string) => void,
 ): readonly T[] {
-  const byId = new Map<string, T>();
+  const byId = new Map<string, readonly T[]>();
   for (const each of definitions) {
-    if (byId.has(each.id)) warn(`${kind} ${JSON.stringify(each.id)} is defined twice; the last definition is used`);
-    byId.set(each.id, each);
+    const former = byId.get(each.id) ?? [];
+    const kept = former.filter((other) => other.token !== each.token && keyOf(other) !== keyOf(each));
+    if (kept.length < former.length)
+      warn(`${kind} ${JSON.stringify(each.id)} is defined twice; the last definition is used`);
+    byId.set(each.id, [...kept, each]);
   }
-  return [...byId.values()];
+  return [...byId.values()].flat();
 }
 
 function inFile<T>(file: string, read: () => T): T {

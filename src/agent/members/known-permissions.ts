@@ -18,14 +18,24 @@ export interface TokenPermissions {
 }
 
 const path = `agent/${agentPaths.permissions}`;
+/** Covers what the revision cannot, such as a change in how the members verify a JWT. */
+const refreshEveryMs = 300_000;
+
+interface Entry {
+  readonly permissions: TokenPermissions;
+  /** Known once the token has been used since the start. */
+  readonly token: string | undefined;
+  /** When a member has listed the permissions, in monotonic time. */
+  readonly listedMs: number;
+}
 
 /** What the members have last allowed each token. The agent goes by it only while they cannot decide. */
 export class KnownPermissions {
   readonly #members: MemberPool;
   readonly #clock: Clock;
   readonly #onWithdrawn: (token: string) => void;
-  /** By hash, the least recently used first. The token is known once it has been used since the start. */
-  readonly #entries = new Map<string, { readonly permissions: TokenPermissions; readonly token: string | undefined }>();
+  /** By hash, the least recently used first. */
+  readonly #entries = new Map<string, Entry>();
   /** The tokens that wait for a refresh. A rejection makes a response that is in flight outdated. */
   readonly #refreshes = new Map<string, { isOutdated: boolean }>();
   #queue: Promise<unknown> = Promise.resolve();
@@ -42,7 +52,8 @@ export class KnownPermissions {
     this.#members = members;
     this.#clock = clock;
     this.#onWithdrawn = onWithdrawn;
-    for (const permissions of saved) this.#entries.set(permissions.hash, { permissions, token: undefined });
+    for (const permissions of saved)
+      this.#entries.set(permissions.hash, { permissions, token: undefined, listedMs: -Infinity });
     members.onResponse((request, response) => this.#observe(request, response));
   }
 
@@ -73,6 +84,12 @@ export class KnownPermissions {
     return (this.#of(token)?.expiresMs ?? Infinity) <= this.#clock.wallMs();
   }
 
+  /** Fetches the permissions of a token that no member has listed yet. @throws Unavailable */
+  async load(token: string | undefined): Promise<void> {
+    if (token === undefined || this.#of(token)?.revision !== undefined) return;
+    this.#record(token, await this.#members.send({ method: 'GET', path, token }));
+  }
+
   /** Records that a member has accepted a write of this service. */
   allow(token: string | undefined, service: string): void {
     if (token === undefined || service === '' || this.allowed(token, 'register')(service)) return;
@@ -98,9 +115,10 @@ export class KnownPermissions {
     this.#revision = revision;
     if (revision === undefined) return;
     for (const token of expected) if (this.#use(token) === undefined) this.#refresh(token);
-    for (const [hash, { permissions, token }] of this.#entries) {
+    for (const [hash, { listedMs, permissions, token }] of this.#entries) {
       const hasExpired = (permissions.expiresMs ?? Infinity) <= this.#clock.wallMs();
-      if (permissions.revision === revision && !hasExpired) continue;
+      const isOld = token !== undefined && this.#clock.monotonicMs() - listedMs >= refreshEveryMs;
+      if (permissions.revision === revision && !hasExpired && !isOld) continue;
       if (token === undefined) this.#entries.delete(hash);
       else if (hasExpired) this.forget(token);
       else this.#refresh(token);
@@ -135,14 +153,14 @@ export class KnownPermissions {
   }
 
   #record(token: string, response: MemberResponse): void {
-    const hash = hashOf(token);
+    const [hash, nowMs] = [hashOf(token), this.#clock.monotonicMs()];
     if (response.status === 403) {
-      this.#set(token, { hash, read: [], register: [], revision: this.#revision, isInvalid: true });
+      this.#set(token, { hash, read: [], register: [], revision: this.#revision, isInvalid: true }, nowMs);
       this.#onWithdrawn(token);
     } else if (response.status === 200 && hasLeader(response)) {
       const { ExpiresMs, Read, Register, Revision } = JSON.parse(response.body.toString()) as PermissionsResponse;
       const former = this.#of(token)?.read ?? [];
-      this.#set(token, { hash, read: Read, register: Register, expiresMs: ExpiresMs, revision: Revision });
+      this.#set(token, { hash, read: Read, register: Register, expiresMs: ExpiresMs, revision: Revision }, nowMs);
       if (!former.every(this.allowed(token, 'read'))) this.#onWithdrawn(token);
     }
   }
@@ -157,9 +175,10 @@ export class KnownPermissions {
     return known;
   }
 
-  #set(token: string, permissions: TokenPermissions): void {
+  #set(token: string, permissions: TokenPermissions, nowMs?: number): void {
+    const listedMs = nowMs ?? this.#entries.get(permissions.hash)?.listedMs ?? -Infinity;
     this.#entries.delete(permissions.hash);
-    this.#entries.set(permissions.hash, { permissions, token });
+    this.#entries.set(permissions.hash, { permissions, token, listedMs });
     for (const hash of this.#entries.keys()) {
       if (this.#entries.size <= agentLimits.knownTokensMax) break;
       this.#entries.delete(hash);

@@ -37,6 +37,29 @@ export interface Definitions {
   readonly checks: readonly CheckDefinition[];
 }
 
+export interface LocalService extends ServiceDefinition {
+  /** The members' digest. Undefined until they have accepted this definition, then empty until the next sync. */
+  digest?: string;
+  /** The reason of an operator's drain, as of the last sync. */
+  drain?: string | undefined;
+  /** Other services that had this id at the same time, and have gone. */
+  formerUsers?: readonly string[] | undefined;
+}
+
+export interface LocalCheck extends CheckDefinition {
+  /** The members have accepted this definition. */
+  isAccepted?: boolean;
+  /** The last update of a TTL check, with its expiry in wall-clock time. */
+  update?: (CheckResult & { readonly expiresMs: number }) | undefined;
+}
+
+/** The last maintenance request for a service, or for the node if the id is empty. */
+export interface Maintenance extends Identified {
+  readonly isEnabled: boolean;
+  readonly reason: string;
+  readonly token: string | undefined;
+}
+
 export function keyOf({ id, service }: Identified): string {
   return scopedId(service, id);
 }

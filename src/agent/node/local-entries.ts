@@ -20,6 +20,7 @@ import {
   memberBodyOf,
 } from './definitions.ts';
 import { type LocalService, type LocalState, nodeItself } from './local-state.ts';
+import { servicesMeant } from './shared-ids.ts';
 
 const notRun: CheckResult = { status: 'critical', output: 'The check has not run since the agent started' };
 
@@ -111,11 +112,8 @@ export class LocalEntries {
     const alias = new Fields(check.body, '').text('AliasService');
     if (alias === '' || visited.has(check)) return { status: 'passing', output: '' };
     visited.add(check);
-    const allowed = (verb: 'read' | 'register'): readonly LocalService[] =>
-      state
-        .servicesWithId(alias)
-        .filter(({ service }) => check.token === undefined || this.#permissions.allowed(check.token, verb)(service));
-    const targets = allowed('register').length > 0 ? allowed('register') : allowed('read');
+    const candidates = state.servicesWithId(alias);
+    const targets = check.token === undefined ? candidates : servicesMeant(candidates, check.token, this.#permissions);
     const isOut = (target: LocalService): boolean => (target.drain ?? this.#reasonOf(target, 'service')) !== undefined;
     if (targets.length === 0 || targets.some(isOut)) return { status: 'critical', output: '' };
     const results = targets.flatMap((target) => state.checksOf(target)).map((each) => this.#resultOf(each, visited));

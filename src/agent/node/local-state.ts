@@ -12,30 +12,15 @@ import {
   type Definitions,
   type Identified,
   keyOf,
+  type LocalCheck,
+  type LocalService,
+  type Maintenance,
   planFor,
   type ServiceDefinition,
 } from './definitions.ts';
+import { type PendingChange, PendingChanges } from './pending-changes.ts';
 
-export interface LocalService extends ServiceDefinition {
-  /** The members' digest. Undefined until they have accepted this definition, then empty until the next sync. */
-  digest?: string;
-  /** The reason of an operator's drain, as of the last sync. */
-  drain?: string | undefined;
-}
-
-export interface LocalCheck extends CheckDefinition {
-  /** The members have accepted this definition. */
-  isAccepted?: boolean;
-  /** The last update of a TTL check, with its expiry in wall-clock time. */
-  update?: (CheckResult & { readonly expiresMs: number }) | undefined;
-}
-
-/** The last maintenance request for a service, or for the node if the id is empty. */
-export interface Maintenance extends Identified {
-  readonly isEnabled: boolean;
-  readonly reason: string;
-  readonly token: string | undefined;
-}
+export type { LocalCheck, LocalService, Maintenance } from './definitions.ts';
 
 /** What the last sync has said about the cluster. */
 export interface ClusterFacts {
@@ -50,10 +35,13 @@ export interface SavedState {
   readonly services: readonly LocalService[];
   readonly checks: readonly LocalCheck[];
   readonly maintenance: readonly Maintenance[];
+  readonly pending?: readonly PendingChange[] | undefined;
 }
 
 /** Updates of TTL checks are saved only with each sync, so a crash may lose those of this period. */
 const unsavedMsMax = 10_000;
+const formerUsersMax = 16;
+const undone: CheckResult = { status: 'critical', output: 'The members have rejected the last update of this check' };
 
 export const nodeItself: Identified = { service: nodeService, id: '' };
 
@@ -62,6 +50,7 @@ export class LocalState {
   readonly services = new Map<string, LocalService>();
   readonly checks = new Map<string, LocalCheck>();
   readonly maintenance = new Map<string, Maintenance>();
+  readonly pending: PendingChanges;
   cluster: ClusterFacts;
   readonly #running = new Map<string, RunningCheck>();
   readonly #clock: Clock;
@@ -71,6 +60,7 @@ export class LocalState {
   constructor(saved: SavedState | undefined, clock: Clock, onChange: (id: string, result: CheckResult) => void) {
     this.#clock = clock;
     this.#onChange = onChange;
+    this.pending = new PendingChanges(saved?.pending ?? []);
     this.cluster = saved?.cluster ?? { datacenter: '', isScoped: false };
     for (const each of saved?.services ?? []) this.services.set(keyOf(each), each);
     for (const each of saved?.checks ?? []) this.checks.set(keyOf(each), each);
@@ -96,6 +86,7 @@ export class LocalState {
       services: [...services.values()],
       checks: [...checks.values()],
       maintenance: [...maintenance.values()],
+      pending: this.pending.all(),
     };
   }
 
@@ -139,6 +130,16 @@ export class LocalState {
     return [...new Set(users)].filter((service) => service !== '');
   }
 
+  /** Whether a file gives one of these ids to another service. */
+  isSharedWithFile(added: Definitions): boolean {
+    return (['services', 'checks'] as const).some((kind) =>
+      [...this[kind].values()].some(
+        (other) =>
+          other.isFromFile && added[kind].some(({ id, service }) => id === other.id && service !== other.service),
+      ),
+    );
+  }
+
   /** Removes what the `replaced` services have under the ids of these definitions. */
   releaseIds(added: Definitions, replaced: readonly string[]): void {
     for (const service of replaced) {
@@ -156,7 +157,12 @@ export class LocalState {
     for (const kind of ['services', 'checks'] as const) {
       const max = nodeLimits[`${kind}Max`];
       const count = added[kind].filter((each) => !this[kind].has(keyOf(each))).length;
-      const total = this[kind].size + count;
+      // A removal frees its place only once the members have accepted it, since it may be undone.
+      const addedKeys = new Set(added[kind].map(keyOf));
+      const removed = this.pending
+        .all()
+        .filter((each) => `${each.kind}s` === kind && !this[kind].has(keyOf(each)) && !addedKeys.has(keyOf(each)));
+      const total = this[kind].size + count + removed.length;
       if (total > max) throw new BadRequest(`A node can have at most ${max} ${kind}; deregister some first`);
       if (isOwn === undefined || count === 0 || total <= max - reservedEntries) continue;
       if ([...this[kind].values()].filter(({ service }) => isOwn(service)).length + count <= reservedEntries) continue;
@@ -167,7 +173,8 @@ export class LocalState {
   }
 
   /** Replaces the definitions that come from files. The next sync registers those that have changed. */
-  setFiles({ checks, services }: Definitions): void {
+  setFiles(files: Definitions): void {
+    const { checks, services } = this.cluster.isScoped ? files : this.#withoutReplaced(files);
     const former = [...this.checks.values()].filter(({ isFromFile }) => isFromFile);
     // The members have decided which service a check means if no file defines it.
     const placed = checks.map((check) => {
@@ -181,6 +188,7 @@ export class LocalState {
     for (const each of services) if (!isSame(each, this.services.get(keyOf(each)))) this.putService(each);
     for (const each of placed)
       if (!isSame(each, this.checks.get(keyOf(each)))) this.putCheck(each, this.resultFor(each), false);
+    this.pending.forgetFiles();
   }
 
   /** The status to register a check with: a program that registers again must not become critical. */
@@ -195,14 +203,17 @@ export class LocalState {
   /** @param isAccepted Whether the members have this definition. Otherwise the next sync registers it. */
   putService(service: ServiceDefinition, isAccepted: boolean = false): void {
     const { digest: _, ...definition }: LocalService = service;
-    const { drain } = this.services.get(keyOf(service)) ?? {};
-    this.services.set(keyOf(service), { ...definition, drain, ...(isAccepted && { digest: '' }) });
+    const former = this.services.get(keyOf(service));
+    const { drain, formerUsers } = former ?? {};
+    this.pending.note('service', service, former);
+    this.services.set(keyOf(service), { ...definition, drain, formerUsers, ...(isAccepted && { digest: '' }) });
   }
 
   /** Records a check, and runs it. */
   putCheck(check: LocalCheck, result: CheckResult | undefined, isAccepted: boolean): void {
     const former = this.checks.get(keyOf(check));
     const running = this.running(check);
+    this.pending.note('check', check, former);
     // A program that registers again restarts its TTL; a sync does not.
     const mayContinue = running?.plan.probing !== undefined || former === check;
     if (former !== undefined && mayContinue && isSame(check, former) && running?.result === result) {
@@ -221,22 +232,90 @@ export class LocalState {
   update(identified: Identified, result: CheckResult): void {
     const [check, running] = [this.checks.get(keyOf(identified)), this.running(identified)];
     if (check === undefined || running === undefined || running.plan.ttlMs === 0) return;
+    this.pending.note('result', check, check.update);
     check.update = { expiresMs: this.#clock.wallMs() + running.plan.ttlMs, ...result };
     if (this.#isRunning) running.start(result);
   }
 
+  putMaintenance(maintenance: Maintenance): void {
+    this.pending.note('maintenance', maintenance, this.maintenance.get(keyOf(maintenance)));
+    this.maintenance.set(keyOf(maintenance), maintenance);
+  }
+
   removeService(service: Identified): void {
-    this.services.delete(keyOf(service));
-    // The service may return before the members have removed it.
-    const maintenance = this.maintenance.get(keyOf(service));
-    if (maintenance !== undefined) this.maintenance.set(keyOf(service), { ...maintenance, isEnabled: false });
+    const key = keyOf(service);
+    const [former, maintenance] = [this.services.get(key), this.maintenance.get(key)];
+    const mayBeAtMembers =
+      former?.digest !== undefined || former?.isFromFile || this.pending.existed('service', service);
+    if (former !== undefined) {
+      this.pending.noteRemoval('service', service, former);
+      this.services.delete(key);
+      for (const other of this.servicesWithId(service.id))
+        other.formerUsers = [...new Set([...(other.formerUsers ?? []), service.service])].slice(-formerUsersMax);
+    }
+    if (!mayBeAtMembers) {
+      this.maintenance.delete(key);
+      this.pending.drop('maintenance', service);
+    } else if (former !== undefined && maintenance !== undefined) {
+      // The service may return before the members have removed it.
+      this.putMaintenance({ ...maintenance, isEnabled: false });
+    }
     for (const check of this.checksOf(service)) this.removeCheck(check);
   }
 
   removeCheck(check: Identified): void {
+    const former = this.checks.get(keyOf(check));
+    if (former === undefined) return;
+    this.pending.noteRemoval('check', check, former);
     this.running(check)?.stop();
     this.#running.delete(keyOf(check));
     this.checks.delete(keyOf(check));
+  }
+
+  /** Puts an entry back as it was before the last step of its pending change. */
+  undo(change: PendingChange): void {
+    const key = keyOf(change);
+    this.pending.undo(change, () => {
+      if (change.kind === 'service') {
+        const before = change.steps.at(-1)?.before;
+        if (before === undefined) this.removeService(change);
+        else this.services.set(key, before);
+      } else if (change.kind === 'maintenance') {
+        const before = change.steps.at(-1)?.before;
+        if (before === undefined) this.maintenance.delete(key);
+        else this.maintenance.set(key, before);
+      } else if (change.kind === 'check') {
+        this.#restoreCheck(change, change.steps.at(-1)?.before);
+      } else {
+        const check = this.checks.get(key);
+        this.#restoreCheck(change, check && { ...check, update: change.steps.at(-1)?.before });
+      }
+    });
+  }
+
+  #restoreCheck(identified: Identified, check: LocalCheck | undefined): void {
+    if (check === undefined) return this.removeCheck(identified);
+    this.checks.set(keyOf(check), check);
+    // A probe keeps its stored status until it has run. A TTL check continues with its former update, if that is valid.
+    this.#run(check, planFor(check).ttlMs > 0 ? undone : undefined);
+  }
+
+  /** Without scoped ids, a definition that has lost its id to a later one must not take it back at each reload. */
+  #withoutReplaced({ checks, services }: Definitions): Definitions {
+    const [lastService, lastCheck] = [services, checks].map(
+      (all) => new Map(all.map((each) => [each.id, keyOf(each)])),
+    );
+    const replaced = services.filter((each) => {
+      const last = this.services.get(lastService?.get(each.id) ?? '');
+      return !this.services.has(keyOf(each)) && last?.digest !== undefined;
+    });
+    const isReplaced = (check: CheckDefinition): boolean =>
+      replaced.some(({ id, service }) => id === check.serviceId && service === check.service) ||
+      (!this.checks.has(keyOf(check)) && this.checks.get(lastCheck?.get(check.id) ?? '')?.isAccepted === true);
+    return {
+      services: services.filter((each) => !replaced.includes(each)),
+      checks: checks.filter((each) => !isReplaced(each)),
+    };
   }
 
   #run(check: LocalCheck, result: CheckResult | undefined): void {

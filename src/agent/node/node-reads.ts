@@ -14,6 +14,7 @@ import { serviceNameIn } from './definitions.ts';
 import type { LocalEntries } from './local-entries.ts';
 import type { LocalService } from './local-state.ts';
 import type { NodeSync } from './node-sync.ts';
+import { ambiguousId, servicesMeant } from './shared-ids.ts';
 
 export interface NodeReadsOptions {
   readonly name: string;
@@ -50,6 +51,8 @@ export class NodeReads {
     if ([`catalog/node/${name}`, `catalog/node-services/${name}`].includes(path)) {
       return this.#withOwnNode(await forward(), request, parameters);
     }
+    const shared = await this.#readOfSharedId(path, request.token, parameters);
+    if (shared !== undefined) return shared;
     const local = (): (() => MemberResponse) | undefined => this.#localRead(path, request.token, parameters);
     if (local() === undefined) return forward();
     const pending = members.isDown ? undefined : forward();
@@ -61,6 +64,29 @@ export class NodeReads {
     if (read === undefined) return pending ?? forward();
     pending?.then(({ rest }) => rest?.destroy()).catch(() => undefined);
     return read();
+  }
+
+  /** Responds to a read by an id that several teams use, unless a member would choose the right service too. */
+  async #readOfSharedId(
+    path: string,
+    token: string | undefined,
+    parameters: Parameters,
+  ): Promise<MemberResponse | undefined> {
+    const { node, permissions } = this.#options;
+    const [, , kind, id = ''] = localPaths.exec(path) ?? [];
+    if (kind === undefined || kind === 'health/service/name') return undefined;
+    const candidates = node.state.servicesWithId(id);
+    if (candidates.length < 2 && candidates[0]?.formerUsers === undefined) return undefined;
+    await permissions.load(token);
+    const meant = servicesMeant(candidates, token, permissions);
+    if (meant.length === 0 && candidates.some(({ service }) => permissions.allowed(token, 'read')(service))) {
+      const message = `Unknown service ID ${JSON.stringify(id)}: only another team's service has it now`;
+      return { status: 404, headers: {}, body: Buffer.from(message) };
+    }
+    if (meant.length < 2) return undefined;
+    // Only the agent knows which token has made a registration.
+    if (meant.some((each) => each.token === token)) return this.#localRead(path, token, parameters)?.();
+    throw ambiguousId(meant, 'Use agent/health/service/name/NAME');
   }
 
   /** Templates fail if their own node is missing, as it is after a loss of data until the next sync. */
@@ -105,9 +131,8 @@ export class NodeReads {
     if (list === undefined && services.length === 0) return undefined;
     return () => {
       // As at a member, the caller's own registration wins if two have one id.
-      const found = entries.of(
-        services.toSorted((a, b) => Number(mayRegister(b.service)) - Number(mayRegister(a.service))),
-      );
+      const rankOf = (each: LocalService): number => Number(mayRegister(each.service)) + Number(each.token === token);
+      const found = entries.of(services.toSorted((a, b) => rankOf(b) - rankOf(a)));
       if (list === 'services') return servicesPage(found, parameters);
       if (list === 'checks') return checksPage(mayRead(nodeService) ? [...found, entries.ofNode()] : found, parameters);
       const [first] = found;

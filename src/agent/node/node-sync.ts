@@ -11,9 +11,10 @@ import { type AgentLog, messageOf } from '../log.ts';
 import type { KnownPermissions } from '../members/known-permissions.ts';
 import { type MemberPool, Unavailable } from '../members/member-pool.ts';
 import type { MemberRequest, MemberResponse } from '../members/transport.ts';
-import { type Identified, keyOf } from './definitions.ts';
+import { type Definitions, type Identified, keyOf } from './definitions.ts';
 import { LocalState, nodeItself, type SavedState } from './local-state.ts';
 import { putRequest, Registrar } from './registrar.ts';
+import { Replay } from './replay.ts';
 
 export interface NodeSyncOptions {
   readonly clock: Clock;
@@ -31,13 +32,19 @@ const syncEveryMs = 10_000;
 const retryMs = 2_000;
 
 type Reported = readonly [response: SyncResponse, clusterId: string];
-type Repair = readonly [subject: string, run: () => Promise<MemberResponse>];
+type Repair = readonly [subject: string, isFromFile: boolean, run: () => Promise<MemberResponse>];
+
+interface Rejection {
+  readonly message: string;
+  readonly isFromFile: boolean;
+}
 
 /** Keeps the members' view of the node equal to the agent's, and thereby renews the node's lease. */
 export class NodeSync {
   readonly state: LocalState;
   readonly registrar: Registrar;
   readonly #options: NodeSyncOptions;
+  readonly #replay: Replay;
   #queue: Promise<unknown> = Promise.resolve();
   #queuedSync: Promise<void> | undefined;
   #timer: Timer | undefined;
@@ -57,9 +64,10 @@ export class NodeSync {
       this.#syncSoon();
     });
     this.registrar = new Registrar(this.state, options.permissions, (request) => this.send(request));
+    this.#replay = new Replay(this.state, options.members, options.permissions, options.log);
   }
 
-  /** What the members have rejected in the last sync. */
+  /** Why the members have not accepted the definitions from files in the last sync. */
   get rejections(): readonly string[] {
     return this.#rejections;
   }
@@ -102,7 +110,9 @@ export class NodeSync {
       let problems: readonly string[];
       let nextMs = syncEveryMs;
       try {
-        problems = this.#rejections = await this.#reconcile();
+        const rejections = await this.#reconcile();
+        problems = rejections.map(({ message }) => message);
+        this.#rejections = rejections.filter(({ isFromFile }) => isFromFile).map(({ message }) => message);
       } catch (error) {
         if (this.#isStopped) return;
         problems = [messageOf(error)];
@@ -161,7 +171,7 @@ export class NodeSync {
   }
 
   /** Resolves with the members' rejections. */
-  async #reconcile(): Promise<readonly string[]> {
+  async #reconcile(): Promise<readonly Rejection[]> {
     const { state } = this;
     for (const check of state.checks.values()) {
       const service = { service: check.service, id: check.serviceId };
@@ -176,16 +186,17 @@ export class NodeSync {
     const tokens = [...state.services.values(), ...state.checks.values()].flatMap(({ token }) => token ?? []);
     permissions.synced(remote.PermissionsRevision, new Set([defaultToken(), ...tokens]));
     state.cluster = { datacenter: remote.Datacenter ?? state.cluster.datacenter, isScoped: remote.IsScoped === true };
-    const rejections: string[] = [];
-    for (const [subject, run] of this.#repairs(remote)) {
+    const rejections: Rejection[] = [];
+    for (const [subject, isFromFile, run] of this.#repairs(remote)) {
       const { body, status } = await run();
-      if (status !== 200) rejections.push(`the members reject ${subject}: ${body.toString()}`);
+      if (status !== 200) rejections.push({ message: `the members reject ${subject}: ${body.toString()}`, isFromFile });
     }
     this.#clusterId = clusterId;
     return rejections;
   }
 
-  #report(): Promise<Reported> {
+  async #report(): Promise<Reported> {
+    await this.#replay.run();
     return this.#sendReport(this.state.report());
   }
 
@@ -204,6 +215,8 @@ export class NodeSync {
   *#repairs(remote: SyncResponse): Generator<Repair, void, undefined> {
     const { registrar, state } = this;
     const remoteId = (each: Identified): string => (remote.IsScoped === true && each.id !== '' ? keyOf(each) : each.id);
+    // Files with different tokens keep their ids, even if one token may change the other's service.
+    const isShared = (added: Definitions): boolean => remote.IsScoped === true && state.isSharedWithFile(added);
     const stored = new Map(remote.Services.map((each) => [each.ID, each]));
     const checkIds = new Set(remote.Checks);
     const checked = [...state.checks.values()].map(({ service, serviceId }) => ({ service, id: serviceId }));
@@ -216,23 +229,32 @@ export class NodeSync {
       if (service?.digest === '' && digest !== undefined) service.digest = digest;
       // Only a definition from a file takes its ids here. A request has taken them when it was accepted.
       if (service !== undefined && (digest === undefined || service.digest !== digest)) {
-        const isRepair = !service.isFromFile || service.digest !== undefined;
-        yield [subject, () => registrar.service(service, checks, { isRepair, isLost: digest === undefined })];
+        const isRepair =
+          !service.isFromFile || service.digest !== undefined || isShared({ services: [service], checks });
+        yield [
+          subject,
+          service.isFromFile,
+          () => registrar.service(service, checks, { isRepair, isLost: digest === undefined }),
+        ];
       } else {
         for (const check of checks) {
           const isUnplaced = remote.IsScoped === true && check.service === '';
           const isLost = !isUnplaced && !checkIds.has(remoteId(check));
           if (!isLost && !isUnplaced && check.isAccepted === true) continue;
-          const options = { isLost, isRepair: !check.isFromFile || check.isAccepted === true };
+          const options = {
+            isLost,
+            isRepair: !check.isFromFile || check.isAccepted === true || isShared({ services: [], checks: [check] }),
+          };
           yield [
             `check ${JSON.stringify(check.id)}`,
+            check.isFromFile,
             () => registrar.check(check, state.servicesWithId(owner.id), options),
           ];
         }
       }
       const maintenance = state.maintenance.get(key);
       if (maintenance !== undefined && maintenance.isEnabled !== remote.Maintenance.includes(remoteId(owner))) {
-        yield [`the maintenance of ${subject}`, () => registrar.maintenance(maintenance, [owner])];
+        yield [`the maintenance of ${subject}`, false, () => registrar.maintenance(maintenance, [owner])];
       }
     }
   }

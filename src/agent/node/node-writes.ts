@@ -14,6 +14,7 @@ import type { LocalEntries } from './local-entries.ts';
 import { type LocalCheck, type LocalService, type Maintenance, nodeItself } from './local-state.ts';
 import type { NodeSync } from './node-sync.ts';
 import { chosenIn, scopedRequest } from './registrar.ts';
+import { checkUnambiguous } from './shared-ids.ts';
 
 /** The members' decision, or undefined if the agent is to apply the request without one. */
 type Outcome = MemberResponse | undefined;
@@ -26,7 +27,7 @@ const statusByAction: ReadonlyMap<string, CheckResult['status']> = new Map([
 
 /**
  * Serves the requests that change the node's registrations. The members decide on permissions, and on the registration
- * that an id means. While they cannot, the agent goes by what they have last allowed, and the next sync completes it.
+ * that an id means. While they cannot, the agent goes by what they have last allowed, and the next sync replays it.
  */
 export class NodeWrites {
   readonly #node: NodeSync;
@@ -90,6 +91,7 @@ export class NodeWrites {
     const { token } = service ?? must(given[0], 'a check');
     const isAllowed = this.#permissions.allowed(token, 'register');
     const candidates = this.#ranked(state.servicesWithId(given[0]?.serviceId ?? ''), token);
+    if (service === undefined) await checkUnambiguous(candidates, token, this.#permissions);
     const expected = candidates.find((each) => isAllowed(each.service))?.service ?? '';
     const added = { services, checks: given.map((check) => ({ ...check, service: check.service || expected })) };
     const name = (service ?? must(added.checks[0], 'a check')).service;
@@ -103,7 +105,8 @@ export class NodeWrites {
     );
     if (response !== undefined) return forProgram(response);
     this.#entries.validate(added, replacesChecks);
-    registrar.record(added, users.filter(this.#permissions.allowed(token, 'register')), { replacesChecks }, false);
+    const replaced = users.filter(this.#permissions.allowed(token, 'register'));
+    state.pending.track(token, () => registrar.record(added, replaced, { replacesChecks }, false));
     return ok;
   }
 
@@ -114,7 +117,7 @@ export class NodeWrites {
       const former = state.maintenance.get(keyOf(owner));
       // As at a member, a second reason does not replace the first.
       const reason = former?.isEnabled === true && change.isEnabled ? former.reason : change.reason;
-      state.maintenance.set(keyOf(owner), { ...change, reason, service: owner.service });
+      state.putMaintenance({ ...change, reason, service: owner.service });
     };
     if (id !== '')
       return this.#byId(state.servicesWithId(id), token, (ranked) => registrar.maintenance(change, ranked), record);
@@ -124,7 +127,8 @@ export class NodeWrites {
       () => this.#mayChange(token, names),
       () => registrar.maintenance(change, []),
     );
-    if ((response ?? ok).status === 200) record(nodeItself);
+    if (response === undefined) state.pending.track(token, () => record(nodeItself));
+    else if (response.status === 200) record(nodeItself);
     return response ?? ok;
   }
 
@@ -177,6 +181,7 @@ export class NodeWrites {
     send: (ranked: readonly T[]) => Promise<MemberResponse>,
     apply: (chosen: T) => void,
   ): Promise<MemberResponse> {
+    await checkUnambiguous(candidates, token, this.#permissions);
     const own = (): T | undefined => this.#ownIn(candidates, token);
     const response = await this.#decided(
       token,
@@ -186,7 +191,7 @@ export class NodeWrites {
     // The members have not received the registration yet, or have lost it.
     const isMissing = response?.status === 404 || response?.status === leaseNotHeld;
     const accepted = response === undefined || isMissing ? own() : undefined;
-    if (accepted !== undefined) apply(accepted);
+    if (accepted !== undefined) this.#node.state.pending.track(token, () => apply(accepted));
     if (response === undefined || accepted !== undefined) return ok;
     const chosen = response.status === 200 ? chosenIn(response, candidates) : undefined;
     if (chosen !== undefined) {

@@ -34,7 +34,7 @@ export function scopedRequest(
 }
 
 /** The decision in a successful response. Undefined from members without scoped ids, which allow each id once. */
-function decisionIn({ body }: MemberResponse): WriteResponse | undefined {
+export function decisionIn({ body }: MemberResponse): WriteResponse | undefined {
   return body.length === 0 ? undefined : (JSON.parse(body.toString()) as WriteResponse);
 }
 

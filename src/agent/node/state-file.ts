@@ -120,6 +120,10 @@ function storedIn(value: unknown): Stored | undefined {
       service: each.service ?? serviceWithId(id, services),
     });
     for (const check of value.checks) planFor(check);
+    for (const change of value.pending ?? []) {
+      if (change.steps.length === 0) return undefined;
+      if (change.kind === 'check') for (const { before } of change.steps) if (before !== undefined) planFor(before);
+    }
     const checks = value.checks.map((each) => placed(each, each.serviceId));
     return { ...value, services, checks, maintenance: value.maintenance.map((each) => placed(each, each.id)) };
   } catch {

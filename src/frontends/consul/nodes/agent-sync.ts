@@ -172,7 +172,7 @@ export class AgentSync {
       if (isNode && nodeMaintenance !== undefined) Maintenance.push('');
       if (agentRuns && maintenance !== undefined) Maintenance.push(idOf(id));
     });
-    const cluster = { PermissionsRevision: this.#options.access.revision, Datacenter: datacenter };
+    const cluster = { PermissionsRevision: this.#permissions.revision, Datacenter: datacenter };
     return { IsScoped: report.isScoped, Services, Checks, Maintenance, ...cluster };
   }
 

@@ -1,19 +1,32 @@
+import { createHash } from 'node:crypto';
 import type { Replica } from '../../../core/replica/types.ts';
-import { accessTableName, rolesIn } from '../../../core/state-machine/tables/access-table.ts';
+import { accessTableName, rolesIn, tokensIn } from '../../../core/state-machine/tables/access-table.ts';
 import type { Caller } from '../../../registry/api/types.ts';
 import type { Access } from '../../../registry/auth/access.ts';
+import { anonymous } from '../../../registry/auth/identity.ts';
 import type { PermissionsResponse } from '../agent-protocol.ts';
+
+interface Rules {
+  /** The cluster and the revision that these are from. */
+  readonly source: string;
+  readonly digest: number;
+  readonly names: readonly string[];
+}
 
 /** Lists a caller's own permissions, which its agent applies while no member responds. */
 export class CallerPermissions {
   readonly #access: Access;
-  readonly #replica: Pick<Replica, 'state'>;
-  #revision = -1;
-  #ruleNames: readonly string[] = [];
+  readonly #replica: Pick<Replica, 'clusterId' | 'state'>;
+  #rules: Rules | undefined;
 
-  constructor(access: Access, replica: Pick<Replica, 'state'>) {
+  constructor(access: Access, replica: Pick<Replica, 'clusterId' | 'state'>) {
     this.#access = access;
     this.#replica = replica;
+  }
+
+  /** Changes with the roles and tokens, the cluster, and this member's `auth.enforce` and `auth.administrators`. */
+  get revision(): number {
+    return this.#current().digest;
   }
 
   of(caller: Caller, namespace: string): PermissionsResponse {
@@ -22,20 +35,26 @@ export class CallerPermissions {
     const prefix = `${namespace}/`;
     const patternsFor = (verb: 'read' | 'register'): readonly string[] => {
       if (access.enforcement !== 'on' || access.may(caller.actor, verb, `${prefix}*`)) return ['*'];
-      const names = this.#names().filter((name) => name.startsWith(prefix) && access.may(caller.actor, verb, name));
+      const names = this.#current().names.filter(
+        (name) => name.startsWith(prefix) && access.may(caller.actor, verb, name),
+      );
       return names.map((name) => name.slice(prefix.length));
     };
     const { expiresMs: ExpiresMs } = caller;
-    return { Revision: access.revision, Read: patternsFor('read'), Register: patternsFor('register'), ExpiresMs };
+    return { Revision: this.revision, Read: patternsFor('read'), Register: patternsFor('register'), ExpiresMs };
   }
 
   /** After a change of a role, all agents ask at about the same time. */
-  #names(): readonly string[] {
-    if (this.#revision !== this.#access.revision) {
-      const rules = [...rolesIn(this.#replica.state.table(accessTableName))].flatMap((role) => role.rules);
-      this.#ruleNames = [...new Set(rules.filter(({ kind }) => kind === 'service').map(({ name }) => name))];
-      this.#revision = this.#access.revision;
-    }
-    return this.#ruleNames;
+  #current(): Rules {
+    const access = this.#access;
+    const source = `${this.#replica.clusterId} ${access.revision}`;
+    if (this.#rules?.source === source) return this.#rules;
+    const table = this.#replica.state.table(accessTableName);
+    const rules = [...rolesIn(table)].flatMap((role) => role.rules);
+    const names = [...new Set(rules.filter(({ kind }) => kind === 'service').map(({ name }) => name))];
+    const actors = [anonymous, ...Array.from(tokensIn(table), ({ name }) => `token:${name}`)];
+    const administrators = actors.filter((actor) => access.may(actor, 'admin', '*'));
+    const hash = createHash('sha256').update(JSON.stringify([source, access.enforcement, administrators]));
+    return (this.#rules = { source, digest: hash.digest().readUIntBE(0, 6), names });
   }
 }
