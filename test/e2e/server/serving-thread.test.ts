@@ -9,14 +9,23 @@ import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster
 const mib = 1024 * 1024;
 const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 80 }];
 
-async function startMember(memory: string, nodeFlags: readonly string[] = []) {
+const budget = (size: string): string => `limits:\n  memoryBytes: ${size}\nchecks:\n  networks: [127.0.0.0/8]`;
+
+/** Plans the members a, b and so on, each with these lines of configuration. */
+async function newCluster(configurations: readonly string[]): Promise<ProcessCluster> {
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-serving-thread-'));
-  const extraConfiguration = `limits:\n  memoryBytes: ${memory}\nchecks:\n  networks: [127.0.0.0/8]`;
-  const cluster = new ProcessCluster({ directory, members: await planMembers(1), extraConfiguration });
+  const members = await planMembers(configurations.length);
+  const extraConfiguration = new Map(members.map(({ id }, i) => [id, configurations[i] ?? '']));
+  const cluster = new ProcessCluster({ directory, members, extraConfiguration });
   onTestFinished(async () => {
     await cluster.stop();
     rmSync(directory, { recursive: true, force: true });
   });
+  return cluster;
+}
+
+async function startMember(memory: string, nodeFlags: readonly string[] = []) {
+  const cluster = await newCluster([budget(memory)]);
   cluster.start('a', [], nodeFlags);
   return { cluster, status: await cluster.whole(60_000), log: () => readFileSync(cluster.logFileOf('a'), 'utf8') };
 }
@@ -49,4 +58,29 @@ it('rejects growth before a heap that is smaller than the budget runs out, and s
   await cluster.kill('a', 'SIGKILL');
   cluster.start('a', [], flags);
   expect(Number((await cluster.whole(60_000)).instances)).toBeGreaterThan(5_000);
+});
+
+it('restarts within its process if a snapshot does not fit beside its state', { timeout: 400_000 }, async () => {
+  const shortLog = 'storage:\n  logKeepBytes: 1 MiB';
+  const cluster = await newCluster([shortLog, shortLog, budget('256 MiB')]);
+  cluster.start('a');
+  cluster.start('b');
+  cluster.start('c');
+  await cluster.whole(60_000);
+  const client = new RollcallClient({ servers: cluster.clientAddresses.slice(0, 2), callTimeoutMs: 120_000 });
+  onTestFinished(() => client.close());
+  const write = async (prefix: string, count: number): Promise<void> => {
+    for (let i = 0; i < count; i++) await client.config.put(`${prefix}${i}`, Buffer.alloc(500_000, i));
+  };
+  await write('a', 110);
+  await cluster.whole(120_000);
+  await cluster.kill('c', 'SIGTERM');
+  // More than the log that the others keep.
+  await write('b', 70);
+  await expect.poll(() => readFileSync(cluster.logFileOf('a'), 'utf8')).toContain('dropped a log prefix');
+  cluster.start('c');
+  const pid = cluster.pidOf('c');
+  await cluster.converged(120_000);
+  expect(readFileSync(cluster.logFileOf('c'), 'utf8')).toContain('restarts to load the snapshot');
+  expect(cluster.pidOf('c')).toBe(pid);
 });

@@ -1,7 +1,7 @@
 // Three members under a limit that the kernel enforces. One cluster takes all loads in turn, since memory that one kind
 // of data has freed must serve the next kind.
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ServiceError } from '@grpc/grpc-js';
@@ -10,7 +10,7 @@ import { GrpcCalls, retryable } from '../../kit/processes/grpc-calls.ts';
 import { canLimitMemory, MemoryGroups } from '../../kit/processes/memory-groups.ts';
 import { launcher, planMembers, ProcessCluster, sleep } from '../../kit/processes/process-cluster.ts';
 import { root } from '../../kit/project/project.ts';
-import { type Call, largeKeys, type Load, loads } from './loads.ts';
+import { type Call, type Load, loads } from './loads.ts';
 
 const mib = 1024 * 1024;
 const writers = 32;
@@ -145,22 +145,5 @@ describe.each([
     expect(exits).toEqual([]);
     const peakMib = [...peaks.values()].map((bytes) => Math.round(bytes / mib)).join(', ');
     process.stdout.write(`${name}: full at ${fullMib} MiB of state, ${instances} instances; peaks ${peakMib} MiB\n`);
-  });
-
-  it('lets a full voter catch up by a snapshot', async () => {
-    const load = largeKeys(call, consul);
-    await fill(load);
-    await cluster.kill('c', 'SIGKILL');
-    exits.length = 0;
-    // More than the log that members keep, and about as much state as before.
-    const size = await stateMib();
-    for (let round = 0; round < 2; round++) {
-      await load.removeAll();
-      while ((await stateMib()) < 0.8 * size) await attempt(load);
-    }
-    cluster.start('c');
-    await cluster.converged(waitMs);
-    expect(exits).toEqual([]);
-    expect(readFileSync(cluster.logFileOf('c'), 'utf8')).toContain('restarts to load the snapshot');
   });
 });

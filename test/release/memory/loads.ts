@@ -76,10 +76,8 @@ async function untilKnown(remove: () => Promise<unknown>): Promise<void> {
   }
 }
 
-export const largeKeys = keys(2, () => `${next++}`, 400_000);
-
 export const loads: Readonly<Record<string, LoadOf>> = {
-  'large keys': largeKeys,
+  'large keys': keys(2, () => `${next++}`, 400_000),
   'many services': instances(500, () => ({ service: `service-${next}`, id: 'one', endpoints: endpoints() })),
   'large instances': instances(100, () => ({
     service: `s${next % 1_000}`,

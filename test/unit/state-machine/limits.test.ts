@@ -316,6 +316,7 @@ it('changing a state machine or command limit needs a feature level', () => {
     historyTrimmedMin: 8,
     revisionBytesMax: 2_097_152,
     tableChangesMax: 10_000,
+    keyChangeBytesMax: 64 * 1024 * 1024,
     keyVersionsMax: 10,
     deletedKeysMax: 1_000,
     deletedKeyBytesMax: 33_554_432,
