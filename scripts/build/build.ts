@@ -36,7 +36,7 @@ const withoutMember: Plugin = {
   setup: (build) => {
     const server =
       'config|config-schema|former-state|member-rules|restored-content|run-member|serving-thread|stopped-member';
-    const others = 'sync/(?:config|once|run-sync)|authority|snapshot-content|restoration';
+    const others = 'sync/(?:config|once|run-sync)|authority|restoration';
     const late = new RegExp(`/(?:server/(?:${server})|gateway/\\w[\\w-]*|${others})\\.ts$`);
     build.onResolve({ filter: late }, ({ path }) => ({ path: path.replace(/\.ts$/, '.js'), external: true }));
   },

@@ -51,7 +51,7 @@ const rows = [
   { name: 'cluster', group: 'Members', bundle: { memberWith: 'recover' } },
   { name: 'remote', group: 'Members', bundle: 'main' },
   { name: 'top', group: 'Members', bundle: 'main' },
-  { name: 'snapshot', group: 'Members', bundle: 'member' },
+  { name: 'snapshot', group: 'Members', bundle: { memberWith: 'restore' } },
   { name: 'certs', group: 'Members', bundle: 'member' },
   { name: 'role', group: 'Members', bundle: 'main' },
   { name: 'token', group: 'Members', bundle: 'main' },
