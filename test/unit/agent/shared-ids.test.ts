@@ -126,3 +126,16 @@ it('a token that may change both reads the registration that it has made', async
   await agent.put(register, { Name: 'a', ID: 'web' }, 'a');
   expect([await statusOf(byId, 'both'), await statusOf(byId, 'a')]).toEqual([429, 200]);
 });
+
+it("an alias stays bound to its own team's service", async () => {
+  await registerBoth();
+  const proxy = { Name: 'b-proxy', Check: { AliasService: 'web' } };
+  await agent.put(register, proxy, 'b');
+  expect(await statuses('b-proxy')).toEqual(['b-proxy warning']);
+  await agent.put('agent/service/deregister/web', undefined, 'b');
+  expect(await statuses('b-proxy')).toEqual(['b-proxy critical']);
+  await agent.put(register, proxy, 'b');
+  expect(await statuses('b-proxy')).toEqual(['b-proxy critical']);
+  await agent.put(register, { Name: 'b', ID: 'web' }, 'b');
+  expect(await statuses('b-proxy')).toEqual(['b-proxy passing']);
+});

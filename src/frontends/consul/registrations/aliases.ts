@@ -10,6 +10,11 @@ import type { Status, StoredCheck } from './consul-fields.ts';
 // An alias check has the status of another service on its node, the target. It gets nothing else from the target,
 // whose checks may contain credentials.
 
+interface AliasState {
+  readonly status: Status;
+  readonly isAliasBound?: true;
+}
+
 /** Rejects a new alias check whose target the caller may not read, and records the caller as its owner. */
 export function authorizedCheck(draft: RegistrationDraft, node: string, check: DefinedCheck): DefinedCheck {
   const { alias } = check.written;
@@ -21,7 +26,15 @@ export function authorizedCheck(draft: RegistrationDraft, node: string, check: D
   }
   // The target may register later, and permissions may change.
   const isRecorded = access.enforcement === 'on' && levelAllows(state.featureLevel, 'atomic-consul-writes');
-  return isRecorded ? { ...check, written: { ...check.written, aliasOwner: caller.actor } } : check;
+  if (!isRecorded) return check;
+  // A program that registers again keeps the binding, since its own target may be absent just then.
+  const { namespace, registered } = draft.options;
+  const isBound = registered
+    .withAliasOf(namespace, node, alias)
+    .filter(({ checkIds, name }) => checkIds.includes(check.written.id) && draft.mayChange(name))
+    .flatMap(({ name }) => draft.get(name)?.written.checks ?? [])
+    .some((each) => each.alias === alias && each.isAliasBound === true);
+  return { ...check, written: { ...check.written, aliasOwner: caller.actor, ...(isBound && { isAliasBound: true }) } };
 }
 
 /** Updates the alias checks that the draft affects, as far as the caller may. `StatusUpdater` does the rest. */
@@ -39,33 +52,39 @@ export function updateAffectedAliases(draft: RegistrationDraft): void {
 export function updateAliases(draft: RegistrationDraft, name: InstanceName): void {
   const current = draft.get(name)?.written;
   if (current === undefined) return;
-  const statuses = current.checks.map((check) =>
-    check.alias === undefined ? undefined : targetStatus(draft, current.node.name, check),
+  const states = current.checks.map((check) =>
+    check.alias === undefined ? undefined : aliasState(draft, current.node.name, check),
   );
-  if (current.checks.every(({ status }, i) => status === (statuses[i] ?? status))) return;
+  const isCurrent = ({ isAliasBound, status }: StoredCheck, state: AliasState | undefined): boolean =>
+    state === undefined || (state.status === status && state.isAliasBound === isAliasBound);
+  if (current.checks.every((check, i) => isCurrent(check, states[i]))) return;
   const edit: Edit = ({ checks, written }) => ({
     written,
     checks: checks.map((check, i) => {
-      const status = statuses[i];
-      return status === undefined
+      const state = states[i];
+      return state === undefined
         ? check
-        : { native: undefined, written: { ...check.written, status, failure: undefined, pending: undefined } };
+        : { native: undefined, written: { ...check.written, ...state, failure: undefined, pending: undefined } };
     }),
   });
   draft.edit(name, edit, 'derived');
 }
 
-function targetStatus(draft: RegistrationDraft, node: string, { alias = '', aliasOwner }: StoredCheck): Status {
-  const { access } = draft.options;
+function aliasState(draft: RegistrationDraft, node: string, check: StoredCheck): AliasState {
+  const { access, state } = draft.options;
+  const { alias = '', aliasOwner, isAliasBound = false } = check;
   const owner = access.enforcement === 'on' ? aliasOwner : undefined;
   const readable = draft
     .withId(node, alias)
     .filter(({ name }) => owner === undefined || mayFollow(access, owner, name));
   // Another team may use the same id on this node.
   const own = readable.filter(({ name }) => owner !== undefined && access.may(owner, 'register', serviceTarget(name)));
-  const targets = (own.length > 0 ? own : readable).flatMap(({ name }) => draft.get(name) ?? []);
-  if (targets.length === 0) return 'critical';
-  return worstOf(targets.flatMap((each) => entryOf(each, false, { datacenter: '', at: () => 0 }, each.written).Checks));
+  const followsOwn = own.length > 0 || (isAliasBound && owner !== undefined);
+  const targets = (followsOwn ? own : readable).flatMap(({ name }) => draft.get(name) ?? []);
+  const checks = targets.flatMap((each) => entryOf(each, false, { datacenter: '', at: () => 0 }, each.written).Checks);
+  const status = targets.length === 0 ? 'critical' : worstOf(checks);
+  const binds = own.length > 0 && levelAllows(state.featureLevel, 'scoped-agent-ids');
+  return isAliasBound || binds ? { status, isAliasBound: true } : { status };
 }
 
 /** An identity that may register a service decides its status anyway. */

@@ -18,6 +18,8 @@ export interface StoredCheck {
   readonly alias?: string;
   /** The identity that must be allowed to read that service; from feature level 9 on. */
   readonly aliasOwner?: string;
+  /** It has followed a service that its owner may register, and follows no other; from feature level 10 on. */
+  readonly isAliasBound?: true;
   /** The status that the owner reports. Undefined if the members run the check. */
   readonly status?: Status;
   readonly output?: string | undefined;
@@ -190,6 +192,7 @@ const isCheck = fields(
     notes: isText,
     alias: isText,
     aliasOwner: isText,
+    isAliasBound: isTrue,
     status: isStatus,
     output: isText,
     interval: isText,
