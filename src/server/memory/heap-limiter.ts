@@ -1,7 +1,10 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { resourceLimits } from 'node:worker_threads';
 import type { Clock } from '../../base/clock.ts';
 import { isInExecutable } from '../../base/system-files.ts';
+
+const mib = 1024 * 1024;
 
 /** The heap of one thread. */
 export interface Heap {
@@ -23,11 +26,11 @@ export const threadHeap: Heap = {
   objectBytes: () => getHeapStatistics().used_heap_size,
   objectBytesMax: () => {
     // V8's figure includes the young generation, which can be larger than a small limit that a user has set.
-    const flags = [isInExecutable(import.meta.dirname) ? '' : process.env['NODE_OPTIONS'], ...process.execArgv].join(
-      ' ',
-    );
-    const [, mib = Infinity] = [...flags.matchAll(/--max[-_]old[-_]space[-_]size=([1-9]\d*)/g)].at(-1) ?? [];
-    return Math.min(getHeapStatistics().heap_size_limit, Number(mib) * 1024 * 1024);
+    const limitMib = getHeapStatistics().heap_size_limit / mib - (resourceLimits.maxYoungGenerationSizeMb ?? 0);
+    const fromEnvironment = isInExecutable(import.meta.dirname) ? '' : process.env['NODE_OPTIONS'];
+    const flags = [fromEnvironment, ...process.execArgv].join(' ');
+    const [, flagMib = Infinity] = [...flags.matchAll(/--max[-_]old[-_]space[-_]size=([1-9]\d*)/g)].at(-1) ?? [];
+    return Math.min(limitMib, Number(flagMib)) * mib;
   },
   collect: (generation) => {
     if (collectGarbage === undefined) {
