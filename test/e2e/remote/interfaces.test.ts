@@ -169,9 +169,9 @@ function expectShares(found: Weights, expected: Weights, label: string): void {
 
 /** Checks the local answer against the documented rules, so that the interfaces cannot agree on a wrong one. */
 function expectRules(found: Weights, { isOff, local, percent }: State, { tags }: Query): void {
-  const newest = [...new Map(local.map((instance) => [instance.port, instance])).values()];
-  const mayFailOpen = !isOff && (percent !== undefined || newest.every(({ health }) => health !== 'up'));
-  const allowed = newest.filter(
+  // Persistent instances at one port are roles, so none hides another.
+  const mayFailOpen = !isOff && (percent !== undefined || local.every(({ health }) => health !== 'up'));
+  const allowed = local.filter(
     ({ health, tag }) =>
       tags.every((each) => each === tag) && (health === 'up' || (health === 'failing' && mayFailOpen)),
   );
