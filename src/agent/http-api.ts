@@ -6,7 +6,7 @@ import { type Page, textType } from '../daemon/http/routes.ts';
 import { bodyOf, TooLarge } from '../frontends/consul/body.ts';
 import { consulToken } from '../frontends/consul/consul-token.ts';
 import { BadRequest, Parameters } from '../frontends/consul/parameters.ts';
-import { ServerError } from '../frontends/consul/request.ts';
+import { NotFound, ServerError } from '../frontends/consul/request.ts';
 import type { ConsulConfig } from './config/consul-config.ts';
 import { agentLimits } from './limits.ts';
 import type { Forwarder } from './members/forwarder.ts';
@@ -59,6 +59,7 @@ export class HttpApi {
         return { ...textPage(429, error.message), headers: { 'Retry-After': '1' } };
       }
       if (error instanceof BadRequest || error instanceof URIError) return textPage(400, error.message);
+      if (error instanceof NotFound) return textPage(404, error.message);
       if (error instanceof TooLarge) return textPage(413, error.message);
       if (error instanceof ServerError || error instanceof FileError) return textPage(500, error.message);
       if (request.socket.destroyed) return textPage(500, '');

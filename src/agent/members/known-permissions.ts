@@ -86,8 +86,12 @@ export class KnownPermissions {
 
   /** Fetches the permissions of a token that no member has listed yet. @throws Unavailable */
   async load(token: string | undefined): Promise<void> {
-    if (token === undefined || this.#of(token)?.revision !== undefined) return;
-    this.#record(token, await this.#members.send({ method: 'GET', path, token }));
+    if (this.#of(token)?.revision === undefined) await this.fetch(token);
+  }
+
+  /** Fetches the current permissions of a token. @throws Unavailable */
+  async fetch(token: string | undefined): Promise<void> {
+    if (token !== undefined) this.#record(token, await this.#members.send({ method: 'GET', path, token }));
   }
 
   /** Records that a member has accepted a write of this service. */

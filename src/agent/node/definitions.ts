@@ -44,11 +44,15 @@ export interface LocalService extends ServiceDefinition {
   drain?: string | undefined;
   /** Other services that had this id at the same time, and have gone. */
   formerUsers?: readonly string[] | undefined;
+  /** Other tokens that were allowed to change it or its checks, the latest first. */
+  spareTokens?: readonly string[];
 }
 
 export interface LocalCheck extends CheckDefinition {
   /** The members have accepted this definition. */
   isAccepted?: boolean;
+  /** As for a service. Only a check whose service cannot hold them has its own. */
+  spareTokens?: readonly string[];
   /** The last update of a TTL check, with its expiry in wall-clock time. */
   update?: (CheckResult & { readonly expiresMs: number }) | undefined;
 }

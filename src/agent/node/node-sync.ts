@@ -12,9 +12,10 @@ import type { KnownPermissions } from '../members/known-permissions.ts';
 import { type MemberPool, Unavailable } from '../members/member-pool.ts';
 import type { MemberRequest, MemberResponse } from '../members/transport.ts';
 import { type Definitions, type Identified, keyOf } from './definitions.ts';
-import { LocalState, nodeItself, type SavedState } from './local-state.ts';
+import { type LocalCheck, type LocalService, LocalState, nodeItself, type SavedState } from './local-state.ts';
 import { putRequest, Registrar } from './registrar.ts';
 import { Replay } from './replay.ts';
+import { ownerOf, spareTokensFor } from './spare-tokens.ts';
 
 export interface NodeSyncOptions {
   readonly clock: Clock;
@@ -32,12 +33,21 @@ const syncEveryMs = 10_000;
 const retryMs = 2_000;
 
 type Reported = readonly [response: SyncResponse, clusterId: string];
-type Repair = readonly [subject: string, isFromFile: boolean, run: () => Promise<MemberResponse>];
+/** Maintenance has no definition. */
+type Repair = readonly [subject: string, definition: Definition | undefined, run: () => Promise<MemberResponse>];
+type Definition = LocalService | LocalCheck;
 
-interface Rejection {
+export interface Rejection {
   readonly message: string;
-  readonly isFromFile: boolean;
+  readonly definition: Definition | undefined;
+  readonly status: number;
 }
+
+/** Programs see this too, and would take the members' own words for a problem of their token. */
+const ownTokenRejected =
+  "The agent cannot hold the lease of its node: the members reject the agent's own token or certificate, not the " +
+  "caller's. Import that token with `rollcall token create NAME --file FILE`, or give the agent a valid one and send " +
+  'it SIGHUP. It needs a role with register=consul-nodes';
 
 /** Keeps the members' view of the node equal to the agent's, and thereby renews the node's lease. */
 export class NodeSync {
@@ -52,6 +62,8 @@ export class NodeSync {
   #reportedMs = -Infinity;
   #problems: readonly string[] = [];
   #rejections: readonly string[] = [];
+  #rejected: readonly Rejection[] = [];
+  #leaseProblem: string | undefined;
   #saveProblem: string | undefined;
   /** The cluster that the last sync has reached; undefined if that has failed. */
   #clusterId: string | undefined;
@@ -70,6 +82,19 @@ export class NodeSync {
   /** Why the members have not accepted the definitions from files in the last sync. */
   get rejections(): readonly string[] {
     return this.#rejections;
+  }
+
+  /** Why the members have rejected the last report, if they have. */
+  get leaseProblem(): string | undefined {
+    return this.#leaseProblem;
+  }
+
+  /** Why the members have rejected this check or its service in the last complete sync, if they have. */
+  rejectionOf(check: LocalCheck): Rejection | undefined {
+    return this.#rejected.find(
+      ({ definition }) =>
+        definition !== undefined && keyOf(definition) === keyOf('serviceId' in definition ? check : ownerOf(check)),
+    );
   }
 
   /** Whether the last sync has succeeded, with the cluster that this response comes from. */
@@ -110,12 +135,13 @@ export class NodeSync {
       let problems: readonly string[];
       let nextMs = syncEveryMs;
       try {
-        const rejections = await this.#reconcile();
-        problems = rejections.map(({ message }) => message);
-        this.#rejections = rejections.filter(({ isFromFile }) => isFromFile).map(({ message }) => message);
+        const rejected = (this.#rejected = await this.#reconcile());
+        problems = rejected.map(({ message }) => message);
+        this.#rejections = rejected.filter(({ definition }) => definition?.isFromFile).map(({ message }) => message);
       } catch (error) {
         if (this.#isStopped) return;
-        problems = [messageOf(error)];
+        const cause = error instanceof ServerError && typeof error.cause === 'string' ? ` (${error.cause})` : '';
+        problems = [messageOf(error) + cause];
         this.#rejections = error instanceof Unavailable ? [] : problems;
         this.#clusterId = undefined;
         nextMs = retryMs;
@@ -174,7 +200,7 @@ export class NodeSync {
   async #reconcile(): Promise<readonly Rejection[]> {
     const { state } = this;
     for (const check of state.checks.values()) {
-      const service = { service: check.service, id: check.serviceId };
+      const service = ownerOf(check);
       if (!state.services.has(keyOf(service)) || state.running(check)?.isOverdue !== true) continue;
       this.#options.log.warn(`deregistered service ${JSON.stringify(service.id)}: its check was critical for too long`);
       state.removeService(service);
@@ -187,9 +213,10 @@ export class NodeSync {
     permissions.synced(remote.PermissionsRevision, new Set([defaultToken(), ...tokens]));
     state.cluster = { datacenter: remote.Datacenter ?? state.cluster.datacenter, isScoped: remote.IsScoped === true };
     const rejections: Rejection[] = [];
-    for (const [subject, isFromFile, run] of this.#repairs(remote)) {
+    for (const [subject, definition, run] of this.#repairs(remote)) {
       const { body, status } = await run();
-      if (status !== 200) rejections.push({ message: `the members reject ${subject}: ${body.toString()}`, isFromFile });
+      if (status === 200) continue;
+      rejections.push({ message: `the members reject ${subject}: ${body.toString()}`, definition, status });
     }
     this.#clusterId = clusterId;
     return rejections;
@@ -205,8 +232,9 @@ export class NodeSync {
     const { body, headers, status } = await members.send(
       putRequest(agentPaths.sync, undefined, { Meta: meta(), ...report }),
     );
-    if (status === 501) throw new ServerError('The members do not support agents; upgrade them first');
-    if (status !== 200) throw new ServerError(`The agent cannot hold the lease of its node: ${body.toString()}`);
+    const error = status === 200 ? undefined : leaseError(status, body.toString());
+    this.#leaseProblem = error?.message;
+    if (error !== undefined) throw error;
     this.#reportedMs = clock.monotonicMs();
     return [JSON.parse(body.toString()) as SyncResponse, String(headers[agentHeaders.cluster])];
   }
@@ -219,7 +247,7 @@ export class NodeSync {
     const isShared = (added: Definitions): boolean => remote.IsScoped === true && state.isSharedWithFile(added);
     const stored = new Map(remote.Services.map((each) => [each.ID, each]));
     const checkIds = new Set(remote.Checks);
-    const checked = [...state.checks.values()].map(({ service, serviceId }) => ({ service, id: serviceId }));
+    const checked = [...state.checks.values()].map(ownerOf);
     const owners = new Map([nodeItself, ...state.services.values(), ...checked].map((each) => [keyOf(each), each]));
     for (const [key, owner] of owners) {
       const [service, checks] = [state.services.get(key), state.checksOf(owner)];
@@ -231,11 +259,8 @@ export class NodeSync {
       if (service !== undefined && (digest === undefined || service.digest !== digest)) {
         const isRepair =
           !service.isFromFile || service.digest !== undefined || isShared({ services: [service], checks });
-        yield [
-          subject,
-          service.isFromFile,
-          () => registrar.service(service, checks, { isRepair, isLost: digest === undefined }),
-        ];
+        const options = { isRepair, isLost: digest === undefined, spareTokens: spareTokensFor(state, owner) };
+        yield [subject, service, () => registrar.service(service, checks, options)];
       } else {
         for (const check of checks) {
           const isUnplaced = remote.IsScoped === true && check.service === '';
@@ -244,18 +269,26 @@ export class NodeSync {
           const options = {
             isLost,
             isRepair: !check.isFromFile || check.isAccepted === true || isShared({ services: [], checks: [check] }),
+            spareTokens: spareTokensFor(state, owner, check),
           };
           yield [
             `check ${JSON.stringify(check.id)}`,
-            check.isFromFile,
+            check,
             () => registrar.check(check, state.servicesWithId(owner.id), options),
           ];
         }
       }
       const maintenance = state.maintenance.get(key);
       if (maintenance !== undefined && maintenance.isEnabled !== remote.Maintenance.includes(remoteId(owner))) {
-        yield [`the maintenance of ${subject}`, false, () => registrar.maintenance(maintenance, [owner])];
+        const options = { spareTokens: spareTokensFor(state, owner) };
+        yield [`the maintenance of ${subject}`, undefined, () => registrar.maintenance(maintenance, [owner], options)];
       }
     }
   }
+}
+
+function leaseError(status: number, reason: string): ServerError {
+  if (status === 501) return new ServerError('The members do not support agents; upgrade them first');
+  if (status === 403) return new ServerError(ownTokenRejected, { cause: reason });
+  return new ServerError(`The agent cannot hold the lease of its node: ${reason}`);
 }

@@ -3,11 +3,11 @@ import { leaseNotHeld } from '../../frontends/consul/agent-protocol.ts';
 import { Fields } from '../../frontends/consul/body.ts';
 import { parseJson } from '../../frontends/consul/json-text.ts';
 import { BadRequest, type Parameters } from '../../frontends/consul/parameters.ts';
-import { ServerError } from '../../frontends/consul/request.ts';
+import { NotFound, ServerError } from '../../frontends/consul/request.ts';
 import { isScript } from '../checks/check-plan.ts';
 import { type CheckResult, statusOf, truncated } from '../checks/check-result.ts';
 import type { KnownPermissions } from '../members/known-permissions.ts';
-import { type MemberPool, Unavailable } from '../members/member-pool.ts';
+import { type MemberPool, type SendOptions, Unavailable } from '../members/member-pool.ts';
 import { type MemberRequest, type MemberResponse, ok } from '../members/transport.ts';
 import { type Definitions, type Identified, keyOf, parseCheck, parseService, planFor } from './definitions.ts';
 import type { LocalEntries } from './local-entries.ts';
@@ -15,6 +15,7 @@ import { type LocalCheck, type LocalService, type Maintenance, nodeItself } from
 import type { NodeSync } from './node-sync.ts';
 import { chosenIn, scopedRequest } from './registrar.ts';
 import { checkUnambiguous } from './shared-ids.ts';
+import { keepToken } from './spare-tokens.ts';
 
 /** The members' decision, or undefined if the agent is to apply the request without one. */
 type Outcome = MemberResponse | undefined;
@@ -152,7 +153,7 @@ export class NodeWrites {
     const own = this.#ownIn(all, token);
     const isForeign = all.length === 0 || (own === undefined && this.#permissions.isRestricted(token));
     // The members keep the TTL of an adopted registration.
-    if (candidates.length === 0 && isForeign) return forProgram(await this.#members.send(scopedRequest(request, [])));
+    if (candidates.length === 0 && isForeign) return forProgram(await this.#sendUpdate(request, [], {}));
     if (candidates.length === 0 || (own !== undefined && !hasTtl(own))) {
       throw new ServerError(`CheckID ${JSON.stringify(id)} does not have associated TTL`);
     }
@@ -164,14 +165,47 @@ export class NodeWrites {
       isChange = node.state.running(check)?.result?.status !== result.status;
       node.state.update(check, truncated(result));
     };
-    const send = (ranked: readonly Identified[]): Promise<MemberResponse> =>
-      this.#members.send(scopedRequest(request, ranked), own === undefined ? {} : { retryMs: 0 });
+    const send = (ranked: readonly LocalCheck[]): Promise<MemberResponse> =>
+      this.#sendUpdate(request, ranked, own === undefined ? {} : { retryMs: 0 });
     // The TTL must not expire while the members elect a leader.
     const release = own && node.state.running(own)?.hold();
     const response = await this.#byId(candidates, token, send, apply).finally(release);
     // A sync that was in progress may have written the former status again.
     if (isChange && response !== ok) await node.sync();
     return response;
+  }
+
+  /**
+   * Sends the update of a TTL check. If the members have lost the node or the check, it restores them first.
+   *
+   * @throws NotFound if they reject the registration, so that the program registers again.
+   */
+  async #sendUpdate(
+    request: MemberRequest,
+    ranked: readonly LocalCheck[],
+    options: SendOptions,
+  ): Promise<MemberResponse> {
+    const [node, { token }] = [this.#node, request];
+    const send = (): Promise<MemberResponse> => this.#members.send(scopedRequest(request, ranked), options);
+    let response = await send();
+    if (response.status === leaseNotHeld) {
+      if (node.leaseProblem === undefined) await node.sync();
+      if (node.leaseProblem !== undefined) return { ...response, body: Buffer.from(node.leaseProblem) };
+      response = await send();
+    }
+    if (response.status !== 404 || ranked.length === 0) return response;
+    // The token or its role may be only seconds old.
+    await this.#permissions.fetch(token);
+    const own = this.#ownIn(ranked, token);
+    if (own === undefined) return response;
+    keepToken(node.state, own, token);
+    const former = node.rejectionOf(own);
+    // If another token cannot help, a sync for each heartbeat would only add load.
+    if (former === undefined || (former.status === 403 && former.definition?.isFromFile === false)) await node.sync();
+    const rejection = node.rejectionOf(own);
+    if (rejection === undefined) return send();
+    const nextStep = rejection.definition?.isFromFile === true ? "Correct the agent's file" : 'Register it again';
+    throw new NotFound(`Unknown check ID ${JSON.stringify(own.id)}: ${rejection.message}. ${nextStep}`);
   }
 
   /** Lets the members choose among the registrations with one id, and applies the request to the same one here. */
@@ -181,6 +215,7 @@ export class NodeWrites {
     send: (ranked: readonly T[]) => Promise<MemberResponse>,
     apply: (chosen: T) => void,
   ): Promise<MemberResponse> {
+    const { state } = this.#node;
     await checkUnambiguous(candidates, token, this.#permissions);
     const own = (): T | undefined => this.#ownIn(candidates, token);
     const response = await this.#decided(
@@ -191,11 +226,15 @@ export class NodeWrites {
     // The members have not received the registration yet, or have lost it.
     const isMissing = response?.status === 404 || response?.status === leaseNotHeld;
     const accepted = response === undefined || isMissing ? own() : undefined;
-    if (accepted !== undefined) this.#node.state.pending.track(token, () => apply(accepted));
+    if (accepted !== undefined) {
+      keepToken(state, accepted, token);
+      state.pending.track(token, () => apply(accepted));
+    }
     if (response === undefined || accepted !== undefined) return ok;
     const chosen = response.status === 200 ? chosenIn(response, candidates) : undefined;
     if (chosen !== undefined) {
       this.#permissions.allow(token, chosen.service);
+      keepToken(state, chosen, token);
       apply(chosen);
     }
     return forProgram(response);

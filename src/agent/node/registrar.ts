@@ -3,7 +3,8 @@ import type { CheckResult } from '../checks/check-result.ts';
 import type { KnownPermissions } from '../members/known-permissions.ts';
 import type { MemberRequest, MemberResponse } from '../members/transport.ts';
 import { type Definitions, type Identified, keyOf, memberBodyOf, type ServiceDefinition } from './definitions.ts';
-import type { LocalCheck, LocalService, LocalState, Maintenance } from './local-state.ts';
+import { type LocalCheck, type LocalService, type LocalState, type Maintenance, nodeItself } from './local-state.ts';
+import { keepToken } from './spare-tokens.ts';
 
 export interface RegisterOptions {
   /** Remove the service's other checks. */
@@ -12,6 +13,8 @@ export interface RegisterOptions {
   readonly isLost?: boolean;
   /** The registration has already taken its ids, so it replaces no other service. */
   readonly isRepair?: boolean;
+  /** The tokens to try if the members deny the registration's own. */
+  readonly spareTokens?: readonly string[];
 }
 
 const lost: CheckResult = { status: 'critical', output: 'Registered again; the check has not passed since' };
@@ -83,9 +86,9 @@ export class Registrar {
     const bodies = checks.map((check) => memberBodyOf(check, this.#resultOf(check, isLost)?.status));
     const path = `service/register?replace-existing-checks=${replacesChecks}`;
     const request = putRequest(path, service.token, { ...service.body, checks: bodies });
-    const response = await this.#send(scopedRequest(request, [service], users));
+    const [response, token] = await this.#sendAs(scopedRequest(request, [service], users), service, options);
     if (response.status !== 200) return response;
-    this.#permissions.allow(service.token, service.service);
+    this.#permissions.allow(token, service.service);
     this.record(added, replacedIn(response, users), options, true);
     return response;
   }
@@ -103,23 +106,28 @@ export class Registrar {
     const mayExist = check.service === '' && state.checksWithId(check.id).some(({ service }) => service !== '');
     const body = memberBodyOf(check, mayExist ? undefined : this.#resultOf(check, isLost)?.status);
     const request = putRequest('check/register', check.token, body);
-    const response = await this.#send(scopedRequest(request, check.service === '' ? candidates : [check], users));
+    const scoped = scopedRequest(request, check.service === '' ? candidates : [check], users);
+    const [response, token] = await this.#sendAs(scoped, check, options);
     if (response.status !== 200) return response;
     const service = decisionIn(response)?.Service ?? (check.service || chosenIn(response, candidates)?.service) ?? '';
     const placed = service === check.service ? check : { ...check, service };
-    this.#permissions.allow(check.token, service);
+    this.#permissions.allow(token, service);
     this.record({ services: [], checks: [placed] }, replacedIn(response, users), options, true);
     if (placed !== check && state.checks.get(keyOf(check)) === check) state.removeCheck(check);
+    if (!isRepair && !check.isFromFile) keepToken(state, placed, token);
     return response;
   }
 
-  maintenance(
+  async maintenance(
     { id, isEnabled, reason, token }: Omit<Maintenance, 'service'>,
     candidates: readonly Identified[],
+    options: Pick<RegisterOptions, 'spareTokens'> = {},
   ): Promise<MemberResponse> {
     const path = id === '' ? 'maintenance' : `service/maintenance/${encodeURIComponent(id)}`;
     const query = new URLSearchParams({ enable: String(isEnabled), reason });
-    return this.#send(scopedRequest(putRequest(`${path}?${query.toString()}`, token), candidates));
+    const request = scopedRequest(putRequest(`${path}?${query.toString()}`, token), candidates);
+    const [response] = await this.#sendAs(request, candidates[0] ?? nodeItself, options);
+    return response;
   }
 
   /**
@@ -143,6 +151,24 @@ export class Registrar {
       }
     }
     for (const check of added.checks) state.putCheck(check, this.#resultOf(check, isLost), isAcceptedByMembers);
+  }
+
+  /** Resolves with the last response, and the token that it was given to. */
+  async #sendAs(
+    request: MemberRequest,
+    { service }: Identified,
+    { spareTokens = [] }: RegisterOptions,
+  ): Promise<readonly [MemberResponse, string | undefined]> {
+    let [response, used] = [await this.#send(request), request.token];
+    for (const token of spareTokens.filter((each) => each !== request.token)) {
+      // A new check gets 404 if its token may not even read the service.
+      if (![403, 404].includes(response.status)) break;
+      // With a token that has lost this service, a member could choose another one with the same id.
+      await this.#permissions.fetch(token);
+      if (!this.#permissions.allowed(token, 'register')(service)) continue;
+      [response, used] = [await this.#send({ ...request, token }), token];
+    }
+    return [response, used];
   }
 
   #resultOf(check: LocalCheck, isLost: boolean): CheckResult | undefined {
