@@ -24,7 +24,7 @@ const rows = [
   { name: 'register', group: 'Register', bundle: { memberWith: '--dry-run' } },
   { name: 'deregister', group: 'Register', bundle: 'main' },
   { name: 'undo', group: 'Register', bundle: 'main' },
-  { name: 'apply', group: 'Register', bundle: { memberWith: '--dry-run' } },
+  { name: 'apply', group: 'Register', bundle: 'member' },
   { name: 'check', group: 'Register', bundle: 'member' },
   { name: 'resolve', group: 'Call', bundle: 'main' },
   { name: 'explain', group: 'Call', bundle: 'main' },

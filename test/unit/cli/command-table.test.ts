@@ -2,6 +2,8 @@ import { expect, it } from 'vitest';
 import { bundleFor } from '../../../src/cli/command-table.ts';
 
 it.each([
+  ['apply -f instances.yaml', 'member'],
+  ['snapshot save backup', 'main'],
   ['dev', 'member'],
   ['--output json serve --config a.yaml', 'member'],
   ['cluster recover', 'member'],
