@@ -47,6 +47,7 @@ followPages(standalone, {
   'docker load': release,
   'docker compose': release,
   'docker run --rm': 'a fragment, not a complete command',
+  'docker exec': 'the page advises against it',
   'sudo chown -R 1000:1000': release,
   'docker node update': release,
   'for name in rollcall-a': release,
