@@ -124,7 +124,7 @@ export function parseKey(key: string): ParsedKey {
     case 'i/': {
       const [, table = '', scope = '', id = ''] = tableRecord.exec(key) ?? [];
       assert(table !== '', () => malformed(key));
-      if (!id.startsWith(' ')) return { kind: 'table-record', table, scope, id };
+      if (!id.startsWith(' ')) return { kind: 'table-record', table, scope, id: copyOf(id) };
       const decoded = Buffer.from(id.slice(1), 'base64url').toString();
       assert(tableRecordKey(table, scope, decoded) === key, () => malformed(key));
       return { kind: 'table-record', table, scope, id: decoded };
@@ -193,9 +193,13 @@ function parsedName(text: string, key: string): InstanceName {
   return name;
 }
 
-/** Copies the parts, because a substring would keep the whole key in memory. */
 function parts(text: string): string[] {
-  return text.split('/').map((part) => Buffer.from(part, 'latin1').toString('latin1'));
+  return text.split('/').map(copyOf);
+}
+
+/** A substring would keep the whole key in memory. */
+function copyOf(part: string): string {
+  return Buffer.from(part, 'latin1').toString('latin1');
 }
 
 function fixedNumber(value: number): string {

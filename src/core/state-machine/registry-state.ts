@@ -178,9 +178,8 @@ export class RegistryState implements Registry {
     }
     if (this.#knownHash === undefined) this.#records.loaded(key, value);
     else this.#records.counted(key.length + value.length);
-    // Instances and history are always copied. Other kinds may keep the value.
-    const isCopied = parsed.kind === 'instance' || parsed.kind === 'history';
-    this.#load(parsed, isCopied ? value : Buffer.from(value));
+    // Each kind copies what it keeps, since the caller reuses this memory.
+    this.#load(parsed, value);
   }
 
   addPacked(bytes: Buffer, keyAt: number, valueAt: number, end: number): void {

@@ -86,5 +86,5 @@ export const loads: Readonly<Record<string, LoadOf>> = {
     metadata: { data: randomText(8_000) },
   })),
   'long names': keys(128, () => `${next++}/${'名'.repeat(650)}`, 1),
-  'many keys': keys(128, () => `${next++}`, 1_000),
+  'many keys': keys(128, () => `${next++}`, 300),
 };

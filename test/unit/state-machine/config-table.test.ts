@@ -239,3 +239,13 @@ it('a change too large for one revision is rejected and changes nothing', () => 
   expect({ hash: driver.state.stateHash(), size: driver.state.table('config').size }).toEqual(before);
   expect(change(driver, { then: operations.slice(0, 3) }).outcomes.map(({ version }) => version)).toEqual([2, 2, 1]);
 });
+
+it('holds a loaded record in memory of its own, and not in a block that it shares with garbage', () => {
+  const driver = new Driver();
+  driver.raiseLevel(9);
+  change(driver, { then: [put('名'.repeat(650), 'v'.repeat(200))] });
+  const { state } = reload(driver.flush(), driver.state.position);
+  const [key] = configKeysIn(state.table('config'), namespace, '', '');
+  expect(key?.value).toHaveLength(200);
+  expect(key?.value.buffer.byteLength).toBeLessThan(300);
+});

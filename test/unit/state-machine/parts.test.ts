@@ -47,6 +47,19 @@ describe('SortedStrings', () => {
     );
   });
 
+  it('keeps each payload with its string while runs split and join', () => {
+    const real = new SortedStrings<number>();
+    const plain = new Map<string, number>();
+    const value = (i: number): string => String(i % 5_000).padStart(6, '0');
+    for (let i = 0; i < 7_000; i += 1) {
+      real.add(value(i * 1_999), i);
+      plain.set(value(i * 1_999), i);
+    }
+    for (let i = 0; i < 4_900; i += 1) expect(real.delete(value(i * 3_001))).toBe(plain.delete(value(i * 3_001)));
+    expect(new Map(real.entriesFrom('', true))).toEqual(plain);
+    for (let i = 0; i < 5_000; i += 1) expect(real.payloadOf(value(i))).toBe(plain.get(value(i)));
+  });
+
   it('splits and joins its runs, filled in order or not, and emptied in any order', () => {
     const count = 5_000;
     const value = (i: number): string => String(i).padStart(6, '0');

@@ -6,6 +6,7 @@ import type { TableSize } from '../interfaces.ts';
 import { recordBytesMax, tableChangeKey, tableIdLengthMax, tableRecordKey } from '../keys.ts';
 import { idOfSortKey, sortKeyOf, sortKeysOf } from './numbered-ids.ts';
 import type { PersistedRecords } from '../persistence/persisted-records.ts';
+import { compact, type CompactBytes, expand } from '../collections/compact-bytes.ts';
 import { RecordQueue } from '../collections/record-queue.ts';
 import { SortedStrings } from '../collections/sorted-strings.ts';
 import type { Table, TableChange, TableReader, TableRecord, TableTurn } from './table.ts';
@@ -101,7 +102,7 @@ export class StoredTable implements TableReader {
   readonly #bounds: StateMachineLimits;
   readonly #records: PersistedRecords;
   /** By scope: the records by their sort key. */
-  readonly #scopes = new Map<string, { readonly sortKeys: SortedStrings; readonly stored: Map<string, Uint8Array> }>();
+  readonly #scopes = new Map<string, SortedStrings<CompactBytes>>();
   #changes = new RecordQueue(0);
   #floor = 0;
   #floorMin = 0;
@@ -180,24 +181,24 @@ export class StoredTable implements TableReader {
 
   get(scope: string, id: string): TableRecord | undefined {
     const stored = this.#stored(scope, id);
-    return stored === undefined ? undefined : { scope, id, ...decoded(recordShape, stored) };
+    return stored === undefined ? undefined : recordOf(scope, id, stored);
   }
 
   *records(scope: string, afterId = ''): Generator<TableRecord, void, undefined> {
     const found = this.#scopes.get(scope);
     if (found === undefined) return;
     const isNumbered = this.#isNumbered(scope);
-    for (const key of found.sortKeys.from(isNumbered ? sortKeyOf(afterId) : afterId, false)) {
-      yield must(this.get(scope, isNumbered ? idOfSortKey(key) : key), 'record of a known id');
+    for (const [key, stored] of found.entriesFrom(isNumbered ? sortKeyOf(afterId) : afterId, false)) {
+      yield recordOf(scope, isNumbered ? idOfSortKey(key) : key, stored);
     }
   }
 
   *numbers(scope: string, name: string): Generator<TableRecord, void, undefined> {
     assert(this.#isNumbered(scope), () => `numbers in ${scope}`);
     const start = sortKeysOf(name);
-    for (const key of this.#scopes.get(scope)?.sortKeys.from(start, false) ?? []) {
+    for (const [key, stored] of this.#scopes.get(scope)?.entriesFrom(start, false) ?? []) {
       if (!key.startsWith(start)) return;
-      yield must(this.get(scope, idOfSortKey(key)), 'record of a known id');
+      yield recordOf(scope, idOfSortKey(key), stored);
     }
   }
 
@@ -214,7 +215,7 @@ export class StoredTable implements TableReader {
 
   loadRecord(scope: string, id: string, value: Uint8Array, revisionMax: number): void {
     assert(decoded(recordShape, value).modifyRevision <= revisionMax, 'record from the future');
-    this.#set(scope, id, value);
+    this.#set(scope, id, new Uint8Array(value));
   }
 
   /** Call in sequence order. */
@@ -233,7 +234,7 @@ export class StoredTable implements TableReader {
   }
 
   count(scope: string): number {
-    return this.#scopes.get(scope)?.stored.size ?? 0;
+    return this.#scopes.get(scope)?.size ?? 0;
   }
 
   #turn(draft: Draft, entry: TableEntry): TableTurn {
@@ -301,28 +302,27 @@ export class StoredTable implements TableReader {
   }
 
   #stored(scope: string, id: string): Uint8Array | undefined {
-    return this.#scopes.get(scope)?.stored.get(this.#isNumbered(scope) ? sortKeyOf(id) : id);
+    const stored = this.#scopes.get(scope)?.payloadOf(this.#isNumbered(scope) ? sortKeyOf(id) : id);
+    return stored === undefined ? undefined : expand(stored);
   }
 
   #set(scope: string, id: string, value: Uint8Array | undefined): void {
     const key = this.#isNumbered(scope) ? sortKeyOf(id) : id;
     let found = this.#scopes.get(scope);
-    const before = found?.stored.get(key);
+    const before = found?.payloadOf(key);
     this.#bytes += sizeOf(id, value) - sizeOf(id, before);
     if (this.#isFollowed(scope)) this.#followed += Number(value !== undefined) - Number(before !== undefined);
     if (value !== undefined) {
       if (found === undefined) {
-        found = { sortKeys: new SortedStrings(), stored: new Map() };
+        found = new SortedStrings();
         this.#scopes.set(scope, found);
       }
-      found.sortKeys.add(key);
-      found.stored.set(key, value);
+      found.add(key, compact(value));
       return;
     }
     if (found === undefined) return;
-    found.sortKeys.delete(key);
-    found.stored.delete(key);
-    if (found.stored.size === 0) this.#scopes.delete(scope);
+    found.delete(key);
+    if (found.size === 0) this.#scopes.delete(scope);
   }
 
   #isFollowed(scope: string): boolean {
@@ -370,7 +370,11 @@ function newDraft(revision: number): Draft {
   return { revision, before: new Map(), followed: [], changes: 0, isTooLarge: false };
 }
 
-function sizeOf(id: string, value: Uint8Array | undefined): number {
+function recordOf(scope: string, id: string, stored: CompactBytes): TableRecord {
+  return { scope, id, ...decoded(recordShape, expand(stored)) };
+}
+
+function sizeOf(id: string, value: CompactBytes | undefined): number {
   return value === undefined ? 0 : id.length + value.length;
 }
 
