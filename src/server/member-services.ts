@@ -15,6 +15,7 @@ import { ServiceView } from '../registry/api/traffic/service-view.ts';
 import { ReplicatedTrafficApi } from '../registry/api/traffic/traffic-api.ts';
 import { Access, type AccessChange, type AccessDenial, type SecretRead } from '../registry/auth/access.ts';
 import type { Clock } from '../base/clock.ts';
+import type { FreeMemory } from '../base/limits/memory-limits.ts';
 import { RollcallError } from '../base/errors.ts';
 import { certifies } from '../base/member-ids.ts';
 import type { Random } from '../base/random.ts';
@@ -53,6 +54,8 @@ export interface MemberServicesOptions {
     readonly watchesPerConnectionMax: number;
     readonly watchBacklogBytesMax: number;
   };
+  /** Default: no budget. */
+  readonly memory?: FreeMemory | undefined;
   /** The limits that follow from the memory budget. */
   readonly watchLimits?: Partial<WatchHubLimits>;
   /** How this member checks instances, and where it listens itself. Default: it checks none. */
@@ -103,7 +106,7 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
   const hub = watchHubOf(options);
   const { callsInFlightMax: callsMax, callsPerIdentityMax, watchesPerConnectionMax } = limits;
   const admission = new Admission({ callsMax, callsPerIdentityMax });
-  const quotas = new Quotas();
+  const quotas = new Quotas(options.memory);
   quotas.add('calls', admission);
   const access = accessOf(options);
   const sessions = new SessionHub({ replica, access, clock, random, onFatal, quotas });
@@ -196,7 +199,7 @@ function isRemoved({ admin }: MemberReplica, certifiedId: string): boolean {
   }
 }
 
-function watchHubOf({ clock, limits, onError, replica, watchLimits }: MemberServicesOptions): WatchHub {
+function watchHubOf({ clock, limits, memory, onError, replica, watchLimits }: MemberServicesOptions): WatchHub {
   const hub = new WatchHub({
     state: () => replica.state,
     clock,
@@ -208,6 +211,7 @@ function watchHubOf({ clock, limits, onError, replica, watchLimits }: MemberServ
     ageMs: () => replica.ageMs(),
     hasFallbacks: () => replica.state.table(policyTableName).count('fallback') > 0,
     onError,
+    memory,
     bounds: {
       ...watchLimits,
       watchesPerStreamMax: limits.watchesPerConnectionMax,

@@ -51,6 +51,7 @@ import { type HostNames, hostNames, type HostNameSettings } from './host-names.t
 import { ownListeners } from './own-listeners.ts';
 import { composeServices } from './member-services.ts';
 import { consensusStorage, openServingStorage } from './member-storage.ts';
+import type { ProcessMemory } from './memory/process-memory.ts';
 import { type MemoryShares, memoryShares } from './memory/shares.ts';
 import type { Validity } from '../base/security/certificate-age.ts';
 import type { TlsPaths } from './tls-files.ts';
@@ -73,6 +74,7 @@ export interface MemberTls extends ClientTlsOptions {
 /** A member's settings and dependencies. See MemberConfig for the configuration file. */
 export interface MemberOptions
   extends Omit<MemberReplicaOptions, 'consensus' | 'createState' | 'duties' | 'observer' | 'storage' | 'times'> {
+  readonly memory?: ProcessMemory | undefined;
   readonly version: string;
   /** Default `dc1`. */
   readonly clusterName?: string;
@@ -157,6 +159,7 @@ export class Member {
   readonly writes: RetriedWrites;
   readonly quotas: Quotas;
   readonly shares: MemoryShares;
+  readonly memory: ProcessMemory | undefined;
   readonly countRequest: CountRequest;
   /** Reports an internal error in one request. */
   readonly onError: (error: unknown) => void;
@@ -179,6 +182,7 @@ export class Member {
     this.#options = options;
     this.#lock = lock;
     this.replica = replica;
+    this.memory = options.memory;
     this.shares = memoryShares(options.memory?.budgetBytes);
     const { clock } = options;
     const advertised = [options.clientAddress, options.peerAddress];

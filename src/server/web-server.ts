@@ -36,6 +36,7 @@ export interface WebServerOptions extends Required<Pick<ConsulOptions, 'resolveD
     | 'config'
     | 'countRequest'
     | 'keys'
+    | 'memory'
     | 'quotas'
     | 'registry'
     | 'replica'
@@ -68,7 +69,7 @@ export function webServer(options: WebServerOptions): HttpServer {
   const connections = tls && new ClientIdentities(tls, clock);
   const credentials = new Credentials({ access, connections, jwt });
   const counts = new ServiceCounts({ replica, access, clock });
-  const views = new ViewCache({ replica, access, clock, bytesMax: member.shares.views });
+  const views = new ViewCache({ replica, access, clock, bytesMax: member.shares.views, memory: member.memory });
   const countedCaller = callerCounter(options, credentials);
   const calls = localCalls(options, credentials);
   const streams = {

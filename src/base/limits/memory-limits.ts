@@ -16,3 +16,26 @@ export function memoryThresholds(budgetBytes: number): MemoryThresholds {
   const [warnBytes, marginBytes] = [0.85 * budgetBytes, reserveBytes / 4];
   return { shortBytes: warnBytes - 2 * marginBytes, warnBytes, fullBytes: budgetBytes - reserveBytes, marginBytes };
 }
+
+/** What the state leaves of the budget, for responses and caches. */
+export interface FreeMemory {
+  /** Whether caches must shrink, so that they do not make the member full. */
+  readonly isShort: boolean;
+  /** Counts bytes that a response is about to hold. False: they do not fit. */
+  claim(bytes: number): boolean;
+}
+
+/** Each kind of response may hold this much on any member, so that a full one still serves ordinary reads. */
+const assuredBytes = 4 * mib;
+
+/** Lowers the limit of a kind of response to what it holds, unless the member has memory for `moreBytes`. */
+export function limitWithin(
+  memory: FreeMemory | undefined,
+  limit: number,
+  heldBytes: number,
+  moreBytes: number,
+): number {
+  return memory === undefined || heldBytes < assuredBytes || memory.claim(moreBytes)
+    ? limit
+    : Math.min(limit, heldBytes);
+}

@@ -1,3 +1,5 @@
+import { type FreeMemory, limitWithin } from './memory-limits.ts';
+
 /** A part of a quota that one request or stream uses. */
 export interface Holding {
   /** Returns false, and keeps the former amount, if the quota has no more for this user. */
@@ -24,12 +26,15 @@ interface User {
  */
 export class SharedQuota {
   readonly limit: number;
+  readonly #memory: FreeMemory | undefined;
   readonly #users = new Map<string, User>();
   #used = 0;
   #rejections = 0;
 
-  constructor(limit: number) {
+  /** @param memory For a quota of bytes, which then also ends where the free memory does. */
+  constructor(limit: number, memory?: FreeMemory) {
     this.limit = limit;
+    this.#memory = memory;
   }
 
   get used(): number {
@@ -62,7 +67,8 @@ export class SharedQuota {
   }
 
   #grow(user: User, held: Held, amount: number): boolean {
-    while (user.holdings.has(held) && this.#used + amount > this.limit) {
+    const limit = limitWithin(this.#memory, this.limit, this.#used, amount);
+    while (user.holdings.has(held) && this.#used + amount > limit) {
       this.#rejections += 1;
       let largest = user;
       for (const other of this.#users.values()) if (other.amount > largest.amount) largest = other;
@@ -92,6 +98,11 @@ export type QuotaUsage = Pick<SharedQuota, 'limit' | 'rejections' | 'used'>;
 /** The shared quotas of a member, by the label that they have in its metrics. */
 export class Quotas {
   readonly #byName = new Map<string, QuotaUsage>();
+  readonly #memory: FreeMemory | undefined;
+
+  constructor(memory?: FreeMemory) {
+    this.#memory = memory;
+  }
 
   get all(): ReadonlyMap<string, QuotaUsage> {
     return this.#byName;
@@ -102,8 +113,9 @@ export class Quotas {
     this.#byName.set(name, usage);
   }
 
+  /** A quota whose name ends in `_bytes` counts memory. */
   create(name: string, limit: number): SharedQuota {
-    const quota = new SharedQuota(limit);
+    const quota = new SharedQuota(limit, name.endsWith('_bytes') ? this.#memory : undefined);
     this.#byName.set(name, quota);
     return quota;
   }

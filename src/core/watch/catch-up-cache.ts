@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts';
+import { type FreeMemory, limitWithin } from '../../base/limits/memory-limits.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 import type { ChangeEvent } from '../state-machine/types.ts';
 import { envelopeBytesMax } from './batch-encoder.ts';
@@ -22,6 +23,7 @@ export interface CacheSource {
   /** The hub has processed all changes up to this revision. */
   served(): number;
   nowMs(): number;
+  readonly memory: FreeMemory | undefined;
 }
 
 /**
@@ -200,9 +202,11 @@ export class CatchUpCache {
     while (!batch.reader.done && !this.#work.done) {
       const before = batch.bytes;
       this.#work.spend(readWorkBytes + batch.reader.read(this.#source.state(), batch, this.#chunkBytesMax));
-      this.#bytes += batch.bytes - before;
-      if (!this.#hasRoom()) {
-        this.#lose(batch);
+      const added = batch.bytes - before;
+      const bytesMax = limitWithin(this.#source.memory, this.#bounds.snapshotBytesMax, this.#bytes, added);
+      this.#bytes += added;
+      if (!this.#shrinkTo(bytesMax)) {
+        this.#lose(batch, bytesMax);
         return;
       }
     }
@@ -256,13 +260,13 @@ export class CatchUpCache {
     holder.takenMs = this.#source.nowMs();
   }
 
-  #hasRoom(): boolean {
-    if (this.#bytes <= this.#bounds.snapshotBytesMax) return true;
+  #shrinkTo(bytesMax: number): boolean {
+    if (this.#bytes <= bytesMax) return true;
     for (const batch of this.#newest.values()) if (isCached(batch)) this.#drop(batch);
-    if (this.#bytes <= this.#bounds.snapshotBytesMax) return true;
+    if (this.#bytes <= bytesMax) return true;
     const stalledSinceMs = this.#source.nowMs() - this.#bounds.snapshotStallMs;
     for (const batch of this.#alive) {
-      if (this.#bytes <= this.#bounds.snapshotBytesMax) return true;
+      if (this.#bytes <= bytesMax) return true;
       for (const holder of batch.holders) {
         if (holder.takenMs > stalledSinceMs) continue;
         this.release(holder);
@@ -271,13 +275,13 @@ export class CatchUpCache {
           holder.batchLost(`the batch was not read for ${this.#bounds.snapshotStallMs} ms and its memory was needed`);
       }
     }
-    return this.#bytes <= this.#bounds.snapshotBytesMax;
+    return this.#bytes <= bytesMax;
   }
 
-  #lose(batch: CatchUpBatch): void {
+  #lose(batch: CatchUpBatch, bytesMax: number): void {
     const waiting = takeWaiting(batch);
     this.#drop(batch);
-    const message = `snapshots and missed changes take more than ${this.#bounds.snapshotBytesMax} bytes on this member`;
+    const message = `snapshots and missed changes take more than ${bytesMax} bytes on this member`;
     for (const holder of waiting) holder.batchLost(`${message}; try again later, or watch services one by one`);
   }
 

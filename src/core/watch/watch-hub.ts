@@ -1,5 +1,6 @@
 import { assert, assertEqual } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
+import type { FreeMemory } from '../../base/limits/memory-limits.ts';
 import { DueWheel } from '../../base/due-wheel.ts';
 import { internalError, RollcallError } from '../../base/errors.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
@@ -36,6 +37,8 @@ export interface WatchHubOptions {
   readonly hasFallbacks?: () => boolean;
   /** A response could not be encoded, and its watches end. Default: the error is thrown. */
   readonly onError?: ((error: unknown) => void) | undefined;
+  /** Default: no budget. */
+  readonly memory?: FreeMemory | undefined;
   readonly bounds?: Partial<WatchHubLimits>;
 }
 
@@ -81,7 +84,7 @@ export class WatchHub {
     const nowMs = (): number => clock.monotonicMs();
     this.#wheel = new DueWheel(clock, (watch) => this.#mark(watch));
     this.#work = new TurnBudget(clock, this.#bounds.turnWorkBytesMax, () => this.#goOn());
-    this.#cache = new CatchUpCache({ state, served, nowMs }, this.#work, this.#bounds);
+    this.#cache = new CatchUpCache({ state, served, nowMs, memory: options.memory }, this.#work, this.#bounds);
     this.#logs = new ChangeLogs(this.#bounds.changedKeysBytesMax, this.#served);
     this.#room = new BacklogBudget(this.#bounds.backlogsBytesMax);
 

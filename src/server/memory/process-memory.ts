@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
 import type { Clock } from '../../base/clock.ts';
-import { memoryThresholds } from '../../base/limits/memory-limits.ts';
+import { type FreeMemory, memoryThresholds } from '../../base/limits/memory-limits.ts';
 import type { MemoryGauge } from '../../core/replica/serving/memory-guard.ts';
 import type { LogLine } from '../replica-log.ts';
 import { type Allocator, tuneAllocator } from './allocator.ts';
@@ -44,7 +44,7 @@ export interface MemorySources {
  * Measures the member's memory against its budget, and limits the garbage of the serving thread. If V8's heap or the
  * machine would run out sooner, it reports that limit as the budget.
  */
-export class ProcessMemory implements MemoryGauge {
+export class ProcessMemory implements MemoryGauge, FreeMemory {
   readonly #budgetBytes: number;
   readonly #machineBytes: number;
   readonly #heapBytes: number;
@@ -54,6 +54,8 @@ export class ProcessMemory implements MemoryGauge {
   readonly #limiter: HeapLimiter;
   #reading: Pick<MemoryGauge, 'budgetBytes' | 'usedBytes'>;
   #trimDueMs = 0;
+  /** Since the last measurement. */
+  #claimedBytes = 0;
 
   /** @param budgetBytes Undefined turns all limits off. */
   constructor(budgetBytes: number | undefined, clock: Clock, sources: MemorySources) {
@@ -76,7 +78,21 @@ export class ProcessMemory implements MemoryGauge {
     return this.#reading.usedBytes;
   }
 
+  get isShort(): boolean {
+    const { marginBytes, shortBytes } = memoryThresholds(this.budgetBytes);
+    return this.usedBytes >= shortBytes - marginBytes;
+  }
+
+  claim(bytes: number): boolean {
+    const fits = (): boolean => this.usedBytes + this.#claimedBytes + bytes < this.#criticalBytes();
+    if (!fits() && this.#claimedBytes > 0) this.measure();
+    if (!fits()) return false;
+    this.#claimedBytes += bytes;
+    return true;
+  }
+
   measure(): void {
+    this.#claimedBytes = 0;
     const { allocator, heap, resident } = this.#sources;
     const { budgetBytes, usedBytes } = this.#read(resident(), heap.objectBytes());
     // Unlike V8's own collections, forced ones pause the thread, so avoid them while memory is plentiful.
@@ -84,10 +100,8 @@ export class ProcessMemory implements MemoryGauge {
       this.#reading = { budgetBytes, usedBytes };
       return;
     }
-    const { fullBytes, marginBytes, shortBytes } = memoryThresholds(this.budgetBytes);
-    const isShort = this.usedBytes >= shortBytes - marginBytes;
-    const isCritical = this.usedBytes >= fullBytes + 2 * marginBytes;
-    this.#limiter.check(isCritical ? 'critical' : isShort ? 'short' : undefined);
+    const isCritical = this.usedBytes >= this.#criticalBytes();
+    this.#limiter.check(isCritical ? 'critical' : this.isShort ? 'short' : undefined);
     if (allocator !== undefined) this.#trim(allocator);
     // An allocator that cannot be trimmed keeps freed memory for reuse. Count no more than the live data explains.
     const liveBytes = overhead.fixedBytes + overhead.factor * (this.#limiter.liveBytes + this.#garbageBytes);
@@ -107,6 +121,11 @@ export class ProcessMemory implements MemoryGauge {
     } finally {
       timer.cancel();
     }
+  }
+
+  #criticalBytes(): number {
+    const { fullBytes, marginBytes } = memoryThresholds(this.budgetBytes);
+    return fullBytes + 2 * marginBytes;
   }
 
   /** The limit that is closest to being used up. */

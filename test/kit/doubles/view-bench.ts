@@ -10,6 +10,7 @@ import { specOf } from './registry-driver.ts';
 export class ViewBench {
   readonly clock = new ManualClock();
   readonly cache: ViewCache;
+  readonly memory = { isShort: false };
   readonly ports = new Map<string, number>();
   state = new RegistryState(stateMachineLimits);
   /** How many services readers have looked at. */
@@ -19,7 +20,7 @@ export class ViewBench {
 
   constructor(bytesMax?: number) {
     const access = { partsSeen: (_: unknown, pattern: string) => [pattern], sees: () => ++this.visits > 0 };
-    this.cache = new ViewCache({ access, bytesMax, clock: this.clock, replica: this });
+    this.cache = new ViewCache({ access, bytesMax, clock: this.clock, memory: this.memory, replica: this });
   }
 
   onApplied(listener: (turn: AppliedTurn) => void): () => void {

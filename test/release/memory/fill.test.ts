@@ -70,14 +70,15 @@ describe.each([
     if (canLimitMemory()) rmSync(directory, { recursive: true, force: true });
   });
 
-  /** A rejected writer pauses, as clients do. */
-  async function attempt(load: Load): Promise<'accepted' | 'full' | 'busy'> {
+  /** A rejected writer backs off, as clients do. */
+  async function attempt(load: Load, busyInARow: number): Promise<'accepted' | 'full' | 'busy'> {
     const outcome = await load.add().then(
       () => 'accepted' as const,
       async (error: ServiceError) => {
         if (!retryable.has(error.code)) throw error;
-        await sleep(1_000);
-        return error.message.includes('memory budget') ? 'full' : 'busy';
+        const isFull = error.message.includes('memory budget');
+        await sleep(1_000 * 2 ** (isFull ? 0 : Math.min(busyInARow, 3)));
+        return isFull ? 'full' : 'busy';
       },
     );
     expect(exits).toEqual([]);
@@ -88,8 +89,9 @@ describe.each([
   async function fill(load: Load): Promise<void> {
     let rejections = 0;
     const write = async (): Promise<void> => {
-      for (let attempts = 0; attempts < 2_000 && rejections < 6 * writers; attempts++) {
-        const outcome = await attempt(load);
+      for (let attempts = 0, busyInARow = 0; attempts < 2_000 && rejections < 6 * writers; attempts++) {
+        const outcome = await attempt(load, busyInARow);
+        busyInARow = outcome === 'busy' ? busyInARow + 1 : 0;
         if (outcome === 'accepted') rejections = 0;
         else if (outcome === 'full') rejections++;
       }
@@ -116,6 +118,16 @@ describe.each([
     });
   const passing = async () => (await fetch(`${consul}/v1/health/service/db?passing&consistent`)).json();
 
+  /** What an operator does to find the cause. A list may be rejected, but must not end the member. */
+  async function listEverything(): Promise<void> {
+    const lists = ['kv/?recurse', 'kv/?keys', 'catalog/services', 'health/state/any'].map(async (path) => {
+      const response = await fetch(`${consul}/v1/${path}`);
+      expect([200, 404, 429]).toContain(response.status);
+      await response.body?.pipeTo(new WritableStream());
+    });
+    await Promise.all(lists);
+  }
+
   it.each(Object.entries(loads))('survives %s, and recovers when they are deleted', async (name, loadOf) => {
     const load = loadOf(call, consul);
     await vi.waitFor(() => setStatus('passing', ''), eventually);
@@ -124,6 +136,7 @@ describe.each([
 
     await vi.waitFor(() => setStatus('critical', 'connection refused'), { timeout: 4_000 });
     expect(await passing()).toEqual([]);
+    await listEverything();
 
     expect(exits).toEqual([]);
     for (const [i, { id }] of cluster.members.entries()) {

@@ -129,3 +129,13 @@ it('limits the number of views, replaces idle ones, and finally drops all', () =
   bench.clock.advance(idleMsMax);
   expect(bench.cache.bytes).toBe(0);
 });
+
+it('takes an eighth of its limit while memory is short, and still gives all rows', () => {
+  const bench = fleet(20, 100, 80_000);
+  bench.memory.isShort = true;
+  costOf(bench, 0);
+  expect(bench.cache.bytes).toBeLessThanOrEqual(10_000);
+  bench.memory.isShort = false;
+  costOf(bench, 0);
+  expect(bench.cache.bytes).toBeGreaterThan(40_000);
+});

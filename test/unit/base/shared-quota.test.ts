@@ -23,3 +23,12 @@ it('identifies a user by identity, or else by address', () => {
   expect(quotaKeyOf({ actor: 'token:web', origin: '10.0.0.1:5' })).toBe('token:web');
   expect(quotaKeyOf({ actor: 'anonymous', origin: '::1:5' })).toBe('::1');
 });
+
+it('without free memory, assures a few MiB, and takes those of a small user from the largest', () => {
+  const mib = 1024 * 1024;
+  const quota = new SharedQuota(256 * mib, { isShort: true, claim: () => false });
+  const evicted: string[] = [];
+  const acquire = (user: string, bytes: number) => quota.acquire(user, () => evicted.push(user), bytes) !== undefined;
+  expect([acquire('export', 3 * mib), acquire('export', 3 * mib), acquire('export', mib)]).toEqual([true, true, false]);
+  expect([acquire('web', mib), evicted, quota.used]).toEqual([true, ['export'], 4 * mib]);
+});

@@ -110,7 +110,7 @@ function measured(budgetMib: number | undefined, { heapMib = Infinity, machineMi
     }
     return memory.usedBytes / mib;
   };
-  return { collections, memory, usedAfter };
+  return { collections, memory, sizes, usedAfter };
 }
 
 describe('the memory of the process', () => {
@@ -118,6 +118,16 @@ describe('the memory of the process', () => {
     const { collections, usedAfter } = measured(384);
     for (const change of [{ young: 10 }, { young: 30 }, { old: 30 }]) expect(usedAfter(change)).toBe(192);
     expect(collections).toEqual(['young', 'young', 'all']);
+  });
+
+  it('gives responses half of the reserve of a full member, and measures before it rejects one', () => {
+    const { memory, sizes, usedAfter } = measured(384);
+    expect(usedAfter({ live: 200, resident: 352 })).toBe(352);
+    expect([memory.isShort, memory.claim(17 * mib), memory.claim(10 * mib)]).toEqual([true, false, true]);
+    // The first response has been read meanwhile.
+    expect(memory.claim(10 * mib)).toBe(true);
+    sizes.resident += 10;
+    expect(memory.claim(10 * mib)).toBe(false);
   });
 
   it('falls after removals, although the allocator keeps the memory', () => {

@@ -27,6 +27,7 @@ export class Harness {
   readonly driver: RegistryDriver;
   readonly hub: WatchHub;
   ageMs = 3;
+  hasFreeMemory = true;
 
   constructor(bounds: Partial<WatchHubLimits> = {}, historyRevisionsMax?: number) {
     const { clock } = this;
@@ -38,6 +39,7 @@ export class Harness {
       memberId: 'a',
       clusterId: () => 'c1',
       ageMs: () => this.ageMs,
+      memory: { isShort: false, claim: () => this.hasFreeMemory },
       bounds,
     });
   }

@@ -26,7 +26,7 @@ import {
 } from '../request.ts';
 import { bodyOf } from '../body.ts';
 import type { KeyChanges } from './key-changes.ts';
-import { snapshotOf, type SnapshotQuery } from './key-snapshot.ts';
+import { snapshotOf } from './key-snapshot.ts';
 import { flagsOf, noHold, revisionAt, renderKey, unknownLease } from './key-format.ts';
 import { LazyJson } from '../responses/lazy-json.ts';
 import { BadRequest } from '../parameters.ts';
@@ -37,6 +37,8 @@ import type { BlockingQueries } from '../blocking-queries.ts';
 const valueBytesMax = 512 * 1024;
 /** The bytes that one command of a recursive delete moves, plus those of its last key. */
 const deletedBytesMax = 2 * 1024 * 1024;
+/** The keys that a recursive delete passes over without a pause. */
+const skippedKeysMax = 10_000;
 /** Values share their memory with the state until they are overwritten, so a response counts only this much of them. */
 const countedValueBytesMax = 64 * 1024 * 1024;
 const noValue = new Uint8Array(0);
@@ -116,19 +118,12 @@ export class KeyPaths implements PathHandler {
       if (valueBytes <= countedValueBytesMax) work.retain(record.value.length);
       return record;
     };
-    const records = await this.#snapshot({ scope, read, matches, rowOf }, asked);
+    const records = await snapshotOf({ scope, read, matches, rowOf }, this.#options.replica, this.#changes, work);
     access.readKeys('ConfigList', caller, namespace, secrets);
     const [first] = records;
     if (first === undefined) return { status: 404, body: '', index };
     if (!hasValues) return { index, body: foldersOf(records, prefix, parameters.text('separator')) };
     return parameters.has('raw') ? { index, body: configVersionOf(first.value).value } : this.#response(records, index);
-  }
-
-  #snapshot<Row extends { readonly id: string }>(
-    query: SnapshotQuery<Row>,
-    { work }: ConsulRequest,
-  ): Promise<Iterable<Row>> {
-    return snapshotOf(query, this.#options.replica, this.#changes, work);
   }
 
   #response(records: Iterable<TableRecord>, index: number): ConsulResponse {
@@ -183,23 +178,26 @@ export class KeyPaths implements PathHandler {
     const { caller, namespace } = asked;
     await retried(() => replica.readBarrier(), clock);
     access.check('ConfigTxn', caller, () => [`${namespace}/${prefix}*`]);
-    const scope = configScope(namespace);
-    const query: SnapshotQuery<{ readonly id: string }> = {
-      scope,
-      read: (table, afterId) => recordsWith(table, scope, prefix, afterId),
-      matches: (id) => isBelow(prefix, id),
-      rowOf: ({ id }) => ({ id }),
-    };
-    const steps: KeyStep[] = [];
-    let bytes = 0;
-    for (const { id: key } of await this.#snapshot(query, asked)) {
-      steps.push({ kind: 'delete', key });
-      bytes += movedBytes(replica.state.table(configTableName), namespace, { kind: 'delete', key });
-      if (steps.length < stepLimits.stepsMax && bytes < deletedBytesMax) continue;
-      await keys.make({ namespace, steps: steps.splice(0) }, caller);
-      bytes = 0;
+    const { revision } = replica.state.position;
+    // A list of all keys might not fit into a full member, which this request is meant to free.
+    for (let afterId = '', isMore = true; isMore; ) {
+      const table = replica.state.table(configTableName);
+      const steps: KeyStep[] = [];
+      let bytes = 0;
+      let skipped = 0;
+      isMore = false;
+      for (const { createRevision, id: key } of recordsWith(table, configScope(namespace), prefix, afterId)) {
+        afterId = key;
+        if (createRevision <= revision && isBelow(prefix, key)) {
+          steps.push({ kind: 'delete', key });
+          bytes += movedBytes(table, namespace, { kind: 'delete', key });
+        } else skipped += 1;
+        isMore = steps.length === stepLimits.stepsMax || bytes >= deletedBytesMax || skipped === skippedKeysMax;
+        if (isMore) break;
+      }
+      if (steps.length > 0) await keys.make({ namespace, steps }, caller);
+      else if (isMore) await asked.work.pause();
     }
-    if (steps.length > 0) await keys.make({ namespace, steps }, caller);
   }
 }
 

@@ -97,6 +97,6 @@ export class ResponseWork {
 }
 
 function outOfMemory(): RollcallError {
-  const message = 'this member is sending too many large responses; retry later, or request less at once';
+  const message = 'this member has no memory for more large responses; retry later, or request less at once';
   return new RollcallError('OVERLOADED', message, { retryAfterMs: 1_000 });
 }

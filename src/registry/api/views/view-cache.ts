@@ -1,4 +1,5 @@
 import type { Clock } from '../../../base/clock.ts';
+import type { FreeMemory } from '../../../base/limits/memory-limits.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import type { Access } from '../../auth/access.ts';
@@ -23,6 +24,8 @@ export interface ViewCacheOptions {
   readonly replica: Pick<Replica, 'state' | 'onApplied' | 'onReplaced'>;
   /** Defaults to the value in `viewCacheLimits`. */
   readonly bytesMax?: number | undefined;
+  /** Default: no budget. */
+  readonly memory?: Pick<FreeMemory, 'isShort'> | undefined;
 }
 
 export interface ViewQuery {
@@ -116,7 +119,8 @@ export class ViewCache {
 
   /** As with other shared limits, the largest user gives way. */
   #makeRoom(growing: Entry): boolean {
-    const { bytesMax = viewCacheLimits.bytesMax } = this.#options;
+    const { bytesMax: limit = viewCacheLimits.bytesMax, memory } = this.#options;
+    const bytesMax = memory?.isShort === true ? limit / 8 : limit;
     while (this.#bytes > bytesMax) {
       let largest = growing;
       for (const entry of this.#entries.values()) if (entry.view.bytes > largest.view.bytes) largest = entry;
