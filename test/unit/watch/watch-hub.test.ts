@@ -366,6 +366,17 @@ describe('snapshot limits', () => {
     expect(h.hub.counts().snapshotBytes).toBeLessThanOrEqual(bounds.snapshotBytesMax);
   });
 
+  it('rejects only a large snapshot while the member has no free memory', () => {
+    const h = new Harness();
+    h.fill('large', 600, 8_000);
+    h.fill('small', 10, 60);
+    h.hasFreeMemory = false;
+    expect(transcript(stuck(h, 'large').sink)).toEqual(['ended OVERLOADED']);
+    expect(transcript(stuck(h, 'small').sink)).toEqual([expect.stringMatching(/^snapshot /)]);
+    h.hasFreeMemory = true;
+    expect(transcript(stuck(h, 'large').sink)).toEqual([expect.stringMatching(/^snapshot /)]);
+  });
+
   it('frees all memory when the readers are gone', () => {
     const h = new Harness(bounds);
     h.fill('a', 100, 60);
