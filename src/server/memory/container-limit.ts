@@ -14,7 +14,7 @@ function readText(path: string): string {
 }
 
 /**
- * The lowest hard memory limit of this process's cgroup and its ancestors, or Infinity. `process.constrainedMemory()`
+ * The lowest enforced limit of this process's cgroup and its ancestors, or Infinity. `process.constrainedMemory()`
  * is no substitute: it reports a soft limit as well, and misses that of a parent, such as a systemd slice.
  */
 export function containerLimit(read: ReadText = readText, machineBytes: number = totalmem()): number {
@@ -25,7 +25,8 @@ export function containerLimit(read: ReadText = readText, machineBytes: number =
   if (group === undefined) return Infinity;
   const isV1 = groupV1 !== undefined;
   const limits = foldersOf(group, mountOf(read('/proc/self/mountinfo'), isV1)).flatMap((folder) => {
-    if (!isV1) return read(`${folder}/memory.max`);
+    // Above `memory.high`, the kernel stalls the process, which is no better for a member than a kill.
+    if (!isV1) return [read(`${folder}/memory.max`), read(`${folder}/memory.high`)];
     // This figure includes the ancestors that a container cannot see.
     const [, inherited = ''] = /^hierarchical_memory_limit (\d+)$/m.exec(read(`${folder}/memory.stat`)) ?? [];
     return [read(`${folder}/memory.limit_in_bytes`), inherited];

@@ -151,10 +151,11 @@ export class ProcessMemory implements MemoryGauge, FreeMemory {
 /** On Linux, without mapped files such as LevelDB's tables: the kernel drops those before it kills a process. */
 function residentBytes(): number {
   try {
-    const kib = /^RssAnon:\s+(\d+)/m.exec(
-      process.platform === 'linux' ? readFileSync('/proc/self/status', 'latin1') : '',
-    );
-    return kib === null ? process.memoryUsage.rss() : Number(kib[1]) * 1024;
+    const status = process.platform === 'linux' ? readFileSync('/proc/self/status', 'latin1') : '';
+    const [, anonymousKib] = /^RssAnon:\s+(\d+)/m.exec(status) ?? [];
+    // The next garbage collection or snapshot needs swapped pages back.
+    const [, swappedKib = 0] = /^VmSwap:\s+(\d+)/m.exec(status) ?? [];
+    return anonymousKib === undefined ? process.memoryUsage.rss() : (Number(anonymousKib) + Number(swappedKib)) * 1024;
   } catch {
     // Both need a free file descriptor. The peak does not.
     return process.resourceUsage().maxRSS * 1024;

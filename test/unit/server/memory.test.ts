@@ -41,7 +41,8 @@ describe('the limit of the container', () => {
   it.each<[string, Record<string, string>, number]>([
     ['no cgroups', {}, Infinity],
     ['version 2 without a limit', { [cgroup]: '0::/\n', [`${root}/memory.max`]: 'max\n' }, Infinity],
-    ['a container', { [cgroup]: '0::/\n', [`${root}/memory.max`]: '500\n', [`${root}/memory.high`]: '100\n' }, 500],
+    ['a container', { [cgroup]: '0::/\n', [`${root}/memory.max`]: '500\n', [`${root}/memory.low`]: '100\n' }, 500],
+    ['MemoryHigh', { [cgroup]: '0::/\n', [`${root}/memory.max`]: '500\n', [`${root}/memory.high`]: '400\n' }, 400],
     ['a limit above the machine', { [cgroup]: '0::/\n', [`${root}/memory.max`]: '99000\n' }, Infinity],
     [
       'a systemd slice',
