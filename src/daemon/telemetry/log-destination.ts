@@ -20,9 +20,9 @@ export const logBufferBytesMax: number = 4 * 1024 * 1024;
  * by its threads: a thread that is stuck in a full pipe would hold up the exit of the process. Files have no reader
  * that could stop. A terminal is written at once, as every program does.
  *
- * @param descriptor 1 or 2.
+ * @param descriptor A terminal must be 1 or 2.
  */
-export function openLogDestination(descriptor: 1 | 2, clock: Clock): LogDestination {
+export function openLogDestination(descriptor: number, clock: Clock): LogDestination {
   const status = fstatSync(descriptor);
   if (status.isFIFO() || status.isSocket()) return new PipeDestination(descriptor, clock);
   if (!isatty(descriptor)) return new FileDestination(descriptor, clock);
@@ -82,13 +82,18 @@ class FileDestination implements LogDestination {
   readonly #file: ReturnType<typeof fileDestination>;
   readonly #clock: Clock;
   #dropped = 0;
+  #isWriting = false;
 
   constructor(descriptor: number, clock: Clock) {
     this.#clock = clock;
     this.#file = fileDestination({ dest: descriptor, sync: false, maxLength: logBufferBytesMax });
     this.#file.on('drop', () => (this.#dropped += 1));
+    this.#file.on('drain', () => (this.#isWriting = false));
     // Typically a full disk. The storage layer detects that separately.
-    this.#file.on('error', () => (this.#dropped += 1));
+    this.#file.on('error', () => {
+      this.#dropped += 1;
+      this.#isWriting = false;
+    });
   }
 
   get droppedLines(): number {
@@ -96,11 +101,14 @@ class FileDestination implements LogDestination {
   }
 
   write(line: string): void {
+    this.#isWriting = true;
     this.#file.write(line);
   }
 
   close(graceMs: number): Promise<void> {
-    return within(this.#clock, graceMs, (done) => this.#file.flush(done));
+    if (!this.#isWriting) return Promise.resolve();
+    // `flush` does not wait without a minimum length, and pino flushes at exit only on the main thread.
+    return within(this.#clock, graceMs, (done) => this.#file.once('drain', done).once('error', done));
   }
 }
 
