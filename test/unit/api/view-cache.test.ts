@@ -138,4 +138,7 @@ it('takes an eighth of its limit while memory is short, and still gives all rows
   bench.memory.isShort = false;
   costOf(bench, 0);
   expect(bench.cache.bytes).toBeGreaterThan(40_000);
+  bench.memory.isShort = true;
+  bench.put('b/other/1', 1);
+  expect(bench.cache.bytes).toBeLessThanOrEqual(10_000);
 });

@@ -57,6 +57,7 @@ export class ViewCache {
     this.#options = options;
     options.replica.onApplied(({ events }) => {
       for (const { name } of events) this.invalidate(name);
+      if (options.memory?.isShort === true) this.#makeRoom();
     });
     options.replica.onReplaced(() => {
       this.#version++;
@@ -118,13 +119,13 @@ export class ViewCache {
   }
 
   /** As with other shared limits, the largest user gives way. */
-  #makeRoom(growing: Entry): boolean {
+  #makeRoom(growing?: Entry): boolean {
     const { bytesMax: limit = viewCacheLimits.bytesMax, memory } = this.#options;
     const bytesMax = memory?.isShort === true ? limit / 8 : limit;
     while (this.#bytes > bytesMax) {
       let largest = growing;
-      for (const entry of this.#entries.values()) if (entry.view.bytes > largest.view.bytes) largest = entry;
-      if (largest === growing) return false;
+      for (const entry of this.#entries.values()) if (entry.view.bytes > (largest?.view.bytes ?? 0)) largest = entry;
+      if (largest === undefined || largest === growing) return false;
       if (!largest.view.shrink(this.#bytes - bytesMax)) this.#evict(largest);
     }
     return true;
