@@ -75,7 +75,7 @@ async function createAgent(
 ): Promise<{ readonly agent: LocalAgent; readonly startup: Settings['startup'] }> {
   checkPlaintext(flags, log);
   const file = await StateFile.open(flags.dataDir, log);
-  const config = await readSettings(flags, log, file.saved && (file.saved.tokens ?? {}));
+  const config = await readSettings(flags, log, file.importedTokens);
   let { credentials, importedTokens: tokens } = config;
   const startup = await startupOf(flags, config);
   const { address, dataDirectory, name } = startup;

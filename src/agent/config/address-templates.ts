@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
 import { isWithin, parseNetwork } from '../../daemon/net/targets.ts';
@@ -7,6 +8,8 @@ export interface Machine {
   readonly interfaces: Readonly<
     Record<string, readonly Pick<NetworkInterfaceInfo, 'address' | 'cidr' | 'family'>[] | undefined>
   >;
+  /** What `ip -o addr` prints. Node.js omits interfaces without a carrier, such as `docker0` without containers. */
+  readonly listAddresses: () => string;
   /** The name of the interface with the default route. */
   readonly defaultInterface: string | undefined;
 }
@@ -31,7 +34,7 @@ export function evaluatedAddress(text: string, flag: string, machine: () => Mach
         `is not supported; write {{ GetPrivateIP }} or {{ GetInterfaceIP "eth0" }}, or give ${flag}`,
       );
     }
-    const address = addressOn(machine(), name);
+    const address = addressOn(machine(), name) ?? (name === undefined ? undefined : idleAddressOn(machine(), name));
     if (address !== undefined) return address;
     const subject = name === undefined ? 'private address' : `address on an interface named ${JSON.stringify(name)}`;
     throw fileError(template, `this machine has no ${subject}; correct the template, or give ${flag}`);
@@ -58,6 +61,18 @@ function addressOn({ defaultInterface, interfaces }: Machine, wanted: string | u
   return usable.sort((a, b) => a.rank - b.rank)[0]?.address;
 }
 
+function idleAddressOn(machine: Machine, wanted: string): string | undefined {
+  const interfaces: Record<string, Machine['interfaces'][string]> = {};
+  const lines = machine.listAddresses().matchAll(/^\d+: (\S+)\s+inet6? (([^\s/]+)\/\d+)/gm);
+  for (const [, name = '', cidr = '', address = ''] of lines) {
+    interfaces[name] = [
+      ...(interfaces[name] ?? []),
+      { address, cidr, family: address.includes(':') ? 'IPv6' : 'IPv4' },
+    ];
+  }
+  return addressOn({ ...machine, interfaces }, wanted);
+}
+
 /** Consul reads the name as a regular expression, by which `eth0` would also mean `veth0`. */
 function isNamed(name: string, wanted: string, interfaces: Machine['interfaces']): boolean {
   if (Object.hasOwn(interfaces, wanted) || /^[\w-]+\d$/.test(wanted)) return name === wanted;
@@ -77,6 +92,10 @@ function thisMachine(): Machine {
   }
   return {
     interfaces: networkInterfaces(),
+    listAddresses: () => {
+      const { status, stdout } = spawnSync('ip', ['-o', 'addr'], { encoding: 'utf8', timeout: 5_000 });
+      return status === 0 ? stdout : '';
+    },
     defaultInterface: /^(\S+)\s+0{8}(?:\s+\S+){5}\s+0{8}\s/m.exec(routes)?.[1],
   };
 }

@@ -51,7 +51,7 @@ export async function readSettings(flags: AgentFlags, log: AgentLog, imported?: 
   const config =
     Object.keys(importedTokens).length === 0
       ? fromFiles
-      : consulConfigOf([tokenFile, ...files], enablesScripts, () => undefined);
+      : consulConfigOf([...files, tokenFile], enablesScripts, () => undefined);
   const read = async (file = ''): Promise<string | undefined> =>
     file === '' ? undefined : file.includes('-----BEGIN') ? file : readText(file);
   const [ca, cert, key, token] = await Promise.all([flags.ca, flags.certificate, flags.key, flags.tokenFile].map(read));
@@ -72,14 +72,15 @@ async function tokensToImport(config: ConsulConfig, imported: Tokens | undefined
   const persisted = config.persistsTokens && dataDirectory !== '' ? await readConsulTokens(dataDirectory, log) : {};
   const source = `acl-tokens.json in Consul's data_dir`;
   const entries = tokenNames.flatMap((name): (readonly [string, string])[] => {
-    const [given, token] = [config.tokens[name], (imported ?? persisted)[name]];
-    if (given === undefined && token !== undefined) {
+    const [given = '', token] = [config.tokens[name], (imported ?? persisted)[name]];
+    if (given === '' && token !== undefined) {
       log.warn(`the ${name} token comes from ${source}; to replace it, set acl.tokens.${name}`);
       return [[name, token]];
     }
-    const isUnused =
-      given === undefined ? persisted[name] !== undefined : imported === undefined && (token ?? given) !== given;
-    if (isUnused) log.warn(`the ${name} token of ${source} is not used; to use it, copy it to acl.tokens.${name}`);
+    if ((persisted[name] ?? given) !== given) {
+      const nextStep = `copy it to acl.tokens.${name}, or turn acl.enable_token_persistence off`;
+      log.warn(`the ${name} token of ${source} is not used; ${nextStep}`);
+    }
     return [];
   });
   return Object.fromEntries(entries);

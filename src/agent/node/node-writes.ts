@@ -160,6 +160,7 @@ export class NodeWrites {
     const number = (this.#updates += 1);
     let isChange = false;
     const apply = (check: LocalCheck): void => {
+      keepToken(node.state, check, token);
       if (number < (this.#lastUpdates.get(check) ?? 0)) return;
       this.#lastUpdates.set(check, number);
       isChange = node.state.running(check)?.result?.status !== result.status;
@@ -226,15 +227,11 @@ export class NodeWrites {
     // The members have not received the registration yet, or have lost it.
     const isMissing = response?.status === 404 || response?.status === leaseNotHeld;
     const accepted = response === undefined || isMissing ? own() : undefined;
-    if (accepted !== undefined) {
-      keepToken(state, accepted, token);
-      state.pending.track(token, () => apply(accepted));
-    }
+    if (accepted !== undefined) state.pending.track(token, () => apply(accepted));
     if (response === undefined || accepted !== undefined) return ok;
     const chosen = response.status === 200 ? chosenIn(response, candidates) : undefined;
     if (chosen !== undefined) {
       this.#permissions.allow(token, chosen.service);
-      keepToken(state, chosen, token);
       apply(chosen);
     }
     return forProgram(response);

@@ -7,12 +7,12 @@ import type { LocalState } from './local-state.ts';
 /** Several, so that an operator's write does not displace the program's token. */
 const spareTokensMax = 4;
 
-/** Keeps a token that was allowed to change this service or check. */
-export function keepToken(state: LocalState, entry: LocalService | LocalCheck, token: string | undefined): void {
-  const holder =
-    'serviceId' in entry
-      ? (serviceFromApi(state, ownerOf(entry)) ?? state.checks.get(keyOf(entry)))
-      : serviceFromApi(state, entry);
+/**
+ * Keeps the token of an accepted heartbeat or check registration. Other writes often come from an operator, whose token
+ * must not restore a service after its own was revoked.
+ */
+export function keepToken(state: LocalState, check: LocalCheck, token: string | undefined): void {
+  const holder = serviceFromApi(state, ownerOf(check)) ?? state.checks.get(keyOf(check));
   if (token === undefined || holder === undefined || holder.isFromFile || holder.token === token) return;
   holder.spareTokens = [...new Set([token, ...(holder.spareTokens ?? [])])].slice(0, spareTokensMax);
 }

@@ -26,12 +26,15 @@ interface Stored extends FileContent {
 export class StateFile {
   /** Undefined at the first start. */
   readonly saved: FileContent | undefined;
+  /** Undefined if Consul's tokens must be imported: at the first start, and after a corrupt file. */
+  readonly importedTokens: Tokens | undefined;
   readonly #directory: string;
   readonly #written = new Map<string, string>();
   #key: string | undefined;
   #machine = '';
 
-  private constructor(directory: string, stored: Stored | undefined) {
+  private constructor(directory: string, stored: Stored | undefined, importedTokens?: Tokens) {
+    this.importedTokens = importedTokens;
     this.#directory = directory;
     this.#key = stored?.key;
     this.saved = stored;
@@ -58,7 +61,7 @@ export class StateFile {
       );
     }
     const stored = storedIn(value);
-    if (stored !== undefined) return new StateFile(directory, stored);
+    if (stored !== undefined) return new StateFile(directory, stored, stored.tokens ?? {});
     await rename(path, `${path}.corrupt`).catch(tolerate);
     log.warn(`${path} is corrupt, and was renamed to agent.json.corrupt; programs must register again`);
     return new StateFile(directory, { services: [], checks: [], maintenance: [] });

@@ -120,8 +120,10 @@ it('evaluates address templates', async () => {
     eth0: [at('fe80::1/64'), at('fd00::1/8'), at('10.0.0.7/24')],
     ens5: [at('203.0.113.9/24')],
   };
+  const listAddresses = () => '2: idle0    inet 172.18.0.1/16 scope global idle0\\       valid_lft forever\n';
   const evaluate = (call: string, defaultInterface = 'eth0'): string =>
-    evaluatedAddress(`{{${call}}}`, '--advertise', () => ({ interfaces, defaultInterface }));
+    evaluatedAddress(`{{${call}}}`, '--advertise', () => ({ interfaces, defaultInterface, listAddresses }));
+  expect(evaluate('GetInterfaceIP "idle0"')).toBe('172.18.0.1');
   expect([evaluate(' GetPrivateIP '), evaluate('GetPrivateIP', 'ens5')]).toEqual(['10.0.0.7', '172.17.0.1']);
   expect(['"eth0"', '`docker0`', '"^ens"'].map((name) => evaluate(`GetInterfaceIP ${name}`))).toEqual([
     '10.0.0.7',
@@ -160,6 +162,10 @@ it("imports Consul's persisted tokens at the first start, unless the files set t
   expect(warnings.splice(0)).toEqual(
     ['default', 'agent'].map((name): unknown => expect.stringContaining(`copy it to acl.tokens.${name}`)),
   );
+
+  const mixed = await load({ 'a.json': config({ default: '', agent: 'new' }) }, first.importedTokens);
+  expect([mixed.defaultToken, mixed.credentials.token]).toEqual(['anybody', 'new']);
+  expect(warnings.splice(0).at(-1)).toContain('copy it to acl.tokens.agent');
 
   rmSync(join(directory, 'consul'), { recursive: true });
   const later = await load({ 'a.json': config({ agent: 'new' }) }, first.importedTokens);

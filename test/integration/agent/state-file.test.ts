@@ -40,6 +40,7 @@ it.each(['', '{"format":1,', JSON.stringify({ format: 1, key: 'k', ...empty, che
     writeFileSync(path, text);
     const file = await open();
     expect([file.saved, await file.keyFor('one', '10.0.0.1')]).toEqual([empty, key]);
+    expect(file.importedTokens).toBeUndefined();
     expect([readFileSync(`${path}.corrupt`, 'utf8'), warnings]).toEqual([
       text,
       [expect.stringContaining('is corrupt')],

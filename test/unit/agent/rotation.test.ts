@@ -57,6 +57,15 @@ describe.each([undefined, 9])('at feature level %s, a lost service', (level) => 
     expect(await checksOf('web')).toEqual(['alive=passing']);
   });
 
+  it('is not restored by the token of an operator who once put it into maintenance', async () => {
+    await cluster.enforce({ ops: ['register service default/*', 'operate service default/*'] });
+    for (const isOn of [true, false]) await agent.put(`agent/service/maintenance/app?enable=${isOn}`, undefined, 'ops');
+    await revoke('old');
+    await loseNode();
+    await cluster.run(11_000);
+    expect(await checksOf('web')).toEqual([]);
+  });
+
   it("is not restored by another team's token", async () => {
     await revoke('old');
     await loseNode();
