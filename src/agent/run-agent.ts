@@ -21,6 +21,7 @@ import { LocalAgent } from './local-agent.ts';
 import { type AgentLog, messageOf } from './log.ts';
 import { HttpTransport } from './members/transport.ts';
 import { StateFile } from './node/state-file.ts';
+import { Quotas } from '../base/limits/shared-quota.ts';
 
 /** Subscribes to the signals of the process. */
 type OnSignal = (listener: (signal: string) => void) => unknown;
@@ -132,6 +133,7 @@ function httpServer(agent: LocalAgent, clock: Clock, log: AgentLog): HttpServer 
   const reuse = { requestsPerConnectionMax: 0, keepAliveTimeoutMs: 600_000 };
   const limits = { ...httpLimits, ...reuse, connectionsMax };
   return new HttpServer({
+    quotas: new Quotas(),
     routes: [route],
     clock,
     limits,
@@ -157,6 +159,7 @@ function limitedWarning(clock: Clock, log: AgentLog): (message: string) => void 
 
 function dnsServer(agent: LocalAgent, clock: Clock, log: AgentLog): DnsServer {
   return new DnsServer({
+    quotas: new Quotas(),
     answerer: agent.dns,
     clock,
     // As in Consul, the listen address decides who can query.

@@ -30,6 +30,7 @@ import { GrpcProxy } from './grpc/grpc-proxy.ts';
 import { createHttp2Server } from './listener/http2-server.ts';
 import { PlainRoutes } from './routes/plain-routes.ts';
 import { resolverOptions } from './selection.ts';
+import { Quotas } from '../base/limits/shared-quota.ts';
 
 /** How long a gateway that starts waits for the registry or its cache files. */
 const knownMsMax = clientLimits.cacheAfterMs + 100;
@@ -119,7 +120,7 @@ export class Gateway {
     const port = await this.#listen(gateway, pseudonym);
     if (config.metrics === '') return { port, metricsPort: undefined };
     const routes = operatingRoutes({ metrics, health: () => healthOf(services) });
-    this.#http = new HttpServer({ routes, clock, onError: onFault });
+    this.#http = new HttpServer({ quotas: new Quotas(), routes, clock, onError: onFault });
     return { port, metricsPort: await this.#http.start(config.metrics.host, config.metrics.port) };
   }
 

@@ -45,6 +45,7 @@ import { priorityText } from './thread-priority.ts';
 import { configTableName } from '../core/state-machine/tables/config-table.ts';
 import { sizeOfKeys } from '../core/state-machine/tables/key-sessions.ts';
 import { webServer, type WebServerOptions } from './web-server.ts';
+import { Quotas } from '../base/limits/shared-quota.ts';
 
 export interface RunOptions {
   /** The program version, shown by `cluster status`. */
@@ -388,7 +389,7 @@ class MemberRun {
     };
     const ready = (): boolean => this.#member !== undefined && isReady(health(), this.#member.replica.ageMs());
     const routes = operatingRoutes({ metrics: this.#metrics, health, isReady: ready });
-    this.#http = new HttpServer({ ...this.#httpOptions(), routes });
+    this.#http = new HttpServer({ ...this.#httpOptions(), routes, quotas: new Quotas() });
     return (this.#httpAddress = this.#listen(this.#http, this.#config.listen.http));
   }
 

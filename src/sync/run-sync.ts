@@ -9,6 +9,7 @@ import { openLog } from '../daemon/telemetry/logger.ts';
 import type { SyncConfig } from './config.ts';
 import { Link } from './link.ts';
 import { SyncMetrics } from './sync-metrics.ts';
+import { Quotas } from '../base/limits/shared-quota.ts';
 
 const graceMs = 1_000;
 
@@ -37,6 +38,7 @@ export async function runSync({ client, config, takesOver }: SyncOptions, signal
       }),
   );
   const http = new HttpServer({
+    quotas: new Quotas(),
     clock,
     routes: operatingRoutes({
       metrics: { contentType: metrics.contentType, text: () => metrics.text(links) },

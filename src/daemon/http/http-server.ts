@@ -5,12 +5,12 @@ import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import { internalError, RollcallError, type StatusCode } from '../../base/errors.ts';
 import { httpStatuses } from '../../base/net/http-statuses.ts';
-import { Quotas } from '../../base/limits/shared-quota.ts';
 import { firstBytes, TlsAcceptor, tlsHandshake, type ClientTlsOptions, mayBePlaintext } from '../net/tls.ts';
 import { discardBody } from './early-response.ts';
 import { IdleConnections } from './idle-connections.ts';
 import { type Page, type Route, textType } from './routes.ts';
 import { sendPage } from './send-page.ts';
+import type { Quotas } from '../../base/limits/shared-quota.ts';
 
 export interface HttpServerOptions {
   readonly routes: readonly Route[];
@@ -18,8 +18,7 @@ export interface HttpServerOptions {
   readonly admit?: (request: IncomingMessage, route: Route | undefined) => Promise<void>;
   readonly clock: Clock;
   readonly limits?: HttpLimits;
-  /** By default, the quotas do not appear in metrics. */
-  readonly quotas?: Quotas | undefined;
+  readonly quotas: Quotas;
   /** Default: plaintext only. Callers need no certificate. */
   readonly tls?: ClientTlsOptions | undefined;
   /** Only with `tls`: called for each connection before its first request, also for one in plaintext. */
@@ -93,7 +92,7 @@ export class HttpServer {
       keepAliveInitialDelay: limits.socketTimeoutMs,
     });
     secure(this.#server, options, limits.headersTimeoutMs);
-    const connections = (options.quotas ?? new Quotas()).create('http_connections', limits.connectionsMax);
+    const connections = options.quotas.create('http_connections', limits.connectionsMax);
     this.#server.on('connection', (socket: Socket) => {
       if (connections.used >= connections.limit) {
         options.onConnectionLimit?.();

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import type { Clock, Timer } from '../../base/clock.ts';
-import { Quotas, type SharedQuota } from '../../base/limits/shared-quota.ts';
+import type { SharedQuota, Quotas } from '../../base/limits/shared-quota.ts';
 import type { Network } from '../../daemon/net/targets.ts';
 import type { QuerySource, DnsResult, DnsResponder } from './responder.ts';
 import { NetworkLimits } from './network-limits.ts';
@@ -20,8 +20,7 @@ export interface DnsServerOptions {
   readonly onQuery: (outcome: QueryOutcome, address: string) => void;
   /** Called when a query fails with an internal error. */
   readonly onError: (error: unknown) => void;
-  /** By default, the quotas do not appear in metrics. */
-  readonly quotas?: Quotas | undefined;
+  readonly quotas: Quotas;
 }
 
 export const dnsLimits = {
@@ -47,7 +46,7 @@ export class DnsServer {
 
   constructor(options: DnsServerOptions) {
     this.#options = options;
-    this.#quota = (options.quotas ?? new Quotas()).create('dns_connections', dnsLimits.connectionsMax);
+    this.#quota = options.quotas.create('dns_connections', dnsLimits.connectionsMax);
     const bounds = (): NetworkLimits => new NetworkLimits(options.networks, options.queriesPerSecondMax, options.clock);
     this.#bounds = { udp: bounds(), tcp: bounds() };
   }

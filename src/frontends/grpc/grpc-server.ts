@@ -10,7 +10,6 @@ import type { SpanSource } from '../../base/call-span.ts';
 import type { Clock } from '../../base/clock.ts';
 import { RollcallError } from '../../base/errors.ts';
 import { isLoopback } from '../../base/net/loopback.ts';
-import { Quotas } from '../../base/limits/shared-quota.ts';
 import type { CallContext, UnaryMethod } from './call-context.ts';
 import { Callers } from './callers.ts';
 import { ClientListener } from './client-listener.ts';
@@ -26,6 +25,7 @@ import type { EndableStream, MovableStream, OpenStreams } from './open-streams.t
 import { reflectionServices } from './reflection-service.ts';
 import { WireServer } from './wire/wire-server.ts';
 import type { CountRequest } from '../../registry/api/cluster/activity.ts';
+import type { Quotas } from '../../base/limits/shared-quota.ts';
 
 export interface GrpcServerOptions {
   /** Makes all services except health and reflection, which every member has. */
@@ -38,16 +38,14 @@ export interface GrpcServerOptions {
   readonly wire?: WireName | undefined;
   /** Default: plaintext only. */
   readonly tls?: ClientTlsOptions | undefined;
-  /** Default: everybody may do everything. */
-  readonly access?: Access | undefined;
+  readonly access: Access;
   /** By default, external JWTs are not accepted. */
   readonly jwt?: JwtVerifier | undefined;
   /** Default: requests are not counted by caller. */
   readonly countRequest?: CountRequest | undefined;
   /** Default: calls are not traced. */
   readonly spans?: SpanSource | undefined;
-  /** By default, the quotas do not appear in metrics. */
-  readonly quotas?: Quotas | undefined;
+  readonly quotas: Quotas;
   /** Default: as in `responseLimits`. */
   readonly unreadBytesMax?: number;
   /** Called when a call fails with an internal error. */
@@ -73,7 +71,7 @@ export class GrpcServer {
   readonly #health = new HealthService(['rollcall.v1.Registry']);
   readonly #streams: readonly OpenStreams<EndableStream>[];
   readonly #sessions: readonly OpenStreams<MovableStream>[];
-  readonly #rules: Access | undefined;
+  readonly #rules: Access;
   /** Revision of the access rules against which the open streams were last checked. */
   #reviewedRevision = 0;
   #isLoopbackOnly = false;
@@ -90,7 +88,7 @@ export class GrpcServer {
       limits,
       observer: options.observer,
       onError: options.onError,
-      responseBytes: (options.quotas ?? new Quotas()).create(
+      responseBytes: options.quotas.create(
         'grpc_response_bytes',
         options.unreadBytesMax ?? responseLimits.unreadBytesMax,
       ),
@@ -111,7 +109,7 @@ export class GrpcServer {
     for (const service of services) {
       if (service.permissions !== 'anybody') {
         assertGuarded(service.definition, service.permissions);
-        rules?.permit(service.permissions);
+        rules.permit(service.permissions);
       }
       this.#wire.addService(service.definition, service.implementation);
     }
@@ -150,7 +148,6 @@ export class GrpcServer {
   /** Ends streams whose callers are no longer authorized. Call when permissions change, and once per second. */
   reviewStreams(): void {
     const rules = this.#rules;
-    if (rules === undefined) return;
     const { revision } = rules;
     const isChanged = revision !== this.#reviewedRevision;
     this.#reviewedRevision = revision;

@@ -4,7 +4,7 @@ import type { Access } from '../../registry/auth/access.ts';
 import { StreamUses } from '../../registry/auth/identity.ts';
 import type { Clock } from '../../base/clock.ts';
 import { internalError, RollcallError } from '../../base/errors.ts';
-import { quotaKeyOf, Quotas, type SharedQuota } from '../../base/limits/shared-quota.ts';
+import { quotaKeyOf, type SharedQuota, type Quotas } from '../../base/limits/shared-quota.ts';
 import { problemOf } from './problems.ts';
 import type { Page } from '../../daemon/http/routes.ts';
 
@@ -23,8 +23,7 @@ export interface EventStreamsOptions {
   readonly assertServing: () => void;
   /** Called when a stream fails with an internal error. */
   readonly onError: (error: unknown) => void;
-  /** By default, the quotas do not appear in metrics. */
-  readonly quotas?: Quotas | undefined;
+  readonly quotas: Quotas;
 }
 
 export const eventStreamLimits = {
@@ -48,7 +47,7 @@ export class EventStreams {
 
   constructor(options: EventStreamsOptions) {
     this.#options = options;
-    this.#quota = (options.quotas ?? new Quotas()).create('event_streams', eventStreamLimits.streamsMax);
+    this.#quota = options.quotas.create('event_streams', eventStreamLimits.streamsMax);
   }
 
   /** @param open Creates the source, which calls `wake` when it has new events. */

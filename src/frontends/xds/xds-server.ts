@@ -5,7 +5,6 @@ import type { Follower } from '../../registry/api/traffic/map-types.ts';
 import type { Watcher, WatcherSource } from '../../registry/api/traffic/traffic-types.ts';
 import type { Access } from '../../registry/auth/access.ts';
 import { RollcallError } from '../../base/errors.ts';
-import { Quotas } from '../../base/limits/shared-quota.ts';
 import { TimeSlices } from '../../base/time-slices.ts';
 import { type CallContext, callerOfStream, openForCaller } from '../grpc/call-context.ts';
 import type { GrpcService } from '../grpc/grpc-service.ts';
@@ -19,6 +18,7 @@ import { EndpointFeed, type EndpointFeedOptions } from './endpoint-feed.ts';
 import { Pacer } from '../../base/pacer.ts';
 import { Versions } from './versions.ts';
 import { type StreamParts, type XdsMethod, XdsStream } from './xds-stream.ts';
+import type { Quotas } from '../../base/limits/shared-quota.ts';
 
 /** Receives xDS events for logs and metrics. Must not throw. */
 export interface XdsObserver {
@@ -32,8 +32,7 @@ export interface XdsServerOptions extends Pick<EndpointFeedOptions, 'hosts' | 'o
   readonly replica: Pick<Replica, 'ageMs' | 'assertServing' | 'clusterId' | 'onApplied' | 'onReplaced' | 'state'>;
   readonly view: ClusterView;
   readonly access: Access;
-  /** By default, the quotas do not appear in metrics. */
-  readonly quotas?: Quotas | undefined;
+  readonly quotas: Quotas;
   readonly observer: XdsObserver | undefined;
 }
 
@@ -60,7 +59,7 @@ export class XdsServer implements WatcherSource {
 
   constructor(options: XdsServerOptions, context: CallContext) {
     const { access, observer = { rejected: () => undefined, leftOut: () => undefined }, replica, view } = options;
-    const { hosts, onStillOmitted, quotas = new Quotas() } = options;
+    const { hosts, onStillOmitted, quotas } = options;
     this.#options = options;
     this.#open = new OpenStreams((open) => context.observer.streamsChanged('Xds', open));
     this.#parts = {

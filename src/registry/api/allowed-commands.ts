@@ -59,23 +59,21 @@ const attemptsMax = 3;
 /**
  * Executes a command, tagged with the revision of the rules that allow it. Rejects with UNAUTHENTICATED or
  * PERMISSION_DENIED if there are none.
- *
- * @param access Undefined: everybody may do everything.
  */
 export async function executeAllowed(
-  access: Access | undefined,
+  access: Access,
   replica: Replica,
   { body, caller, reason, requestId, subject = subjectOf(body, caller, access) }: CallerCommand,
 ): Promise<CommandResult> {
   const { actor, origin } = caller;
   const needed = neededFeature(body, replica.state.featureLevel);
   if (needed !== undefined) await needFeature(replica, needed.field, needed.feature, needed.value);
-  const allowedAt = subject && access?.check(subject.method, caller, subject.services);
+  const allowedAt = subject && access.check(subject.method, caller, subject.services);
   const guard = allowedAt === undefined ? {} : { allowedAt };
   const result = await executeFor(caller, replica, { actor, origin, reason, requestId, ...guard, body });
   if (subject !== undefined && subject.target !== '' && result.kind !== 'refused') {
     const { method, target } = subject;
-    access?.changed({ method, actor, origin, target, revision: result.revision, reason });
+    access.changed({ method, actor, origin, target, revision: result.revision, reason });
   }
   return result;
 }
@@ -99,7 +97,7 @@ export function executeFor(
 
 /** Like `executeAllowed`, but retries if permissions changed meanwhile. Rejects if apply rejects the command. */
 export async function writeAllowed(
-  access: Access | undefined,
+  access: Access,
   replica: Replica,
   command: CallerCommand,
 ): Promise<Exclude<CommandResult, CommandRejection>> {
@@ -114,11 +112,10 @@ export async function writeAllowed(
 
 /** Rejects unless the caller may use a lease, or a session. */
 export async function checkOwner(
-  access: Access | undefined,
+  access: Access,
   { replica, caller, method }: { readonly replica: Replica; readonly caller: Caller; readonly method: GuardedMethod },
   leaseId: number,
 ): Promise<void> {
-  if (access === undefined) return;
   access.check(method, caller);
   if (access.enforcement === 'off') return;
   // Another member may have granted it a moment ago.
@@ -131,12 +128,12 @@ export function serviceTarget({ namespace, service }: Pick<InstanceName, 'namesp
   return `${namespace}/${service}`;
 }
 
-function subjectOf(body: CommandBody, caller: Caller, access: Access | undefined): CommandSubject | undefined {
+function subjectOf(body: CommandBody, caller: Caller, access: Access): CommandSubject | undefined {
   const method = methods[body.kind];
   const services = (): readonly string[] => {
     // Outside Consul's API, the caller could name any identity as the owner of an alias check.
     for (const { name, spec } of instancesIn(body)) {
-      if (spec !== undefined && hasAlias(spec)) access?.check('Discover', caller, () => [`${name.namespace}/*`]);
+      if (spec !== undefined && hasAlias(spec)) access.check('Discover', caller, () => [`${name.namespace}/*`]);
     }
     return servicesOf(body);
   };

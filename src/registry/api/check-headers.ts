@@ -13,12 +13,8 @@ const checkFields = [11, 12];
 const headerFields = [12];
 
 /** Returns a function that redacts an encoded InstanceView of the service for the caller. */
-export function viewRedactor(
-  access: Access | undefined,
-  caller: Identity,
-  target: string,
-): (view: Uint8Array) => Uint8Array {
-  if (access?.seesCheckHeaders(caller, target) ?? true) return (view) => view;
+export function viewRedactor(access: Access, caller: Identity, target: string): (view: Uint8Array) => Uint8Array {
+  if (access.seesCheckHeaders(caller, target)) return (view) => view;
   return (view) => rewritten(view, specFields, withoutHeaders);
 }
 
@@ -26,8 +22,8 @@ export function viewRedactor(
 let last: { readonly response: Uint8Array; readonly redacted: Uint8Array; readonly targets: string[] } | undefined;
 
 /** An encoded WatchResponse without the check headers that the caller may not see. */
-export function redactedResponse(access: Access | undefined, caller: Identity, response: Uint8Array): Uint8Array {
-  if (access?.enforcement !== 'on') return response;
+export function redactedResponse(access: Access, caller: Identity, response: Uint8Array): Uint8Array {
+  if (access.enforcement !== 'on') return response;
   if (last?.response !== response) {
     const targets = new Set<string>();
     const redacted = redactEvents(response, (target) => {

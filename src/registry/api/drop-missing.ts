@@ -10,7 +10,7 @@ import type { Caller } from './types.ts';
 // A program that leaves after its lease has expired must not keep its calls as a missing instance.
 
 interface Parts {
-  readonly access: Access | undefined;
+  readonly access: Access;
   readonly caller: Caller;
   readonly replica: Replica;
 }
@@ -38,7 +38,7 @@ export async function dropMissingInstances(parts: Parts, removals: readonly Remo
 export function dropMissingOfLease(parts: Parts, leaseId: number, reason: string): Promise<number | undefined> {
   const { access, caller, replica } = parts;
   const isAllowed = (name: InstanceName): boolean =>
-    access?.enforcement !== 'on' || access.may(caller.actor, 'register', serviceTarget(name));
+    access.enforcement !== 'on' || access.may(caller.actor, 'register', serviceTarget(name));
   const removals = missingOfLease(replica.state, leaseId).filter(({ name }) => isAllowed(name));
   return dropMissingInstances(
     parts,

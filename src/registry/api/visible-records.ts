@@ -13,12 +13,12 @@ interface SeenRecords<Row> {
 
 /** The records of a list that its caller may see. */
 export function* visibleRecords<Row>(
-  access: Access | undefined,
+  access: Access,
   caller: Caller,
   { kind, nameOf, namespace, prefix, read }: SeenRecords<Row>,
 ): Generator<Row, void, undefined> {
   const pattern = `${namespace}/${prefix}*`;
-  for (const part of access?.partsSeen(caller, pattern, kind) ?? [pattern]) {
+  for (const part of access.partsSeen(caller, pattern, kind)) {
     const isPattern = part.endsWith('*');
     const name = part.slice(namespace.length + 1, isPattern ? -1 : undefined);
     for (const row of read(name)) {

@@ -11,8 +11,7 @@ export interface JwtVerifier {
 }
 
 export interface CredentialsOptions {
-  /** Undefined: there are no tokens. */
-  readonly access: Access | undefined;
+  readonly access: Access;
   /** Undefined: the member has no TLS. */
   readonly connections: ClientIdentities | undefined;
   /** Undefined: none are accepted. */
@@ -37,7 +36,7 @@ export class Credentials {
   refusalOf(connectionId: string): string | undefined {
     const { access, connections } = this.#options;
     const identity = connections?.identityOf(connectionId);
-    return connections?.refusalOf(connectionId) ?? (identity && access?.removalOf(identity));
+    return connections?.refusalOf(connectionId) ?? (identity && access.removalOf(identity));
   }
 
   /** Verifies an external token. Returns undefined for other tokens, which `identityOf` checks synchronously. */
@@ -47,7 +46,7 @@ export class Credentials {
     return jwt.verify(token).then(
       ({ issuer, subject, expiresMs }) => jwtIdentity(issuer, subject, expiresMs),
       (error: unknown) => {
-        if (error instanceof RollcallError) return access?.lag() ?? error;
+        if (error instanceof RollcallError) return access.lag() ?? error;
         throw error;
       },
     );
@@ -77,16 +76,16 @@ export class Credentials {
 
   /** Imported tokens lack our prefix. */
   #isOurs(token: string): boolean {
-    return token.startsWith(tokenPrefix) || this.#options.access?.knows(token) === true;
+    return token.startsWith(tokenPrefix) || this.#options.access.knows(token);
   }
 
   #ofToken(token: string | undefined): TokenResult | undefined {
     const { access } = this.#options;
     if (token === undefined) return undefined;
-    if (access === undefined || !this.#isOurs(token)) {
+    if (!this.#isOurs(token)) {
       const what = 'this cluster has no such token, and this member does not know its issuer';
       const next = 'copy the token completely, or see auth.jwt in the configuration of the member';
-      return access?.lag() ?? unauthenticated(`${what}: ${next}`);
+      return access.lag() ?? unauthenticated(`${what}: ${next}`);
     }
     try {
       return access.ofToken(token);

@@ -28,6 +28,7 @@ import { RecordingObserver } from '../../kit/doubles/grpc-harness.ts';
 import { noSessions } from '../../kit/doubles/replica-double.ts';
 import { localCallers, loneCluster } from '../../kit/doubles/traffic-double.ts';
 import { plainEndpoint } from '../../kit/support/api/requests.ts';
+import { Quotas } from '../../../src/base/limits/shared-quota.ts';
 
 const { v1 } = rollcall;
 const { configValueBytesMax, requestBytesMax, specBytesMax } = apiLimits;
@@ -171,6 +172,7 @@ function setUp() {
           callers: localCallers(replica, access),
           checks: { checksOf: () => [] },
           reports: { report: async () => ({ ttlMs: 1 }) },
+          quotas: new Quotas(),
         }),
         cluster: new ReplicaClusterApi({
           ...parts,
@@ -180,13 +182,14 @@ function setUp() {
           sessionStreams: () => 0,
         }),
         config: config.api,
-        locks: new ReplicatedLocksApi(parts),
+        locks: new ReplicatedLocksApi({ ...parts, quotas: new Quotas() }),
         access: new ReplicatedAccessApi({ replica, access, wallMs: () => clock.wallMs() }),
       }),
     access,
     clock,
     observer: new RecordingObserver(),
     onError: (error) => fatal.push(error),
+    quotas: new Quotas(),
   });
   return { calls, fatal, replica };
 }

@@ -21,6 +21,8 @@ import { WatchHub } from '../../../src/core/watch/watch-hub.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import { caller, TrafficDouble } from '../../kit/doubles/traffic-double.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
+import { Quotas } from '../../../src/base/limits/shared-quota.ts';
 
 const { v1 } = rollcall;
 const plain: WatchSpec = {
@@ -69,6 +71,7 @@ async function startCluster() {
       remotes: noRemotes,
       clock: new ManualClock(),
       clusterName: 'dc1',
+      access: permissiveAccess(),
     });
     const api = new ReplicatedTrafficApi({
       replica,
@@ -83,9 +86,12 @@ async function startCluster() {
       callers: new LocalCallers({
         state: () => replica.state,
         clock: new ManualClock(),
-        access: undefined,
+        access: permissiveAccess(),
+        quotas: new Quotas(),
         sessions: () => [],
       }),
+      access: permissiveAccess(),
+      quotas: new Quotas(),
     });
     return { id, hub, api };
   });

@@ -26,6 +26,8 @@ import { rollcall } from '../../../src/gen/rollcall.js';
 import { noSessions } from '../../kit/doubles/replica-double.ts';
 import { caller, TrafficDouble } from '../../kit/doubles/traffic-double.ts';
 import { plainEndpoint, plainSpec, specBytes } from '../../kit/support/api/requests.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
+import { Quotas } from '../../../src/base/limits/shared-quota.ts';
 
 const { v1 } = rollcall;
 const service = 'billing_api';
@@ -44,6 +46,7 @@ function doubleAt(level: number): Double {
     hub: replica.hub,
     admission: new Admission(),
     sessions: noSessions,
+    access: permissiveAccess(),
   });
   return Object.assign(double, { registry });
 }
@@ -60,6 +63,8 @@ function writeOf(
     onFatal: (error) => {
       throw error;
     },
+    access: permissiveAccess(),
+    quotas: new Quotas(),
   });
   const operations = [{ register: { instance: plainSpec } }, operation];
   const command = parseSession(v1.SessionRequest.encode({ write: { sequence: 1, operations } }).finish());

@@ -11,6 +11,7 @@ import { reportFreshness } from '../../../src/frontends/dns/state-trust.ts';
 import { parseNetwork } from '../../../src/daemon/net/targets.ts';
 import { caller } from '../../kit/doubles/traffic-double.ts';
 import { dataOf, queryOf, setUp, web } from './dns-setup.ts';
+import { Quotas } from '../../../src/base/limits/shared-quota.ts';
 
 describe('names', () => {
   it.each([
@@ -277,6 +278,7 @@ describe('the server', () => {
       queriesPerSecondMax,
       onQuery: (outcome) => outcomes.push(outcome),
       onError: (error) => outcomes.push(String(error)),
+      quotas: new Quotas(),
     });
     const port = await server.start('127.0.0.1', 0);
     const udp = createSocket('udp4');

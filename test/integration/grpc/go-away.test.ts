@@ -8,6 +8,8 @@ import { GrpcServer } from '../../../src/frontends/grpc/grpc-server.ts';
 import type { GrpcService } from '../../../src/frontends/grpc/grpc-service.ts';
 import { bytesService } from '../../../src/frontends/grpc/method-table.ts';
 import { RecordingObserver } from '../../kit/doubles/grpc-harness.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
+import { Quotas } from '../../../src/base/limits/shared-quota.ts';
 
 /** Responds to each message with the caller's address and port. */
 function originService(context: CallContext): GrpcService {
@@ -35,6 +37,8 @@ it.each(wireNames)(
       observer: new RecordingObserver(),
       onError: (error) => expect.fail(String(error)),
       wire,
+      access: permissiveAccess(),
+      quotas: new Quotas(),
     });
     const client = new Client(`127.0.0.1:${await server.listen('127.0.0.1', 0)}`, credentials.createInsecure());
     onTestFinished(async () => {

@@ -19,6 +19,7 @@ import {
 } from '../../../src/core/state-machine/tables/access-table.ts';
 import { detailsOf, drainedStream, failureOf, RawClient, RecordingObserver } from '../../kit/doubles/grpc-harness.ts';
 import { RegistryDriver } from '../../kit/doubles/registry-driver.ts';
+import { Quotas } from '../../../src/base/limits/shared-quota.ts';
 
 const say = 'shop.v1.Echo/Say';
 const listen = 'shop.v1.Echo/Listen';
@@ -87,6 +88,7 @@ function setUp(change: (service: GrpcService) => GrpcService = (service) => serv
     onError: (error) => {
       throw error;
     },
+    quotas: new Quotas(),
   });
   const connect = async (): Promise<RawClient> => {
     const port = await server.listen('127.0.0.1', 0);

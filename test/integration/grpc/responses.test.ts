@@ -9,6 +9,7 @@ import { unaryHandler } from '../../../src/frontends/grpc/unary-call.ts';
 import { RecordingObserver } from '../../kit/doubles/grpc-harness.ts';
 import { SmallQuotas } from '../../kit/doubles/small-quotas.ts';
 import { GrpcCalls } from '../../kit/processes/grpc-calls.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
 
 describe.each(wireNames)('responses over the wire %s', (wire) => {
   async function serve() {
@@ -29,6 +30,7 @@ describe.each(wireNames)('responses over the wire %s', (wire) => {
       onError,
       quotas,
       wire,
+      access: permissiveAccess(),
     });
     const port = await server.listen('127.0.0.1', 0);
     const calls = new GrpcCalls();

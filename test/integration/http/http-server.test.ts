@@ -13,6 +13,7 @@ import { operatingRoutes } from '../../../src/daemon/http/operating-routes.ts';
 import { type Route, textType } from '../../../src/daemon/http/routes.ts';
 import { readBody } from '../../../src/frontends/http/request-body.ts';
 import { sampleStatus, until } from '../../kit/doubles/grpc-harness.ts';
+import { Quotas } from '../../../src/base/limits/shared-quota.ts';
 
 const { replica } = sampleStatus;
 const errors: unknown[] = [];
@@ -75,6 +76,7 @@ async function start(limits: Partial<HttpLimits> = {}): Promise<void> {
     clock: new SystemClock(),
     limits: { ...httpLimits, ...limits },
     onError: (error) => errors.push(error),
+    quotas: new Quotas(),
   });
   port = await server.start('127.0.0.1', 0);
 }

@@ -7,6 +7,8 @@ import type { Identity } from '../../../src/registry/auth/identity.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { HttpServer } from '../../../src/daemon/http/http-server.ts';
 import { serviceMetricsRoutes } from '../../../src/frontends/http/service-metrics.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
+import { Quotas } from '../../../src/base/limits/shared-quota.ts';
 
 const clock = new SystemClock();
 const callers: Identity[] = [];
@@ -23,14 +25,14 @@ async function scrape(found: readonly ServiceCount[], authorization?: string) {
     if (token !== 'good') throw unauthenticated('the token has expired');
     return { issuer: 'kubernetes', subject: 'prometheus', expiresMs: 9e15 };
   };
-  const credentials = new Credentials({ access: undefined, connections: undefined, jwt: { verify } });
+  const credentials = new Credentials({ access: permissiveAccess(), connections: undefined, jwt: { verify } });
   const onError = (error: unknown): void => {
     throw error;
   };
   const unused = () => expect.fail('nobody requests calls');
   const traffic = { getMap: unused, getCallStats: unused };
   const routes = serviceMetricsRoutes({ counts: { of }, traffic, credentials, clock });
-  server = new HttpServer({ routes, clock, onError });
+  server = new HttpServer({ routes, clock, onError, quotas: new Quotas() });
   const port = await server.start('127.0.0.1', 0);
   const headers = authorization === undefined ? {} : { authorization };
   return new Promise<{ status: number | undefined; type: string | undefined; body: string }>((resolve, reject) => {

@@ -4,6 +4,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { httpLimits, HttpServer } from '../../../src/daemon/http/http-server.ts';
 import { textType } from '../../../src/daemon/http/routes.ts';
+import { Quotas } from '../../../src/base/limits/shared-quota.ts';
 
 /** Serves a body that fails after this many pieces. */
 async function serve(pieces: number, socketTimeoutMs = 600_000) {
@@ -24,6 +25,7 @@ async function serve(pieces: number, socketTimeoutMs = 600_000) {
     clock: new SystemClock(),
     limits: { ...httpLimits, socketTimeoutMs },
     onError,
+    quotas: new Quotas(),
   });
   const port = await server.start('127.0.0.1', 0);
   onTestFinished(() => server.stop(0));

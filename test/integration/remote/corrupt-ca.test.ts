@@ -8,6 +8,7 @@ import { rollcall } from '../../../src/gen/rollcall.js';
 import { Remotes } from '../../../src/registry/remote/remotes.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
 
 const [valid = ''] = rootCertificates;
 const servers = ['127.0.0.1:1'];
@@ -40,6 +41,12 @@ it('reports a corrupt CA that is already stored', async () => {
   // Its clock stands still, so it never connects.
   const remotes = new Remotes({ replica, clock: new ManualClock(), tokenDirectory: '', quotas: () => new Quotas() });
   const policy = { kind: 'remote', servers, ca: withMonth13(1), gateway: '' } as const;
-  await cluster.outcome(changePolicy({ replica }, { ...parse(valid), policy }, { actor: 'anonymous', origin: '' }));
+  await cluster.outcome(
+    changePolicy(
+      { replica, access: permissiveAccess() },
+      { ...parse(valid), policy },
+      { actor: 'anonymous', origin: '' },
+    ),
+  );
   expect(remotes.reports()).toMatchObject([{ caExpiresMs: 0, problem: expect.stringContaining('is corrupt') }]);
 });

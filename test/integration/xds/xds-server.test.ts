@@ -24,6 +24,7 @@ import { ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { SmallQuotas } from '../../kit/doubles/small-quotas.ts';
 import { loneCluster } from '../../kit/doubles/traffic-double.ts';
 import { decodeXdsResponse, requestBytes, type DecodedXdsResponse } from '../../kit/doubles/xds-client.ts';
+import { Quotas } from '../../../src/base/limits/shared-quota.ts';
 
 class Call extends EventEmitter {
   readonly answers: DecodedXdsResponse[] = [];
@@ -40,7 +41,7 @@ class Call extends EventEmitter {
   write = (bytes: Buffer): number => this.answers.push(decodeXdsResponse(bytes));
 }
 
-function setUp(quotas?: SmallQuotas) {
+function setUp(quotas: Quotas = new Quotas()) {
   const replica = new ReplicaDouble();
   const { clock, driver } = replica;
   driver.raiseLevel(8);

@@ -9,6 +9,8 @@ import type { AppliedTurn } from '../../../src/core/replica/types.ts';
 import type { Command, CommandResult } from '../../../src/core/state-machine/types.ts';
 import { ReplicaDouble } from './replica-double.ts';
 import { caller } from './traffic-double.ts';
+import { permissiveAccess } from './permissive-access.ts';
+import { Quotas } from '../../../src/base/limits/shared-quota.ts';
 
 const { v1 } = rollcall;
 
@@ -52,9 +54,15 @@ export class ConfigDouble {
   readonly replica = new FollowedDouble();
   readonly api: ReplicatedConfigApi;
 
-  constructor({ access }: { readonly access?: Access } = {}) {
+  constructor({ access = permissiveAccess() }: { readonly access?: Access } = {}) {
     const { replica } = this;
-    this.api = new ReplicatedConfigApi({ replica, admission: new Admission(), clock: replica.clock, access });
+    this.api = new ReplicatedConfigApi({
+      replica,
+      admission: new Admission(),
+      clock: replica.clock,
+      access,
+      quotas: new Quotas(),
+    });
   }
 
   put(

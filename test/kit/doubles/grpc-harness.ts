@@ -12,6 +12,8 @@ import { ownServices } from '../../../src/frontends/grpc/router.ts';
 import { ScriptedAdmin } from './scripted-admin.ts';
 import { EdgeRegistry } from './edge-registry.ts';
 import { TrafficDouble } from './traffic-double.ts';
+import { permissiveAccess } from './permissive-access.ts';
+import { Quotas } from '../../../src/base/limits/shared-quota.ts';
 
 /** Records all observed events. */
 export class RecordingObserver implements GrpcObserver {
@@ -145,6 +147,8 @@ export class Harness {
       observer: this.observer,
       limits: { ...grpcLimits, ...limits },
       onError: (error) => this.fatal.push(error),
+      access: permissiveAccess(),
+      quotas: new Quotas(),
     });
   }
 

@@ -12,20 +12,28 @@ import type { CheckReport, HealthReport } from '../../../src/registry/health/typ
 import type { Lifetime } from '../../../src/core/state-machine/types.ts';
 import { metaOf, specRevisionOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { ReplicaDouble } from './replica-double.ts';
+import { permissiveAccess } from './permissive-access.ts';
+import { Quotas } from '../../../src/base/limits/shared-quota.ts';
 
 const { v1 } = rollcall;
 
 export const caller = { actor: 'cert:op', origin: '127.0.0.1:9' };
 
 /** The view of a member that knows no other cluster. */
-export function loneCluster(replica: ReplicaDouble, access?: Access): ClusterView {
+export function loneCluster(replica: ReplicaDouble, access: Access = permissiveAccess()): ClusterView {
   const view = new ServiceView({ replica });
   return new ClusterView({ view, remotes: noRemotes, replica, clock: replica.clock, clusterName: 'dc1', access });
 }
 
 /** Creates the LocalCallers of a member without sessions. */
-export function localCallers(replica: ReplicaDouble, access?: Access): LocalCallers {
-  return new LocalCallers({ state: () => replica.state, clock: replica.clock, access, sessions: () => [] });
+export function localCallers(replica: ReplicaDouble, access: Access = permissiveAccess()): LocalCallers {
+  return new LocalCallers({
+    state: () => replica.state,
+    clock: replica.clock,
+    access,
+    quotas: new Quotas(),
+    sessions: () => [],
+  });
 }
 
 /** The Traffic API of one member, with a real state and scripted check results. */
@@ -37,7 +45,7 @@ export class TrafficDouble {
   readonly api: ReplicatedTrafficApi;
   readonly #ports = new Map<string, number>();
 
-  constructor({ level = 6, access }: { readonly level?: number; readonly access?: Access } = {}) {
+  constructor({ level = 6, access = permissiveAccess() }: { readonly level?: number; readonly access?: Access } = {}) {
     this.replica.driver.raiseLevel(level);
     const { replica } = this;
     const view = new ServiceView({ replica });
@@ -52,6 +60,7 @@ export class TrafficDouble {
       admission: new Admission(),
       random: new SeededRandom(1),
       access,
+      quotas: new Quotas(),
       checks: { checksOf: (_namespace, _service, ids) => this.checks.filter(({ id }) => ids.includes(id)) },
       reports: {
         report: async (report) => {

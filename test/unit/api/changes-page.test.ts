@@ -29,7 +29,7 @@ function registerTogether(driver: RegistryDriver, name: string, count: number, b
 async function pagesOf({ state }: RegistryDriver, id = ''): Promise<string[][]> {
   const pages: string[][] = [];
   for (let beforeRevision = 0; ; ) {
-    const page = readChanges(state, { ...query, id, beforeRevision });
+    const page = readChanges(state, { ...query, id, beforeRevision }, () => true);
     const response = await responseOf('ListChanges', {
       registry: { listChanges: async () => ({ header, compactedRevision: 0, oldestTimeMs: 0, ...page }) },
     });
@@ -70,7 +70,7 @@ describe('a page of changes', () => {
     const driver = new RegistryDriver();
     for (const id of ['a', 'b', 'c']) driver.register('web', id);
     const before = (beforeRevision: number): string[] =>
-      idsOf(readChanges(driver.state, { ...query, beforeRevision }).changes);
+      idsOf(readChanges(driver.state, { ...query, beforeRevision }, () => true).changes);
     expect([1, 2, 4, 2 ** 52, Number.MAX_SAFE_INTEGER].map(before)).toEqual([
       [],
       ['a'],

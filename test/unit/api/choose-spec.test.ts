@@ -10,6 +10,7 @@ import { reachableAddress } from '../../../src/frontends/grpc/call-context.ts';
 import { noSessions, ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { fieldOf, plainEndpoint, refusalOf } from '../../kit/support/api/requests.ts';
 import { sentFields } from '../../kit/doubles/sent-fields.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
 
 const { v1 } = rollcall;
 type Spec = rollcall.v1.InstanceSpec.$Properties;
@@ -87,7 +88,13 @@ describe('a retried registration with defaults', () => {
   function apiAt(featureLevel: number): ReplicatedRegistryApi {
     const replica = new ReplicaDouble();
     if (featureLevel > 1) replica.driver.raiseLevel(featureLevel);
-    return new ReplicatedRegistryApi({ replica, hub: replica.hub, admission: new Admission(), sessions: noSessions });
+    return new ReplicatedRegistryApi({
+      replica,
+      hub: replica.hub,
+      admission: new Admission(),
+      sessions: noSessions,
+      access: permissiveAccess(),
+    });
   }
 
   it.each([1, featureLevels['register-chosen']])('returns the first result at feature level %d', async (level) => {

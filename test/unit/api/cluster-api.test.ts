@@ -3,6 +3,9 @@ import { ReplicaClusterApi } from '../../../src/registry/api/cluster/cluster-api
 import { RollcallError } from '../../../src/base/errors.ts';
 import { ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { recordedMember } from '../../kit/doubles/scripted-admin.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
+
+const caller = { actor: 'anonymous', origin: '127.0.0.1:5000' };
 
 function setUp(configuredClientAddresses = new Map<string, string>()): {
   readonly replica: ReplicaDouble;
@@ -13,7 +16,15 @@ function setUp(configuredClientAddresses = new Map<string, string>()): {
   const addresses = { peerAddress: 'a:7401', clientAddress: 'a:7400', configuredClientAddresses };
   return {
     replica,
-    api: new ReplicaClusterApi({ replica, hub, clock, sessionStreams: () => 0, version: '0.1.0', ...addresses }),
+    api: new ReplicaClusterApi({
+      replica,
+      hub,
+      clock,
+      sessionStreams: () => 0,
+      version: '0.1.0',
+      ...addresses,
+      access: permissiveAccess(),
+    }),
   };
 }
 
@@ -23,13 +34,13 @@ describe('the status of a member', () => {
     const learner = recordedMember('d', { kind: 'learner', peerAddress: 'd:9', autoPromote: true });
     const members = [recordedMember('a'), recordedMember('b', { kind: 'outgoing' }), recordedMember('c'), learner];
     replica.admin.current = { ...replica.admin.current, members };
-    expect(api.status().members.map(({ memberId, kind }) => [memberId, kind])).toEqual([
+    expect(api.status(caller).members.map(({ memberId, kind }) => [memberId, kind])).toEqual([
       ['a', 'voter'],
       ['b', 'outgoing'],
       ['c', 'voter'],
       ['d', 'learner'],
     ]);
-    expect(api.status().members[3]).toEqual({
+    expect(api.status(caller).members[3]).toEqual({
       memberId: 'd',
       peerAddress: 'd:9',
       readReplica: false,
@@ -48,20 +59,20 @@ describe('the status of a member', () => {
     const learners = [learner('b.4f09c2d1'), learner('d', true), learner('r'), learner('s.4f09c2d1')];
     const members = [recordedMember('a'), recordedMember('b'), ...learners];
     replica.admin.current = { ...replica.admin.current, members };
-    const replicas = api.status().members.filter(({ readReplica }) => readReplica);
+    const replicas = api.status(caller).members.filter(({ readReplica }) => readReplica);
     expect(replicas.map(({ memberId }) => memberId)).toEqual(['r', 's.4f09c2d1']);
   });
 
   it('uses configured addresses for members that have not connected yet', () => {
     const { replica, api } = setUp(new Map([['d', 'd:7400']]));
     replica.admin.current = { ...replica.admin.current, members: [recordedMember('a'), recordedMember('d')] };
-    expect(api.status().members.find(({ memberId }) => memberId === 'd')?.clientAddress).toBe('d:7400');
+    expect(api.status(caller).members.find(({ memberId }) => memberId === 'd')?.clientAddress).toBe('d:7400');
   });
 
   it('is available before the member belongs to a cluster', () => {
     const { replica, api } = setUp();
     replica.admin.unreadable = new RollcallError('NOT_SERVING', 'the member is starting', { retryAfterMs: 500 });
-    expect(api.status().members.map(({ kind }) => kind)).toEqual([undefined, undefined, undefined]);
+    expect(api.status(caller).members.map(({ kind }) => kind)).toEqual([undefined, undefined, undefined]);
   });
 });
 
@@ -69,19 +80,18 @@ describe('cluster admin operations', () => {
   it('reach the replica unchanged, and its errors reach the caller', async () => {
     const { replica, api } = setUp();
     const remove = { order: { kind: 'remove', memberId: 'c' }, force: true } as const;
-    const caller = { actor: 'anonymous', origin: '127.0.0.1:5000' };
     const request = { ...remove, reason: 'its disk fails' };
     const left = await api.changeMembership(request, caller);
     expect(replica.admin.orders).toEqual([remove]);
     expect(replica.admin.causes).toEqual([{ ...caller, reason: 'its disk fails' }]);
-    expect(await api.listMembers()).toEqual(left);
+    expect(await api.listMembers(caller)).toEqual(left);
     expect(left).toMatchObject({ index: 6, removedIds: ['c'], members: [{ memberId: 'a' }, { memberId: 'b' }] });
-    expect([await api.transferLeadership('b'), await api.transferLeadership('')]).toEqual(['b', 'b']);
+    expect([await api.transferLeadership('b', caller), await api.transferLeadership('', caller)]).toEqual(['b', 'b']);
     const refusal = new RollcallError('CHANGE_UNDER_WAY', 'another change is under way', { retryAfterMs: 100 });
     replica.admin.refusals.push(refusal, refusal);
     await expect(api.changeMembership(request, caller)).rejects.toBe(refusal);
-    await expect(api.transferLeadership('')).rejects.toBe(refusal);
+    await expect(api.transferLeadership('', caller)).rejects.toBe(refusal);
     replica.admin.unreadable = refusal;
-    await expect(api.listMembers()).rejects.toBe(refusal);
+    await expect(api.listMembers(caller)).rejects.toBe(refusal);
   });
 });

@@ -10,6 +10,7 @@ import { rollcall } from '../../../src/gen/rollcall.js';
 import type { BatchItem } from '../../../src/core/state-machine/types.ts';
 import { noSessions, ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { plainEndpoint } from '../../kit/support/api/requests.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
 
 const { v1 } = rollcall;
 const caller = { actor: 'anonymous', origin: '127.0.0.1:9' };
@@ -22,6 +23,7 @@ class Harness {
     hub: this.replica.hub,
     admission: new Admission(),
     sessions: noSessions,
+    access: permissiveAccess(),
   });
 
   /** Ids are in order; every `taggedEvery`th has the tag `blue`, from the first on. */

@@ -7,6 +7,7 @@ import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/regist
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { noSessions, ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { plainSpec, registerBytes, specBytes } from '../../kit/support/api/requests.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
 
 const { v1 } = rollcall;
 const caller = { actor: 'anonymous', origin: '127.0.0.1:9' };
@@ -15,7 +16,13 @@ const again = Object.fromEntries(Object.entries(first).toReversed());
 
 function apiOfDouble(): ReplicatedRegistryApi {
   const replica = new ReplicaDouble();
-  return new ReplicatedRegistryApi({ replica, hub: replica.hub, admission: new Admission(), sessions: noSessions });
+  return new ReplicatedRegistryApi({
+    replica,
+    hub: replica.hub,
+    admission: new Admission(),
+    sessions: noSessions,
+    access: permissiveAccess(),
+  });
 }
 
 describe('metadata in another order', () => {

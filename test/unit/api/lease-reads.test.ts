@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Admission } from '../../../src/registry/api/admission.ts';
 import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
 import { clusterOfDouble, noSessions, ReplicaDouble } from '../../kit/doubles/replica-double.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
 
 const caller = { actor: 'anonymous', origin: '127.0.0.1:9' };
 const fresh = { consistency: 'linearizable', minRevision: 0 } as const;
@@ -14,6 +15,7 @@ function setUp(): { readonly replica: ReplicaDouble; readonly api: ReplicatedReg
     hub: replica.hub,
     admission: new Admission(),
     sessions: noSessions,
+    access: permissiveAccess(),
   });
   return { replica, api };
 }

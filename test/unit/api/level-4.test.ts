@@ -7,6 +7,7 @@ import { rollcall } from '../../../src/gen/rollcall.js';
 import { noSessions, ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { plainSpec, registerBytes } from '../../kit/support/api/requests.ts';
 import { sentFields } from '../../kit/doubles/sent-fields.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
 
 const { v1 } = rollcall;
 const caller = { actor: 'anonymous', origin: '127.0.0.1:9' };
@@ -20,6 +21,7 @@ async function registered(featureLevel: number): Promise<{ api: ReplicatedRegist
     hub: replica.hub,
     admission: new Admission(),
     sessions: noSessions,
+    access: permissiveAccess(),
   });
   await api.register(parseRegister(registerBytes({}, { persistent: true })), caller);
   return { api, replica };

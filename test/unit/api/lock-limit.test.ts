@@ -6,6 +6,8 @@ import { lockLimits, ReplicatedLocksApi } from '../../../src/registry/api/locks/
 import { encodeLockCommand, lockTableName } from '../../../src/core/state-machine/tables/lock-table.ts';
 import { ConfigDouble } from '../../kit/doubles/config-double.ts';
 import { caller } from '../../kit/doubles/traffic-double.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
+import { Quotas } from '../../../src/base/limits/shared-quota.ts';
 
 it('at locksMax, only a namespace with few locks gets another', async () => {
   const { replica } = new ConfigDouble();
@@ -28,7 +30,14 @@ it('at locksMax, only a namespace with few locks gets another', async () => {
   const count = table.count.bind(table);
   vi.spyOn(table, 'count').mockImplementation((scope) => (scope === 'held' ? lockLimits.locksMax : count(scope)));
   const { clock } = replica;
-  const api = new ReplicatedLocksApi({ replica, admission: new Admission(), clock, random: new SeededRandom(1) });
+  const api = new ReplicatedLocksApi({
+    replica,
+    admission: new Admission(),
+    clock,
+    random: new SeededRandom(1),
+    access: permissiveAccess(),
+    quotas: new Quotas(),
+  });
   const lock = (namespace: string, name: string): Promise<unknown> =>
     api.lock({ namespace, name, leaseId: result.leaseId, reason: '', waitMs: 0 }, caller, new AbortController().signal);
   await lock('stg', 'last');

@@ -15,13 +15,20 @@ import { RollcallError } from '../../../src/base/errors.ts';
 import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { clusterOfDouble, noSessions, ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { fieldOf, specBytes } from '../../kit/support/api/requests.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
 
 const caller = { actor: 'anonymous', origin: '127.0.0.1:9' };
 
 function setUp(callsMax?: number): { readonly replica: ReplicaDouble; readonly api: ReplicatedRegistryApi } {
   const replica = new ReplicaDouble();
   const admission = new Admission({ callsMax });
-  const api = new ReplicatedRegistryApi({ replica, hub: replica.hub, admission, sessions: noSessions });
+  const api = new ReplicatedRegistryApi({
+    replica,
+    hub: replica.hub,
+    admission,
+    sessions: noSessions,
+    access: permissiveAccess(),
+  });
   return { replica, api };
 }
 
@@ -314,7 +321,8 @@ describe('status', () => {
       version: '0.1.0',
       peerAddress: 'a:7401',
       clientAddress: 'a:7400',
-    }).status();
+      access: permissiveAccess(),
+    }).status(caller);
     expect(status).toMatchObject({
       version: '0.1.0',
       instances: 1,

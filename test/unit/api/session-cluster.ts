@@ -11,6 +11,8 @@ import type { RollcallError } from '../../../src/base/errors.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import type { InstanceName } from '../../../src/core/state-machine/types.ts';
 import { MemoryCluster, type MemoryClusterOptions } from '../../kit/doubles/memory-cluster.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
+import { Quotas } from '../../../src/base/limits/shared-quota.ts';
 
 type Answer<Kind extends SessionResponse['kind']> = Extract<SessionResponse, { readonly kind: Kind }>;
 
@@ -88,7 +90,17 @@ export class SessionCluster {
   addHub(id: string): void {
     const replica = this.cluster.replica(id);
     const onFatal = (error: unknown): void => void this.fatal.push(error);
-    this.#hubs.set(id, new SessionHub({ replica, clock: this.cluster.clock, random: this.cluster.random, onFatal }));
+    this.#hubs.set(
+      id,
+      new SessionHub({
+        replica,
+        clock: this.cluster.clock,
+        random: this.cluster.random,
+        onFatal,
+        access: permissiveAccess(),
+        quotas: new Quotas(),
+      }),
+    );
   }
 
   streams(member: string): number {

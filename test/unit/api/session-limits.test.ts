@@ -10,6 +10,8 @@ import { RollcallError } from '../../../src/base/errors.ts';
 import type { RenewResult } from '../../../src/core/replica/types.ts';
 import type { CommandResult } from '../../../src/core/state-machine/types.ts';
 import { ReplicaDouble } from '../../kit/doubles/replica-double.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
+import { Quotas } from '../../../src/base/limits/shared-quota.ts';
 
 const sink: SessionSink = { send: () => undefined, end: () => undefined };
 const caller = { actor: 'anonymous', origin: '127.0.0.1:9' };
@@ -34,7 +36,14 @@ describe('a member', () => {
     const onFatal = (error: unknown): never => {
       throw error;
     };
-    const hub = new SessionHub({ replica, clock: replica.clock, random: new SeededRandom(1), onFatal });
+    const hub = new SessionHub({
+      replica,
+      clock: replica.clock,
+      random: new SeededRandom(1),
+      onFatal,
+      access: permissiveAccess(),
+      quotas: new Quotas(),
+    });
     const open = (): SessionCall =>
       hub.open({ sessionId: 0, ttlMs: 5_000, requestId: '', attachment: 0, clusterId: '' }, sink, caller);
     const first = open();

@@ -9,6 +9,8 @@ import type { Command, CommandResult } from '../../../src/core/state-machine/typ
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import { ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { SessionCluster, start } from './session-cluster.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
+import { Quotas } from '../../../src/base/limits/shared-quota.ts';
 
 /** A state whose hash diverges when the test says so. */
 class OddState extends RegistryState {
@@ -65,7 +67,14 @@ it('returns a retry delay, and does not retry itself, when the request id table 
   const onFatal = (error: unknown): never => {
     throw error;
   };
-  const hub = new SessionHub({ replica, clock: replica.clock, random: new SeededRandom(1), onFatal });
+  const hub = new SessionHub({
+    replica,
+    clock: replica.clock,
+    random: new SeededRandom(1),
+    onFatal,
+    access: permissiveAccess(),
+    quotas: new Quotas(),
+  });
   const ended = new Promise<RollcallError | undefined>((resolve) => {
     const request = { sessionId: 0, ttlMs: 5_000, requestId: 'r', attachment: 0, clusterId: '' };
     hub.open(request, { send: () => undefined, end: resolve }, { actor: 'test', origin: 'test' });
@@ -101,7 +110,14 @@ it('generates a request id if the client gave none, so that retries open only on
   const onFatal = (error: unknown): never => {
     throw error;
   };
-  const hub = new SessionHub({ replica, clock: replica.clock, random: new SeededRandom(1), onFatal });
+  const hub = new SessionHub({
+    replica,
+    clock: replica.clock,
+    random: new SeededRandom(1),
+    onFatal,
+    access: permissiveAccess(),
+    quotas: new Quotas(),
+  });
   const sink = { send: () => undefined, end: () => undefined };
   const caller = { actor: 'test', origin: 'test' };
   for (const requestId of ['', '', 'mine']) {

@@ -9,6 +9,8 @@ import { RollcallError } from '../../../src/base/errors.ts';
 import type { Command, CommandResult } from '../../../src/core/state-machine/types.ts';
 import { clusterOfDouble, ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { nameOf, start } from './session-cluster.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
+import { Quotas } from '../../../src/base/limits/shared-quota.ts';
 
 /** Flushes pending promises. */
 async function settled(): Promise<void> {
@@ -31,7 +33,14 @@ class Harness {
     const onFatal = (error: unknown): never => {
       throw error;
     };
-    this.hub = new SessionHub({ replica, clock: replica.clock, random: new SeededRandom(1), onFatal });
+    this.hub = new SessionHub({
+      replica,
+      clock: replica.clock,
+      random: new SeededRandom(1),
+      onFatal,
+      access: permissiveAccess(),
+      quotas: new Quotas(),
+    });
   }
 
   open(sessionId = 0, attachment = 0, clusterId = ''): TestStream {

@@ -13,13 +13,20 @@ import { rollcall } from '../../../src/gen/rollcall.js';
 import { encodeLockCommand, lockTableName } from '../../../src/core/state-machine/tables/lock-table.ts';
 import { ConfigDouble } from '../../kit/doubles/config-double.ts';
 import { SmallQuotas } from '../../kit/doubles/small-quotas.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
 
 const large = { actor: 'anonymous', origin: '10.0.0.1:1' };
 const small = { actor: 'anonymous', origin: '10.0.0.2:1' };
 
 function setUp() {
   const { replica } = new ConfigDouble();
-  return { replica, clock: replica.clock, state: () => replica.state, quotas: new SmallQuotas(2) };
+  return {
+    replica,
+    clock: replica.clock,
+    state: () => replica.state,
+    access: permissiveAccess(),
+    quotas: new SmallQuotas(2),
+  };
 }
 
 it('an address that uses all calls leaves the others their share', async () => {
@@ -59,7 +66,7 @@ it('a watch of settings of a small user replaces one of the largest', async () =
 });
 
 it('a call report of a small user replaces one of the largest', () => {
-  const callers = new LocalCallers({ ...setUp(), access: undefined, sessions: () => [] });
+  const callers = new LocalCallers({ ...setUp(), sessions: () => [] });
   const report = (caller: Caller, ...targets: string[]): void => {
     const digests = targets.map((target) => ({ target, version: '', calls: 1, errors: 0, totalUs: 1, slowestUs: 1 }));
     callers.report({ name: '', intervalMs: 1_000, digests }, caller);

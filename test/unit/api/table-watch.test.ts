@@ -8,6 +8,8 @@ import {
 } from '../../../src/core/state-machine/tables/drain-table.ts';
 import { ConfigDouble } from '../../kit/doubles/config-double.ts';
 import { caller } from '../../kit/doubles/traffic-double.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
+import { Quotas } from '../../../src/base/limits/shared-quota.ts';
 
 const drains: WatchedTable<string> = {
   table: drainTableName,
@@ -23,7 +25,12 @@ const drains: WatchedTable<string> = {
 
 it('a watch works for any table with a WatchedTable description', async () => {
   const { replica } = new ConfigDouble();
-  const watches = new TableWatchHub({ replica, clock: replica.clock });
+  const watches = new TableWatchHub({
+    replica,
+    clock: replica.clock,
+    access: permissiveAccess(),
+    quotas: new Quotas(),
+  });
   const { signal } = new AbortController();
   const change = async (kind: DrainCommand['kind'], service: string, zone: string): Promise<void> => {
     const selector = { kind: 'zone', value: zone } as const;

@@ -8,6 +8,7 @@ import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { unknownAgeMs } from '../../../src/core/replica/serving/freshness.ts';
 import { kinds, TestSink } from '../watch/follower.ts';
 import { clusterOfDouble, noSessions, ReplicaDouble } from '../../kit/doubles/replica-double.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
 
 class Harness {
   readonly replica = new ReplicaDouble();
@@ -22,6 +23,7 @@ class Harness {
       hub: replica.hub,
       admission: new Admission(),
       sessions: noSessions,
+      access: permissiveAccess(),
     });
     this.session = api.openWatch(this.sink, { actor: 'anonymous', origin: 'here' });
     this.session.onIdle(() => this.idleCalls++);
@@ -228,6 +230,7 @@ describe('a watch session', () => {
       admission: new Admission(),
       sessions: noSessions,
       watchesPerConnectionMax: 3,
+      access: permissiveAccess(),
     });
     const open = (origin: string): { session: WatchSession; ends: () => string[] } => {
       const sink = new TestSink();

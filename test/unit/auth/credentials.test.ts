@@ -6,10 +6,11 @@ import { RollcallError } from '../../../src/base/errors.ts';
 import { hashOfToken } from '../../../src/base/security/token-text.ts';
 import { accessTableName, encodeAccessCommand } from '../../../src/core/state-machine/tables/access-table.ts';
 import { Driver } from '../../kit/support/state-machine/driver.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
 
 it('rejects an identity of more than 256 bytes, and says what to use instead', async () => {
   const verify = async (subject: string) => ({ issuer: 'https://k', subject, expiresMs: 9e15 });
-  const credentials = new Credentials({ access: undefined, connections: undefined, jwt: { verify } });
+  const credentials = new Credentials({ access: permissiveAccess(), connections: undefined, jwt: { verify } });
   const longest = 'x'.repeat(256 - 'jwt:https://k:'.length);
   expect(await credentials.verify(longest)).toEqual({ actor: `jwt:https://k:${longest}`, expiresMs: 9e15 });
   expect(await credentials.verify(`${longest}x`)).toMatchObject({

@@ -4,6 +4,7 @@ import { Credentials } from '../../../src/registry/auth/credentials.ts';
 import { RollcallError } from '../../../src/base/errors.ts';
 import { CrossSiteGuard } from '../../../src/frontends/http/cross-site-guard.ts';
 import type { Route } from '../../../src/daemon/http/routes.ts';
+import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
 
 const verify = async (token: string) => {
   if (token !== 'good') throw new RollcallError('UNAUTHENTICATED', 'no signature');
@@ -13,7 +14,7 @@ const released = { byAnyName: 'programs' } as const;
 const open = { byAnyName: 'anybody' } as const;
 /** The default for new routes. */
 const strict = {};
-const credentials = new Credentials({ access: undefined, connections: undefined, jwt: { verify } });
+const credentials = new Credentials({ access: permissiveAccess(), connections: undefined, jwt: { verify } });
 const pages = new CrossSiteGuard({ credentials, isOwnName: (name) => name === 'own.example' });
 
 const refuse = (headers: IncomingHttpHeaders, route: Pick<Route, 'byAnyName'>): Promise<void> =>

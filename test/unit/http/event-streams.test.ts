@@ -9,12 +9,14 @@ import type { Page } from '../../../src/daemon/http/routes.ts';
 import { textOf } from '../../kit/doubles/consul-cluster.ts';
 import { SmallQuotas } from '../../kit/doubles/small-quotas.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { Quotas } from '../../../src/base/limits/shared-quota.ts';
 
 function watched(reason: Reason, accept: string): Promise<Page> {
   const assertServing = (): never => {
     throw new RollcallError(reason, 'because', reason === 'OVERLOADED' ? { retryAfterMs: 5_000 } : {});
   };
-  const front = new JsonFrontEnd({ assertServing, files: fileDescriptors } as unknown as JsonFrontEndOptions);
+  const options = { assertServing, files: fileDescriptors, quotas: new Quotas() };
+  const front = new JsonFrontEnd(options as unknown as JsonFrontEndOptions);
   return front.watch({ url: '/?service=web', headers: { accept } } as unknown as IncomingMessage);
 }
 

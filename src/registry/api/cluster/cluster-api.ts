@@ -15,8 +15,7 @@ import type { ServiceOutage } from '../../../base/instances/service-outage.ts';
 export interface ClusterApiOptions {
   readonly replica: Replica;
   readonly hub: WatchHub;
-  /** Default: everybody may do everything. */
-  readonly access?: Access | undefined;
+  readonly access: Access;
   /** They count as watches. Default: none. */
   readonly follows?: () => number;
   readonly sessionStreams: () => number;
@@ -51,8 +50,8 @@ export class ReplicaClusterApi implements ClusterApi {
     this.#options = options;
   }
 
-  status(caller?: Caller): ClusterStatus {
-    this.#check('Status', caller);
+  status(caller: Caller): ClusterStatus {
+    this.#options.access.check('Status', caller);
     const { replica, hub, version } = this.#options;
     const status = replica.status();
     const { instances, services, leases, sessions } = replica.state.counts();
@@ -68,7 +67,7 @@ export class ReplicaClusterApi implements ClusterApi {
     const sessionStreams = this.#options.sessionStreams();
     const counts = { instances, services, leases, sessions, watches, sessionStreams };
     const { bytes: configBytes, followed: configKeys } = sizeOfKeys(replica.state.table(configTableName));
-    const isVisible = (target: string): boolean => !caller || (this.#options.access?.sees(caller, target) ?? true);
+    const isVisible = (target: string): boolean => this.#options.access.sees(caller, target);
     const validity = this.#options.certificateValidity?.();
     return {
       replica: status,
@@ -82,12 +81,12 @@ export class ReplicaClusterApi implements ClusterApi {
       omittedInstances: this.#options.omittedInstances?.(isVisible) ?? [],
       certificateExpiresMs: validity?.expiresMs ?? 0,
       certificateValidFromMs: validity?.validFromMs ?? 0,
-      unenforced: this.#options.access?.enforcement !== 'on',
+      unenforced: this.#options.access.enforcement !== 'on',
     };
   }
 
-  async listMembers(caller?: Caller): Promise<RecordedMembership> {
-    this.#check('ListMembers', caller);
+  async listMembers(caller: Caller): Promise<RecordedMembership> {
+    this.#options.access.check('ListMembers', caller);
     return this.#options.replica.admin.membership();
   }
 
@@ -95,31 +94,26 @@ export class ReplicaClusterApi implements ClusterApi {
     { order, force, reason }: ChangeMembershipRequest,
     caller: Caller,
   ): Promise<RecordedMembership> {
-    this.#check(methodOfOrder[order.kind], caller);
+    this.#options.access.check(methodOfOrder[order.kind], caller);
     const { actor, origin } = caller;
     const { access, replica } = this.#options;
     const membership = await replica.admin.changeMembership(order, force, { actor, origin, reason });
     const target = 'memberId' in order ? order.memberId : order.peerAddress;
     const { revision } = replica.state.position;
-    access?.changed({ method: methodOfOrder[order.kind], actor, origin, target, revision, reason });
+    access.changed({ method: methodOfOrder[order.kind], actor, origin, target, revision, reason });
     return membership;
   }
 
-  async transferLeadership(to: string, caller?: Caller): Promise<string> {
-    this.#check('TransferLeadership', caller);
+  async transferLeadership(to: string, caller: Caller): Promise<string> {
+    this.#options.access.check('TransferLeadership', caller);
     return this.#options.replica.admin.transferLeadership(to);
   }
 
-  async *backup(caller?: Caller, isStale: boolean = false): AsyncGenerator<BackupPart, void, undefined> {
-    this.#check('Backup', caller);
+  async *backup(caller: Caller, isStale: boolean = false): AsyncGenerator<BackupPart, void, undefined> {
+    this.#options.access.check('Backup', caller);
     const { access, replica, version } = this.#options;
-    if (caller !== undefined) access?.readAll('Backup', caller);
+    access.readAll('Backup', caller);
     yield* replica.backup(version, isStale);
-  }
-
-  /** @param caller Undefined: the member itself. */
-  #check(method: GuardedMethod, caller: Caller | undefined): void {
-    if (caller !== undefined) this.#options.access?.check(method, caller);
   }
 
   /** Empty until the member belongs to a cluster: its status works even before. */

@@ -46,8 +46,7 @@ import type { Caller, Header } from '../types.ts';
 
 export interface ConfigApiOptions extends TableWatchParts {
   readonly admission: Admission;
-  /** Default: quota usage is not exported as metrics. */
-  readonly quotas?: Quotas | undefined;
+  readonly quotas: Quotas;
 }
 
 interface Change extends ConfigCommand {
@@ -148,7 +147,7 @@ export class ReplicatedConfigApi implements ConfigApi {
       instance === undefined
         ? this.#watches.open(watchedKeys(request), request, caller, signal)
         : inParts(this.#watches.open(watchedSettings(request, instance), request, caller, signal));
-    return this.#options.access?.auditsReads === true ? this.#audited(batches, namespace, caller) : batches;
+    return this.#options.access.auditsReads ? this.#audited(batches, namespace, caller) : batches;
   }
 
   get #table(): ReturnType<Replica['state']['table']> {
@@ -171,7 +170,7 @@ export class ReplicatedConfigApi implements ConfigApi {
     caller: Caller,
   ): AsyncGenerator<ConfigBatch, void> {
     for await (const batch of batches) {
-      this.#options.access?.readKeys('ConfigWatch', caller, namespace, batch.entries);
+      this.#options.access.readKeys('ConfigWatch', caller, namespace, batch.entries);
       yield batch;
     }
   }
@@ -210,9 +209,9 @@ export class ReplicatedConfigApi implements ConfigApi {
     const { access, admission, replica } = this.#options;
     return admission.run('read', caller, async () => {
       await untilFresh(replica, request);
-      access?.check(method, caller, () => [target]);
+      access.check(method, caller, () => [target]);
       const found = read();
-      if (request.keysOnly !== true) access?.readKeys(method, caller, request.namespace, found.keys);
+      if (request.keysOnly !== true) access.readKeys(method, caller, request.namespace, found.keys);
       return { header: readHeader(replica, request.consistency), ...found };
     });
   }

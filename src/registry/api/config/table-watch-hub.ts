@@ -2,7 +2,7 @@ import type { Access } from '../../auth/access.ts';
 import type { GuardedMethod } from '../../auth/permissions.ts';
 import { type Clock, nextTurn } from '../../../base/clock.ts';
 import { RollcallError } from '../../../base/errors.ts';
-import { quotaKeyOf, Quotas, type SharedQuota } from '../../../base/limits/shared-quota.ts';
+import { quotaKeyOf, type SharedQuota, type Quotas } from '../../../base/limits/shared-quota.ts';
 import {
   recordsWith,
   type TableChange,
@@ -18,10 +18,8 @@ import type { Caller, Header } from '../types.ts';
 export interface TableWatchParts {
   readonly replica: FollowedReplica;
   readonly clock: Clock;
-  /** Default: quota usage is not exported as metrics. */
-  readonly quotas?: Quotas | undefined;
-  /** Default: everybody may do everything. */
-  readonly access?: Access | undefined;
+  readonly quotas: Quotas;
+  readonly access: Access;
 }
 
 /** The watched part of a table, and how its records become entries. */
@@ -71,7 +69,7 @@ export class TableWatchHub {
 
   constructor(parts: TableWatchParts) {
     this.#parts = parts;
-    this.#quota = (parts.quotas ?? new Quotas()).create('config_watches', configWatchesMax);
+    this.#quota = parts.quotas.create('config_watches', configWatchesMax);
   }
 
   /**
@@ -95,13 +93,13 @@ export class TableWatchHub {
     const records = new WatchedRecords(this.#parts, watched);
     try {
       await untilFresh(replica, { consistency: 'linearizable', minRevision: 0 });
-      access?.check(method, caller, () => [target]);
+      access.check(method, caller, () => [target]);
       const isKnown =
         resumeRevision > 0 &&
         !isForeignCluster(replica, clusterId) &&
         resumeRevision <= replica.state.position.revision &&
         // The caller may not have seen everything before.
-        resumeRevision >= (access?.withdrawnAt ?? 0);
+        resumeRevision >= access.withdrawnAt;
       if (isKnown) records.revision = resumeRevision;
       else yield* records.all(resumeRevision === 0 ? 'snapshot' : 'reset');
       for (let isDue = isKnown; !signal.aborted; isDue = await records.changeOrTime(signal)) {

@@ -1,5 +1,4 @@
 import type { Clock, Timer } from '../../../base/clock.ts';
-import { Quotas } from '../../../base/limits/shared-quota.ts';
 import { Pacer } from '../../../base/pacer.ts';
 import { ClusterAge } from '../cluster-age.ts';
 import { readHeader } from '../fresh-state.ts';
@@ -11,11 +10,11 @@ import { AnswerFeed } from './answer-feed.ts';
 import { heartbeatResponse } from './encode-follow.ts';
 import { FollowStream, type FollowStreamOptions } from './follow-stream.ts';
 import { followLimits } from './limits.ts';
+import type { Quotas } from '../../../base/limits/shared-quota.ts';
 
 export interface FollowHubOptions extends Pick<FollowStreamOptions, 'access' | 'clusters' | 'random' | 'replica'> {
   readonly clock: Clock;
-  /** Default: quota usage is not exported as metrics. */
-  readonly quotas?: Quotas | undefined;
+  readonly quotas: Quotas;
   /** Default 1,000. */
   readonly followsPerConnectionMax?: number | undefined;
 }
@@ -31,15 +30,7 @@ export class FollowHub implements WatcherSource {
   #timer: Timer | undefined;
 
   constructor(options: FollowHubOptions) {
-    const {
-      access,
-      clock,
-      clusters,
-      followsPerConnectionMax = 1_000,
-      quotas = new Quotas(),
-      random,
-      replica,
-    } = options;
+    const { access, clock, clusters, followsPerConnectionMax = 1_000, quotas, random, replica } = options;
     this.#clock = clock;
     this.#options = {
       access,

@@ -22,8 +22,7 @@ import { type FollowOpen, parseFollow } from './parse-follow.ts';
 export interface FollowStreamOptions {
   readonly replica: Replica;
   readonly clusters: ClusterView;
-  /** Default: everybody may read everything. */
-  readonly access?: Access | undefined;
+  readonly access: Access;
   readonly random: Random;
   readonly feed: AnswerFeed;
   readonly pacer: Pacer;
@@ -196,7 +195,7 @@ export class FollowStream implements Paced, SubscriptionStream, WatchHolder {
     const { caller, clusterId, consistency, countMax: limit, minRevision, zone } = request;
     await untilFresh(replica, { consistency, minRevision: isForeignCluster(replica, clusterId) ? 0 : minRevision });
     if (this.#follows.get(id) !== follow) return;
-    access?.check('Follow', this.#caller, () => [serviceTarget(request)]);
+    access.check('Follow', this.#caller, () => [serviceTarget(request)]);
     const seed = caller || `${random.below('order-of-instances', 2 ** 32)}`;
     follow.subscription = feed.subscribe(
       { quotaKey: quotaKeyOf(this.#caller), ...request },

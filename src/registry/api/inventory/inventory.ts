@@ -43,7 +43,7 @@ interface InventoryOptions {
   readonly replica: Replica;
   readonly admission: Admission;
   readonly clock: Clock;
-  readonly access?: Access | undefined;
+  readonly access: Access;
 }
 
 interface HostTally extends Tally {
@@ -201,16 +201,16 @@ export class Inventory {
 
   /** Other callers learn only of hosts with a service that they may read. */
   #seesAllHosts(caller: Caller): boolean {
-    return this.#operatesAll(caller) || this.#options.access?.sees(caller, '*') === true;
+    return this.#operatesAll(caller) || this.#options.access.sees(caller, '*');
   }
 
   #operatesAll({ actor }: Caller): boolean {
     const { access } = this.#options;
-    return access?.enforcement !== 'on' || access.may(actor, 'operate', '*');
+    return access.enforcement !== 'on' || access.may(actor, 'operate', '*');
   }
 
   #sees(caller: Caller, service: ServiceName): boolean {
-    return this.#options.access?.sees(caller, serviceTarget(service)) ?? true;
+    return this.#options.access.sees(caller, serviceTarget(service));
   }
 
   #queue<Result>(caller: Caller, scan: Generator<void, Result>): Promise<Result> {
@@ -231,7 +231,7 @@ export class Inventory {
     const { access, admission, replica } = this.#options;
     return admission.run('read', caller, async () => {
       await untilFresh(replica, freshness);
-      access?.check(method, caller);
+      access.check(method, caller);
       return { header: readHeader(replica, freshness.consistency), ...(await read()) };
     });
   }

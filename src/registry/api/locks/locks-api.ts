@@ -58,10 +58,8 @@ export interface LocksApiOptions {
   readonly admission: Admission;
   readonly clock: Clock;
   readonly random: Random;
-  /** Default: quota usage is not exported as metrics. */
-  readonly quotas?: Quotas | undefined;
-  /** Default: everybody may do everything. */
-  readonly access?: Access | undefined;
+  readonly quotas: Quotas;
+  readonly access: Access;
 }
 
 /** After a restore, lock holders of the former cluster need this long to notice that their locks are lost. */
@@ -87,7 +85,7 @@ export class ReplicatedLocksApi implements LocksApi {
   constructor(options: LocksApiOptions) {
     this.#options = options;
     this.#waiters = new LockWaiters(lockLimits.waitersMax, () => options.replica.state, options.clock);
-    options.quotas?.add('lock_waiters', this.#waiters);
+    options.quotas.add('lock_waiters', this.#waiters);
   }
 
   async lock(request: LockRequest, caller: Caller, ended: AbortSignal): Promise<LockResponse> {
@@ -132,7 +130,7 @@ export class ReplicatedLocksApi implements LocksApi {
     const { afterName, namespace, pageSize, prefix } = request;
     return admission.run('read', caller, async () => {
       await untilFresh(replica, request);
-      access?.check('ListLocks', caller);
+      access.check('ListLocks', caller);
       const header = readHeader(replica, request.consistency);
       const locks: ListedLock[] = [];
       let bytes = 0;

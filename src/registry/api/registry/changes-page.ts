@@ -19,7 +19,7 @@ const placeUnit = 2 ** 43;
 export function readChanges(
   state: Registry,
   { namespace, service, id, beforeRevision, pageSize }: ListChangesRequest,
-  isVisible: (name: ServiceName) => boolean = () => true,
+  isVisible: (name: ServiceName) => boolean,
 ): Pick<ListChangesResponse, 'changes' | 'nextBeforeRevision'> {
   const countMax = pageSize === 0 ? apiLimits.listPageSizeMax : pageSize;
   const start = startOf(beforeRevision === 0 ? state.position.revision + 1 : beforeRevision);

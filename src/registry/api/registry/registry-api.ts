@@ -68,8 +68,7 @@ export interface RegistryApiOptions {
   readonly hub: WatchHub;
   readonly admission: Admission;
   readonly sessions: SessionOpener;
-  /** Default: everybody may do everything. */
-  readonly access?: Access | undefined;
+  readonly access: Access;
   /** Called when a caller requests the renewal of a lease. */
   readonly onRenewal?: (caller: Caller, leaseId: number) => void;
   /** Default 1,000. The hub's limit for one stream must not be lower. */
@@ -89,7 +88,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
   readonly #admission: Admission;
   readonly #onRenewal: RegistryApiOptions['onRenewal'];
   readonly #sessions: SessionOpener;
-  readonly #access: Access | undefined;
+  readonly #access: Access;
   readonly #rooms: WatchLimiter;
 
   constructor(options: RegistryApiOptions) {
@@ -192,7 +191,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
   renew(leaseIds: readonly number[], caller: Caller): Promise<readonly RenewResponse[]> {
     return this.#admission.run('renewal', caller, async () => {
       this.#onRenewal?.(caller, leaseIds[0] ?? 0);
-      if (this.#access === undefined || this.#access.enforcement === 'off') return this.#replica.renew(leaseIds);
+      if (this.#access.enforcement === 'off') return this.#replica.renew(leaseIds);
       return this.#renewOwn(this.#access, leaseIds, caller);
     });
   }
@@ -247,7 +246,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
       const query = { kind: 'discover', namespace, name: service, filter: filterHash(matcher) } as const;
       const token = pageToken === '' ? undefined : decodePageToken(pageToken, query);
       await untilFresh(this.#replica, request, token?.firstRevision);
-      this.#access?.check('Discover', caller, () => [serviceTarget(request)]);
+      this.#access.check('Discover', caller, () => [serviceTarget(request)]);
       const { state } = this.#replica;
       const { views: stored, lastId, more } = readPage(state, request, token?.last ?? '');
       const views = stored.map(viewRedactor(this.#access, caller, serviceTarget(request)));
@@ -264,14 +263,14 @@ export class ReplicatedRegistryApi implements RegistryApi {
       const query = { kind: 'list-services', namespace, name: prefix, filter: '' } as const;
       const token = pageToken === '' ? undefined : decodePageToken(pageToken, query);
       await untilFresh(this.#replica, request, token?.firstRevision);
-      this.#access?.check('ListServices', caller);
+      this.#access.check('ListServices', caller);
       const { state } = this.#replica;
       const { services, more } = state.services(namespace, prefix, token?.last ?? '', countMaxOf(pageSize));
       const header = readHeader(this.#replica, request.consistency);
       const firstRevision = token?.firstRevision ?? header.revision;
       const last = services.at(-1)?.service;
       const nextPageToken = more && last !== undefined ? encodePageToken({ query, firstRevision, last }) : '';
-      const seen = services.filter((each) => this.#access?.sees(caller, serviceTarget(each)) ?? true);
+      const seen = services.filter((each) => this.#access.sees(caller, serviceTarget(each)));
       return { header, services: seen, nextPageToken, firstRevision };
     });
   }
@@ -282,7 +281,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
       const query = { kind: 'list-namespaces', namespace: '', name: prefix, filter: '' } as const;
       const token = pageToken === '' ? undefined : decodePageToken(pageToken, query);
       await untilFresh(this.#replica, request, token?.firstRevision);
-      this.#access?.check('ListNamespaces', caller);
+      this.#access.check('ListNamespaces', caller);
       const { state } = this.#replica;
       const { namespaces, more } = state.namespaces(prefix, token?.last ?? '', countMaxOf(pageSize));
       const header = readHeader(this.#replica, request.consistency);
@@ -298,7 +297,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
   #seenOf({ namespace, services }: NamespaceSummary, caller: Caller): readonly NamespaceSummary[] {
     const access = this.#access;
     const pattern = `${namespace}/*`;
-    if (access === undefined || access.sees(caller, pattern)) return [{ namespace, services }];
+    if (access.sees(caller, pattern)) return [{ namespace, services }];
     if (access.partsSeen(caller, pattern).length === 0) return [];
     const all = this.#replica.state.services(namespace, '', '', services).services;
     const seen = all.filter((each) => access.sees(caller, serviceTarget(each))).length;
@@ -309,9 +308,9 @@ export class ReplicatedRegistryApi implements RegistryApi {
     return this.#admission.run('read', caller, async () => {
       await untilFresh(this.#replica, request);
       const access = this.#access;
-      access?.check('ListChanges', caller, () => (request.service === '' ? [] : [serviceTarget(request)]));
+      access.check('ListChanges', caller, () => (request.service === '' ? [] : [serviceTarget(request)]));
       const { state } = this.#replica;
-      const page = readChanges(state, request, (name) => access?.sees(caller, serviceTarget(name)) ?? true);
+      const page = readChanges(state, request, (name) => access.sees(caller, serviceTarget(name)));
       const changes = page.changes.map((event) => {
         const redact = viewRedactor(access, caller, serviceTarget(event.name));
         return event.kind === 'put'

@@ -21,8 +21,7 @@ export interface WatchSessionOptions {
   readonly rooms: WatchLimiter;
   /** All streams of one connection share one limit. */
   readonly caller: Caller;
-  /** Undefined: everybody may watch everything. */
-  readonly access: Access | undefined;
+  readonly access: Access;
   /** Undefined: there are no other clusters. */
   readonly elsewhere?: (Pick<RemoteWatchParts, 'clock'> & { readonly clusters: ClusterView }) | undefined;
 }
@@ -33,7 +32,7 @@ export class HubWatchSession implements WatchSession, WatchHolder, WatchSink {
   readonly #hub: WatchHub;
   readonly #rooms: WatchLimiter;
   readonly #caller: Caller;
-  readonly #access: Access | undefined;
+  readonly #access: Access;
   readonly #stream: WatchStream;
   /** Watches that wait for a barrier or a revision. Requests distinguish watches with the same id. */
   readonly #opening = new Map<Uint64, WatchCreateRequest>();
@@ -142,7 +141,7 @@ export class HubWatchSession implements WatchSession, WatchHolder, WatchSink {
     // A revision of another cluster means nothing here, whether it is higher or lower.
     const isForeign = isForeignCluster(this.#replica, request.clusterId);
     // A watch that resumes from before a permission was revoked may have missed changes.
-    const isDated = request.resumeRevision < (this.#access?.withdrawnAt ?? 0);
+    const isDated = request.resumeRevision < this.#access.withdrawnAt;
     const replaces = request.resumeRevision > 0 && (isForeign || isDated);
     const resumeRevision = replaces ? 0 : request.resumeRevision;
     const linearizable = request.consistency === 'linearizable' && resumeRevision === 0;
@@ -150,7 +149,7 @@ export class HubWatchSession implements WatchSession, WatchHolder, WatchSink {
     const isUndated = request.consistency === 'linearizable' && this.#replica.ageMs() === unknownAgeMs;
     try {
       await this.#fresh(resumeRevision, linearizable || isUndated);
-      this.#access?.check('Watch', this.#caller, () => [scopeOf(request)]);
+      this.#access.check('Watch', this.#caller, () => [scopeOf(request)]);
     } catch (error) {
       if (!(error instanceof RollcallError)) throw error;
       if (this.#takeOpening(request)) this.#failWith(watchId, error);
@@ -173,7 +172,7 @@ export class HubWatchSession implements WatchSession, WatchHolder, WatchSink {
     try {
       // A member that has just started knows neither remotes nor fallbacks for certain.
       await this.#fresh(0, replica.ageMs() === unknownAgeMs);
-      this.#access?.check('Watch', this.#caller, () => [scopeOf(request)]);
+      this.#access.check('Watch', this.#caller, () => [scopeOf(request)]);
       if (this.#elsewhere === undefined) throw invalidField('create.cluster', 'is set, and there is no other cluster');
       if (!this.#takeOpening(request)) return;
       this.#remote ??= new RemoteWatches({

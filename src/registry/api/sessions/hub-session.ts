@@ -21,8 +21,7 @@ import type { Caller, Header, SessionCall, SessionMessage, SessionOpenRequest, S
 
 export interface HubSessionOptions {
   readonly replica: Replica;
-  /** Undefined: everybody may do everything. */
-  readonly access: Access | undefined;
+  readonly access: Access;
   readonly clock: Clock;
   readonly renewals: SessionRenewals;
   readonly slots: SessionSlots;

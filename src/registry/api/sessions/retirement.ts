@@ -15,7 +15,7 @@ import type { SessionSlots } from './session-slots.ts';
 
 interface RetirementOptions {
   readonly replica: Replica;
-  readonly access: Access | undefined;
+  readonly access: Access;
   readonly clock: Clock;
   readonly caller: Caller;
   readonly watcherQueries: SessionSlots;

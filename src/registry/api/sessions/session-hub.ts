@@ -2,7 +2,7 @@ import type { Access } from '../../auth/access.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { RollcallError } from '../../../base/errors.ts';
 import type { Random } from '../../../base/random.ts';
-import { quotaKeyOf, Quotas, type SharedQuota } from '../../../base/limits/shared-quota.ts';
+import { quotaKeyOf, type SharedQuota, type Quotas } from '../../../base/limits/shared-quota.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { SessionChange } from '../../../core/state-machine/types.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
@@ -17,14 +17,12 @@ const openIdBytes = 16;
 
 export interface SessionHubOptions {
   readonly replica: Replica;
-  /** Default: everybody may do everything. */
-  readonly access?: Access | undefined;
+  readonly access: Access;
   readonly clock: Clock;
   readonly random: Random;
   /** A broken invariant in background work: the owner ends the process. */
   readonly onFatal: (error: unknown) => void;
-  /** Default: quota usage is not exported as metrics. */
-  readonly quotas?: Quotas | undefined;
+  readonly quotas: Quotas;
   /** Default 50,000. */
   readonly streamsMax?: number;
 }
@@ -44,7 +42,7 @@ export class SessionHub {
 
   constructor(options: SessionHubOptions) {
     this.#options = options;
-    const { replica, clock, quotas = new Quotas(), streamsMax = apiLimits.sessionStreamsMax } = options;
+    const { replica, clock, quotas, streamsMax = apiLimits.sessionStreamsMax } = options;
     this.#streams = quotas.create('session_streams', streamsMax);
     this.#renewals = new SessionRenewals(replica, clock);
     replica.onApplied(({ sessions }) => this.#notify(sessions));

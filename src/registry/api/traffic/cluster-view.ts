@@ -43,8 +43,7 @@ export interface ClusterViewOptions {
   readonly replica: Pick<Replica, 'ageMs' | 'assertServing' | 'onApplied' | 'onReplaced' | 'state'>;
   readonly clock: Clock;
   readonly clusterName: string;
-  /** Default: everybody may read everything. */
-  readonly access?: Access | undefined;
+  readonly access: Access;
 }
 
 /** A remote cluster that contributes to a result. */
@@ -106,7 +105,7 @@ export class ClusterView {
   of(query: ClusterQuery, caller: Identity): ServiceSet {
     const { access, replica } = this.#options;
     replica.assertServing();
-    access?.check('Resolve', caller, () => [serviceTarget(query)]);
+    access.check('Resolve', caller, () => [serviceTarget(query)]);
     // All DNS callers have one identity.
     return this.read({ ...query, quotaKey: caller.actor === 'dns' ? caller.origin : quotaKeyOf(caller) });
   }

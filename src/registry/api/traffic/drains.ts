@@ -38,7 +38,7 @@ import {
 } from '../../../core/state-machine/tables/missing-table.ts';
 
 interface DrainParts {
-  readonly access?: Access | undefined;
+  readonly access: Access;
   readonly clock: Clock;
   readonly replica: Replica;
 }

@@ -1,7 +1,7 @@
 import type { Access } from '../../auth/access.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { RollcallError } from '../../../base/errors.ts';
-import { type Holding, quotaKeyOf, Quotas, type SharedQuota } from '../../../base/limits/shared-quota.ts';
+import { type Holding, quotaKeyOf, type SharedQuota, type Quotas } from '../../../base/limits/shared-quota.ts';
 import type { Registry } from '../../../core/state-machine/interfaces.ts';
 import { serviceTarget } from '../allowed-commands.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
@@ -12,10 +12,8 @@ import type { Caller } from '../types.ts';
 export interface LocalCallersOptions {
   readonly state: () => Registry;
   readonly clock: Clock;
-  /** Default: quota usage is not exported as metrics. */
-  readonly quotas?: Quotas | undefined;
-  /** Undefined: everybody may do everything. */
-  readonly access: Access | undefined;
+  readonly quotas: Quotas;
+  readonly access: Access;
   readonly sessions: () => Iterable<LeaseHolder>;
 }
 
@@ -43,7 +41,7 @@ export class LocalCallers {
 
   constructor(options: LocalCallersOptions) {
     this.#options = options;
-    const { clock, quotas = new Quotas() } = options;
+    const { clock, quotas } = options;
     this.history = new CallHistory(clock, quotas);
     this.#digests = quotas.create('call_digests', apiLimits.mapDigestsMax);
   }
@@ -151,7 +149,7 @@ export class LocalCallers {
 
   #may(identity: string, verb: 'read' | 'register', target: string): boolean {
     const { access } = this.#options;
-    return access?.enforcement !== 'on' || access.may(identity, verb, target);
+    return access.enforcement !== 'on' || access.may(identity, verb, target);
   }
 
   #forget(origin: string): void {

@@ -26,7 +26,7 @@ import type { Caller } from '../types.ts';
 
 /** Sets or removes a policy. For a route, it then marks the instances: repeating it completes another attempt. */
 export async function changePolicy(
-  { access, replica }: { readonly access?: Access | undefined; readonly replica: Replica },
+  { access, replica }: { readonly access: Access; readonly replica: Replica },
   request: SetPolicyRequest,
   caller: Caller,
 ): Promise<{ readonly existed: boolean; readonly revision: number }> {

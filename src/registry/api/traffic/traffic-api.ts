@@ -68,8 +68,7 @@ export interface TrafficApiOptions extends Pick<FollowHubOptions, 'followsPerCon
   readonly reports: HealthReports;
   readonly callers: LocalCallers;
   readonly clock: Clock;
-  /** Default: everybody may do everything. */
-  readonly access?: Access | undefined;
+  readonly access: Access;
 }
 
 /** The byte budget for views in an Explain response. The rest of `pageBytesMax` is for reports and drains. */
@@ -178,7 +177,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
       };
       const shown = views.map(viewRedactor(access, caller, serviceTarget(request)));
       // Clients choose the checked address, so its response may reveal something about another server.
-      const withStatus = access?.enforcement !== 'on' || access.may(caller.actor, 'operate', serviceTarget(request));
+      const withStatus = access.enforcement !== 'on' || access.may(caller.actor, 'operate', serviceTarget(request));
       // Everything above is of one revision; only the reports of the members come later.
       return {
         ...answer,
@@ -218,7 +217,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
 
   listRemotes(_request: void, caller: Caller): Promise<ListRemotesResult> {
     const { access, clusters, replica } = this.#options;
-    const sees = (name: ServiceName): boolean => access?.sees(caller, serviceTarget(name)) ?? true;
+    const sees = (name: ServiceName): boolean => access.sees(caller, serviceTarget(name));
     return this.#read('ListRemotes', noService, stale, caller, () => {
       const { remoteListedMax } = apiLimits;
       const seen = clusters.reports().map((report) => ({ ...report, services: report.services.filter(sees) }));
@@ -230,7 +229,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
 
   listPolicies(request: ListPoliciesRequest, caller: Caller): Promise<ListPoliciesResponse> {
     const { access, replica } = this.#options;
-    const sees = (name: ServiceName): boolean => access?.sees(caller, serviceTarget(name)) ?? true;
+    const sees = (name: ServiceName): boolean => access.sees(caller, serviceTarget(name));
     return this.#read('ListPolicies', request, request, caller, () => {
       return { header: readHeader(replica, request.consistency), policies: readPolicies(replica.state, request, sees) };
     });
@@ -258,7 +257,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
       // Older members do not support this request.
       await needFeature(replica, 'service', 'policies', 'asks for the map');
       const name = request.service === '' ? '' : serviceTarget(request);
-      const sees = (target: string): boolean => access?.sees(caller, target) ?? true;
+      const sees = (target: string): boolean => access.sees(caller, target);
       const { windowMs } = request;
       if (windowMs !== undefined) await needFeature(replica, 'window_ms', 'call-history');
       const past =
@@ -275,7 +274,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
     return this.#read('GetCallStats', request, stale, caller, async () => {
       await needFeature(replica, 'window_ms', 'call-history');
       const name = request.service === '' ? '' : serviceTarget(request);
-      const sees = (target: string): boolean => access?.sees(caller, target) ?? true;
+      const sees = (target: string): boolean => access.sees(caller, target);
       const found = await this.#statsReads.run('read', caller, () =>
         this.#stats.versions(name, request.windowMs, sees),
       );
@@ -288,7 +287,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
     // A report keeps an instance callable, as a renewal keeps it registered.
     return admission.run('renewal', caller, async () => {
       await needFeature(replica, 'key', 'callable');
-      access?.check('ReportHealth', caller, () => [serviceTarget(report.name)]);
+      access.check('ReportHealth', caller, () => [serviceTarget(report.name)]);
       return (await reports.report(report)).ttlMs;
     });
   }
@@ -303,7 +302,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
     const { access, admission, replica } = this.#options;
     return admission.run('read', caller, async () => {
       await untilFresh(replica, freshness);
-      access?.check(method, caller, () => (service.service === '' ? [] : [serviceTarget(service)]));
+      access.check(method, caller, () => (service.service === '' ? [] : [serviceTarget(service)]));
       return read();
     });
   }

@@ -5,6 +5,8 @@ import { ownServices } from '../../../../src/frontends/grpc/router.ts';
 import { ReplicaDouble } from '../../doubles/replica-double.ts';
 import { EdgeRegistry } from '../../doubles/edge-registry.ts';
 import { RecordingObserver } from '../../doubles/grpc-harness.ts';
+import { permissiveAccess } from '../../doubles/permissive-access.ts';
+import { Quotas } from '../../../../src/base/limits/shared-quota.ts';
 
 /** A member for CLI tests: the real front end over a scripted replica. */
 export class ClusterDouble {
@@ -30,11 +32,14 @@ export class ClusterDouble {
             get clientAddress(): string {
               return addressOf();
             },
+            access: permissiveAccess(),
           }),
         }),
       clock: new SystemClock(),
       observer: new RecordingObserver(),
       onError: (error) => this.#fatal.push(error),
+      access: permissiveAccess(),
+      quotas: new Quotas(),
     });
   }
 
