@@ -1,9 +1,9 @@
-import { ReplicatedAccessApi } from '../registry/api/access/access-api.ts';
+import { AccessApi } from '../registry/api/access/access-api.ts';
 import { Admission } from '../registry/api/admission.ts';
-import { ReplicatedConfigApi } from '../registry/api/config/config-api.ts';
-import { ReplicatedKeysApi } from '../registry/api/config/keys-api.ts';
+import { ConfigApi } from '../registry/api/config/config-api.ts';
+import { KeysApi } from '../registry/api/config/keys-api.ts';
 import { LocalCallers } from '../registry/api/traffic/local-callers.ts';
-import { ReplicatedLocksApi } from '../registry/api/locks/locks-api.ts';
+import { LocksApi } from '../registry/api/locks/locks-api.ts';
 import { type ClusterApiOptions, ReplicaClusterApi } from '../registry/api/cluster/cluster-api.ts';
 import { permissions } from '../registry/api/methods/all.ts';
 import { ReplicatedRegistryApi } from '../registry/api/registry/registry-api.ts';
@@ -12,7 +12,7 @@ import { noRemotes, type RemoteSource } from '../registry/api/traffic/remote-typ
 import { RetriedWrites } from '../registry/api/retried-writes.ts';
 import { SessionHub } from '../registry/api/sessions/session-hub.ts';
 import { ServiceView } from '../registry/api/traffic/service-view.ts';
-import { ReplicatedTrafficApi } from '../registry/api/traffic/traffic-api.ts';
+import { TrafficApi } from '../registry/api/traffic/traffic-api.ts';
 import { Access, type AccessChange, type AccessDenial, type SecretRead } from '../registry/auth/access.ts';
 import type { Clock } from '../base/clock.ts';
 import type { FreeMemory } from '../base/limits/memory-limits.ts';
@@ -84,20 +84,20 @@ export interface MemberServices {
   readonly sessions: SessionHub;
   readonly registry: ReplicatedRegistryApi;
   readonly cluster: ReplicaClusterApi;
-  readonly traffic: ReplicatedTrafficApi;
+  readonly traffic: TrafficApi;
   readonly callers: LocalCallers;
   readonly view: ServiceView;
   readonly clusters: ClusterView;
-  readonly config: ReplicatedConfigApi;
-  readonly keys: ReplicatedKeysApi;
+  readonly config: ConfigApi;
+  readonly keys: KeysApi;
   readonly writes: RetriedWrites;
   readonly quotas: Quotas;
-  readonly locks: ReplicatedLocksApi;
+  readonly locks: LocksApi;
   readonly restorer: Restorer;
   readonly activity: Activity;
   /** Its leader tasks must be passed to the replica. */
   readonly health: MemberHealth;
-  readonly access: { readonly rules: Access; readonly admin: ReplicatedAccessApi };
+  readonly access: { readonly rules: Access; readonly admin: AccessApi };
 }
 
 /** Creates a member's services and subscribes them to the entries that its replica applies. */
@@ -141,14 +141,14 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
   const consul = consulHealth({ access, clock, replica, writes });
   const health = new MemberHealth({ replica, clock, random, probe, listeners, ...consul });
   const parts = { replica, hub, view, clusters, admission, random, access, callers, clock };
-  const traffic = new ReplicatedTrafficApi({
+  const traffic = new TrafficApi({
     ...parts,
     quotas,
     followsPerConnectionMax: watchesPerConnectionMax,
     checks: health,
     reports: health,
   });
-  const admin = new ReplicatedAccessApi({ replica, access, wallMs: () => clock.wallMs() });
+  const admin = new AccessApi({ replica, access, wallMs: () => clock.wallMs() });
   return {
     hub,
     admission,
@@ -159,11 +159,11 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
     callers,
     view,
     clusters,
-    config: new ReplicatedConfigApi({ replica, admission, clock, access, quotas }),
-    keys: new ReplicatedKeysApi({ replica, admission, clock, access, registry, writes }),
+    config: new ConfigApi({ replica, admission, clock, access, quotas }),
+    keys: new KeysApi({ replica, admission, clock, access, registry, writes }),
     writes,
     quotas,
-    locks: new ReplicatedLocksApi({ replica, admission, clock, random, access, quotas }),
+    locks: new LocksApi({ replica, admission, clock, random, access, quotas }),
     health,
     restorer: new Restorer({ ...parts, planConsul: (removed) => consulRestorePlan(options, removed) }),
     activity: new Activity(parts),

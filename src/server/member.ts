@@ -2,14 +2,13 @@ import type { ClientTlsOptions } from '../daemon/net/tls.ts';
 import type { Admission } from '../registry/api/admission.ts';
 import type { CountRequest } from '../registry/api/cluster/activity.ts';
 import type { ClusterView } from '../registry/api/traffic/cluster-view.ts';
-import type { ConfigApi } from '../registry/api/config/config-types.ts';
 import type { KeysApi } from '../registry/api/config/keys-api.ts';
 import type { RetriedWrites } from '../registry/api/retried-writes.ts';
 import { RollcallError } from '../base/errors.ts';
 import type { Quotas } from '../base/limits/shared-quota.ts';
 import type { SessionHub } from '../registry/api/sessions/session-hub.ts';
 import type { ServiceView } from '../registry/api/traffic/service-view.ts';
-import type { ReplicatedTrafficApi } from '../registry/api/traffic/traffic-api.ts';
+import type { TrafficApi } from '../registry/api/traffic/traffic-api.ts';
 import type { RegistryApi } from '../registry/api/types.ts';
 import type { Access, AccessChange, AccessDenial, SecretRead } from '../registry/auth/access.ts';
 import type { JwtVerifier } from '../registry/auth/credentials.ts';
@@ -57,6 +56,7 @@ import type { Validity } from '../base/security/certificate-age.ts';
 import type { TlsPaths } from './tls-files.ts';
 import { threadReader } from './reader-thread.ts';
 import { hasThreads } from './worker-start.ts';
+import type { ConfigApi } from '../registry/api/config/config-api.ts';
 
 /** host and port to listen on; port 0: any free one. */
 export interface ListenAddress {
@@ -153,7 +153,7 @@ export class Member {
   /** For the other front ends. */
   readonly calls: LocalCalls;
   readonly registry: RegistryApi;
-  readonly traffic: ReplicatedTrafficApi;
+  readonly traffic: TrafficApi;
   readonly config: ConfigApi;
   readonly keys: KeysApi;
   readonly writes: RetriedWrites;

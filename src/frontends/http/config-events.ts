@@ -1,4 +1,4 @@
-import type { ConfigApi, ConfigBatch, WatchConfigRequest } from '../../registry/api/config/config-types.ts';
+import type { ConfigBatch, WatchConfigRequest } from '../../registry/api/config/config-types.ts';
 import { parseWatchConfig } from '../../registry/api/config/parse-config.ts';
 import type { Caller } from '../../registry/api/types.ts';
 import { invalidField } from '../../base/errors.ts';
@@ -7,6 +7,7 @@ import { type ApiTypes, messageNamed } from './api-types.ts';
 import { type EventSource, eventText } from './event-streams.ts';
 import { encoded, queried } from './json-api.ts';
 import { jsonText } from './json-pieces.ts';
+import type { ConfigApi } from '../../registry/api/config/config-api.ts';
 
 export interface ConfigEventsOptions {
   readonly config: Pick<ConfigApi, 'watch'>;

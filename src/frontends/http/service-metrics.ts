@@ -1,12 +1,12 @@
 import type { MapEdge } from '../../registry/api/traffic/map-types.ts';
 import type { ServiceCount, ServiceCounts } from '../../registry/api/registry/service-counts.ts';
-import type { TrafficApi } from '../../registry/api/traffic/traffic-types.ts';
 import type { Credentials } from '../../registry/auth/credentials.ts';
 import { type Clock, nextTurn } from '../../base/clock.ts';
 import type { VersionStats } from '../../gen/responses.ts';
 import { callHistoryLimits } from '../../registry/api/traffic/call-history.ts';
 import { callerOf } from './caller-of.ts';
 import type { Route } from '../../daemon/http/routes.ts';
+import type { TrafficApi } from '../../registry/api/traffic/traffic-api.ts';
 
 export interface ServiceMetricsOptions {
   readonly counts: Pick<ServiceCounts, 'of'>;

@@ -10,7 +10,7 @@ import type { RollcallError } from '../../base/errors.ts';
 import type { Uint64 } from '../../base/encoding/wire-writer.ts';
 import type { ViewMatcher } from '../../core/filter/types.ts';
 import type { NamespaceSummary, ServiceSummary } from '../../core/state-machine/interfaces.ts';
-import type { Enforcement, ListedToken, Role, Rule, Verb } from '../../core/state-machine/tables/access-table.ts';
+import type { Enforcement, Role, Rule, Verb } from '../../core/state-machine/tables/access-table.ts';
 import type {
   BatchOutcome,
   ChangeEvent,
@@ -474,22 +474,5 @@ export interface CreateTokenRequest {
 
 /** All tokens of a name, or one token. */
 export type RevokeTokenRequest = { readonly name: string } | { readonly id: string };
-
-/** The access control API. All calls except `whoAmI` are for administrators. */
-export interface AccessApi {
-  whoAmI(request: WhoAmIRequest, caller: Caller): Promise<WhoAmIResponse>;
-  listRoles(caller: Caller): Promise<{ readonly roles: readonly NamedRole[]; readonly enforcement: Enforcement }>;
-  /** Resolves with whether it changed. */
-  putRole(role: NamedRole, caller: Caller): Promise<boolean>;
-  /** Resolves with whether it existed. */
-  deleteRole(name: string, caller: Caller): Promise<boolean>;
-  listTokens(caller: Caller): Promise<readonly ListedToken[]>;
-  /** Resolves with when it expires, Unix ms; 0: never. */
-  createToken(request: CreateTokenRequest, caller: Caller): Promise<number>;
-  /** Resolves with whether it existed. */
-  revokeToken(request: RevokeTokenRequest, caller: Caller): Promise<boolean>;
-  /** Resolves with whether it changed. */
-  setEnforcement(enforcement: Enforcement, caller: Caller): Promise<boolean>;
-}
 
 export type NamedRole = Role & { readonly name: string };

@@ -1,17 +1,17 @@
 // A request at its limits may become a longer command, and a command that cannot be encoded ends the member. So each
 // method that writes gets the largest request that it accepts, from a caller with the longest name.
 import { describe, expect, it } from 'vitest';
-import { ReplicatedAccessApi } from '../../../src/registry/api/access/access-api.ts';
+import { AccessApi } from '../../../src/registry/api/access/access-api.ts';
 import { Admission } from '../../../src/registry/api/admission.ts';
 import { apiLimits } from '../../../src/base/limits/api-limits.ts';
 import { ReplicaClusterApi } from '../../../src/registry/api/cluster/cluster-api.ts';
-import { ReplicatedLocksApi } from '../../../src/registry/api/locks/locks-api.ts';
+import { LocksApi } from '../../../src/registry/api/locks/locks-api.ts';
 import { permissions } from '../../../src/registry/api/methods/all.ts';
 import { parseSession } from '../../../src/registry/api/sessions/parse-session.ts';
 import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
 import { toOperations } from '../../../src/registry/api/sessions/session-operations.ts';
 import { ServiceView } from '../../../src/registry/api/traffic/service-view.ts';
-import { ReplicatedTrafficApi } from '../../../src/registry/api/traffic/traffic-api.ts';
+import { TrafficApi } from '../../../src/registry/api/traffic/traffic-api.ts';
 import { Access } from '../../../src/registry/auth/access.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { RollcallError } from '../../../src/base/errors.ts';
@@ -165,7 +165,7 @@ function setUp() {
     services: (context) =>
       ownServices(context, {
         registry: new ReplicatedRegistryApi({ ...parts, sessions: noSessions }),
-        traffic: new ReplicatedTrafficApi({
+        traffic: new TrafficApi({
           ...parts,
           view: new ServiceView({ replica }),
           clusters: loneCluster(replica, access),
@@ -182,8 +182,8 @@ function setUp() {
           sessionStreams: () => 0,
         }),
         config: config.api,
-        locks: new ReplicatedLocksApi({ ...parts, quotas: new Quotas() }),
-        access: new ReplicatedAccessApi({ replica, access, wallMs: () => clock.wallMs() }),
+        locks: new LocksApi({ ...parts, quotas: new Quotas() }),
+        access: new AccessApi({ replica, access, wallMs: () => clock.wallMs() }),
       }),
     access,
     clock,

@@ -8,7 +8,7 @@ import { ClusterView } from '../../../src/registry/api/traffic/cluster-view.ts';
 import { LocalCallers } from '../../../src/registry/api/traffic/local-callers.ts';
 import { noRemotes } from '../../../src/registry/api/traffic/remote-types.ts';
 import { ServiceView } from '../../../src/registry/api/traffic/service-view.ts';
-import { ReplicatedTrafficApi } from '../../../src/registry/api/traffic/traffic-api.ts';
+import { TrafficApi } from '../../../src/registry/api/traffic/traffic-api.ts';
 import type { ListWatchersResponse } from '../../../src/registry/api/traffic/traffic-types.ts';
 import { must } from '../../../src/base/assert.ts';
 import { recentCallerLimits } from '../../../src/base/recent-caller.ts';
@@ -73,7 +73,7 @@ async function startCluster() {
       clusterName: 'dc1',
       access: permissiveAccess(),
     });
-    const api = new ReplicatedTrafficApi({
+    const api = new TrafficApi({
       replica,
       hub,
       view,
@@ -103,7 +103,7 @@ async function startCluster() {
   return { cluster, leader, memberOf };
 }
 
-function list(api: ReplicatedTrafficApi, wish: rollcall.v1.ListWatchersRequest.$Properties = {}) {
+function list(api: TrafficApi, wish: rollcall.v1.ListWatchersRequest.$Properties = {}) {
   const bytes = v1.ListWatchersRequest.encode({ service: 's', ...wish }).finish();
   return api.listWatchers(parseListWatchers(bytes), caller);
 }
@@ -149,7 +149,7 @@ describe('ListWatchers', () => {
 
 describe('recent callers', () => {
   const { keptMs, perMemberMax, perServiceMax } = recentCallerLimits;
-  const note = (api: ReplicatedTrafficApi, service: string, origin: string): void =>
+  const note = (api: TrafficApi, service: string, origin: string): void =>
     api.noteLookup('consul', { namespace: 'default', service }, { actor: 'anonymous', origin });
 
   it('are merged from all members, once for each address', async () => {

@@ -1,5 +1,5 @@
 import { Admission } from '../../../src/registry/api/admission.ts';
-import { ReplicatedConfigApi } from '../../../src/registry/api/config/config-api.ts';
+import { ConfigApi } from '../../../src/registry/api/config/config-api.ts';
 import type { ConfigBatch, PutConfigResponse } from '../../../src/registry/api/config/config-types.ts';
 import { parseDeleteConfig, parsePutConfig, parseWatchConfig } from '../../../src/registry/api/config/parse-config.ts';
 import type { Access } from '../../../src/registry/auth/access.ts';
@@ -52,11 +52,11 @@ class FollowedDouble extends ReplicaDouble {
 /** The use cases of Config on one member, with a real state. */
 export class ConfigDouble {
   readonly replica = new FollowedDouble();
-  readonly api: ReplicatedConfigApi;
+  readonly api: ConfigApi;
 
   constructor({ access = permissiveAccess() }: { readonly access?: Access } = {}) {
     const { replica } = this;
-    this.api = new ReplicatedConfigApi({
+    this.api = new ConfigApi({
       replica,
       admission: new Admission(),
       clock: replica.clock,

@@ -3,7 +3,7 @@ import { ClusterView } from '../../../src/registry/api/traffic/cluster-view.ts';
 import { LocalCallers } from '../../../src/registry/api/traffic/local-callers.ts';
 import { noRemotes } from '../../../src/registry/api/traffic/remote-types.ts';
 import { ServiceView } from '../../../src/registry/api/traffic/service-view.ts';
-import { ReplicatedTrafficApi } from '../../../src/registry/api/traffic/traffic-api.ts';
+import { TrafficApi } from '../../../src/registry/api/traffic/traffic-api.ts';
 import type { Access } from '../../../src/registry/auth/access.ts';
 import { must } from '../../../src/base/assert.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
@@ -42,7 +42,7 @@ export class TrafficDouble {
   readonly checks: CheckReport[] = [];
   readonly reports: HealthReport[] = [];
   readonly callers: LocalCallers;
-  readonly api: ReplicatedTrafficApi;
+  readonly api: TrafficApi;
   readonly #ports = new Map<string, number>();
 
   constructor({ level = 6, access = permissiveAccess() }: { readonly level?: number; readonly access?: Access } = {}) {
@@ -50,7 +50,7 @@ export class TrafficDouble {
     const { replica } = this;
     const view = new ServiceView({ replica });
     this.callers = localCallers(replica, access);
-    this.api = new ReplicatedTrafficApi({
+    this.api = new TrafficApi({
       callers: this.callers,
       clock: replica.clock,
       replica: this.replica,

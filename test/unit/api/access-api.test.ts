@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ReplicatedAccessApi } from '../../../src/registry/api/access/access-api.ts';
+import { AccessApi } from '../../../src/registry/api/access/access-api.ts';
 import { Admission } from '../../../src/registry/api/admission.ts';
 import { permissions } from '../../../src/registry/api/methods/all.ts';
 import { parseCreateToken, parseRevokeToken } from '../../../src/registry/api/access/parse-access.ts';
@@ -42,7 +42,7 @@ function setUp({ level = 5, wallMs = (): number => 1 } = {}) {
   const nothing = (): void => undefined;
   const options = { administrators: ['cert:op'], wallMs, onRefused: nothing, onChanged: nothing };
   const access = new Access({ permissions, ...options, state: () => driver.state });
-  return { api: new ReplicatedAccessApi({ replica, access, wallMs }), access, replica, member, change };
+  return { api: new AccessApi({ replica, access, wallMs }), access, replica, member, change };
 }
 
 describe('the limits of roles and tokens', () => {

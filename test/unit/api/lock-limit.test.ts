@@ -2,7 +2,7 @@ import { expect, it, vi } from 'vitest';
 import { assert } from '../../../src/base/assert.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { Admission } from '../../../src/registry/api/admission.ts';
-import { lockLimits, ReplicatedLocksApi } from '../../../src/registry/api/locks/locks-api.ts';
+import { lockLimits, LocksApi } from '../../../src/registry/api/locks/locks-api.ts';
 import { encodeLockCommand, lockTableName } from '../../../src/core/state-machine/tables/lock-table.ts';
 import { ConfigDouble } from '../../kit/doubles/config-double.ts';
 import { caller } from '../../kit/doubles/traffic-double.ts';
@@ -30,7 +30,7 @@ it('at locksMax, only a namespace with few locks gets another', async () => {
   const count = table.count.bind(table);
   vi.spyOn(table, 'count').mockImplementation((scope) => (scope === 'held' ? lockLimits.locksMax : count(scope)));
   const { clock } = replica;
-  const api = new ReplicatedLocksApi({
+  const api = new LocksApi({
     replica,
     admission: new Admission(),
     clock,

@@ -1,6 +1,5 @@
 import { serviceTarget } from '../../../registry/api/allowed-commands.ts';
 import { retried } from '../../../registry/api/retried-writes.ts';
-import type { TrafficApi } from '../../../registry/api/traffic/traffic-types.ts';
 import { RollcallError } from '../../../base/errors.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import type { HealthReport } from '../../../registry/health/types.ts';
@@ -25,6 +24,7 @@ import {
 import type { RegistrationWriter, RegistrationWriterOptions } from './registration-writer.ts';
 import { checkNodeCapacity } from './stored-checks.ts';
 import type { Status } from './consul-fields.ts';
+import type { TrafficApi } from '../../../registry/api/traffic/traffic-api.ts';
 
 /** Undefined, unless the caller is an agent with scoped ids. */
 type Decision = WriteResponse | undefined;

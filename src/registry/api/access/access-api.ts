@@ -21,7 +21,6 @@ import { checkCaughtUp, needFeature } from '../caught-up.ts';
 import { rejectionError } from '../rejection.ts';
 import { tableChange } from '../table-change.ts';
 import type {
-  AccessApi,
   Caller,
   CreateTokenRequest,
   NamedRole,
@@ -43,8 +42,8 @@ const tokensMax = 10_000;
 /** All roles must fit in one response. */
 const rolesBytesMax = 2 * 1_024 * 1_024;
 
-/** Reads and changes roles, tokens and their enforcement. */
-export class ReplicatedAccessApi implements AccessApi {
+/** Reads and changes roles, tokens and their enforcement. All calls except `whoAmI` are for administrators. */
+export class AccessApi {
   readonly #replica: Replica;
   readonly #access: Access;
   readonly #wallMs: () => number;
@@ -69,15 +68,19 @@ export class ReplicatedAccessApi implements AccessApi {
     };
   }
 
-  async listRoles(caller: Caller): ReturnType<AccessApi['listRoles']> {
+  async listRoles(
+    caller: Caller,
+  ): Promise<{ readonly roles: readonly NamedRole[]; readonly enforcement: Enforcement }> {
     await this.#read('ListRoles', caller);
     return { roles: [...rolesIn(this.#table)], enforcement: this.#access.enforcement };
   }
 
+  /** Resolves with whether it changed. */
   async putRole(role: NamedRole, caller: Caller): Promise<boolean> {
     return (await this.#change('PutRole', { kind: 'put-role', ...role }, caller)) === 'changed';
   }
 
+  /** Resolves with whether it existed. */
   async deleteRole(name: string, caller: Caller): Promise<boolean> {
     return (await this.#change('DeleteRole', { kind: 'delete-role', name }, caller)) !== 'absent';
   }
@@ -87,6 +90,7 @@ export class ReplicatedAccessApi implements AccessApi {
     return [...tokensIn(this.#table)];
   }
 
+  /** Resolves with when it expires, Unix ms; 0: never. */
   async createToken({ name, ttlMs, hash, renew }: CreateTokenRequest, caller: Caller): Promise<number> {
     const createdMs = this.#wallMs();
     const expiresMs = ttlMs === 0 ? 0 : createdMs + ttlMs;
@@ -121,6 +125,7 @@ export class ReplicatedAccessApi implements AccessApi {
     }
   }
 
+  /** Resolves with whether it existed. */
   async revokeToken(request: RevokeTokenRequest, caller: Caller): Promise<boolean> {
     if ('name' in request) {
       return (await this.#change('RevokeToken', { kind: 'revoke-token', ...request }, caller)) !== 'absent';
@@ -132,6 +137,7 @@ export class ReplicatedAccessApi implements AccessApi {
     return (await this.#change('RevokeToken', { kind: 'revoke-one-token', ...token }, caller)) !== 'absent';
   }
 
+  /** Resolves with whether it changed. */
   async setEnforcement(enforcement: Enforcement, caller: Caller): Promise<boolean> {
     return (await this.#change('SetEnforcement', { kind: 'enforce', enforcement }, caller)) === 'changed';
   }

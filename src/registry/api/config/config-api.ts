@@ -21,7 +21,6 @@ import { writeAllowed } from '../allowed-commands.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { checkKeyLevel, checkKeyLimit } from './key-checks.ts';
 import type {
-  ConfigApi,
   ConfigBatch,
   ConfigHistoryRequest,
   DeleteConfigRequest,
@@ -61,7 +60,7 @@ interface OneChange extends Pick<Change, 'namespace' | 'reason' | 'requestId'> {
 }
 
 /** The replicated key-value store for service configuration. */
-export class ReplicatedConfigApi implements ConfigApi {
+export class ConfigApi {
   readonly #options: ConfigApiOptions;
   readonly #watches: TableWatchHub;
 
@@ -119,6 +118,7 @@ export class ReplicatedConfigApi implements ConfigApi {
     return this.#changeOne('ConfigPut', request, caller);
   }
 
+  /** Resolves with whether the key existed. */
   delete({ key, ...request }: DeleteConfigRequest, caller: Caller): Promise<PutConfigResponse> {
     return this.#changeOne('ConfigDelete', { ...request, operation: { kind: 'delete', key } }, caller);
   }
@@ -141,6 +141,7 @@ export class ReplicatedConfigApi implements ConfigApi {
     throw invalidField('to_version', `${key} has ${wanted}; available versions: ${known.toReversed().join(', ')}`);
   }
 
+  /** Runs until the signal is aborted; rejects if the watch cannot continue. */
   watch(request: WatchConfigRequest, caller: Caller, signal: AbortSignal): AsyncGenerator<ConfigBatch, void> {
     const { instance, namespace } = request;
     const batches =

@@ -1,7 +1,7 @@
 import type { ConfigComparison, ConfigKey, ConfigOperation } from '../../../core/state-machine/tables/config-table.ts';
 import type { Freshness } from '../fresh-state.ts';
 import type { ResumedWatch, TableBatch } from './table-watch-hub.ts';
-import type { Caller, Header } from '../types.ts';
+import type { Header } from '../types.ts';
 
 export interface KeyName {
   readonly namespace: string;
@@ -79,18 +79,4 @@ export interface TxnConfigResponse {
   readonly header: Header;
   readonly succeeded: boolean;
   readonly versions: readonly number[];
-}
-
-/** Settings of services. */
-export interface ConfigApi {
-  get(request: GetConfigRequest, caller: Caller): Promise<KeysResponse>;
-  list(request: ListConfigRequest, caller: Caller): Promise<KeysResponse>;
-  put(request: PutConfigRequest, caller: Caller): Promise<PutConfigResponse>;
-  /** Resolves with whether the key existed. */
-  delete(request: DeleteConfigRequest, caller: Caller): Promise<PutConfigResponse>;
-  txn(request: TxnConfigRequest, caller: Caller): Promise<TxnConfigResponse>;
-  history(request: ConfigHistoryRequest, caller: Caller): Promise<KeysResponse>;
-  rollback(request: RollbackConfigRequest, caller: Caller): Promise<PutConfigResponse>;
-  /** Runs until the signal is aborted; rejects if the watch cannot continue. */
-  watch(request: WatchConfigRequest, caller: Caller, signal: AbortSignal): AsyncIterable<ConfigBatch>;
 }

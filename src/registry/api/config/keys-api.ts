@@ -66,21 +66,6 @@ export interface StepsResponse extends StepsResult {
   readonly revision: number;
 }
 
-/** Consul-style key operations, and the sessions that lock keys. */
-export interface KeysApi {
-  make(request: StepsRequest, caller: Caller): Promise<StepsResponse>;
-  /** Resolves with its lease. */
-  openSession(session: Omit<KeySession, 'leaseId'>, caller: Caller): Promise<number>;
-  /** Undefined: there is no such session. */
-  renewSession(leaseId: number, caller: Caller): Promise<OpenedKeySession | undefined>;
-  /** Resolves once its keys are free. */
-  endSession(leaseId: number, caller: Caller): Promise<void>;
-  /** Throws unless the caller may list sessions. */
-  authorizeSessionList(caller: Caller): void;
-  /** A caller sees its own sessions, and those that hold a key that it may read. */
-  isSessionVisible(session: KeySession, caller: Caller): boolean;
-}
-
 const methods = { open: 'consul/OpenSession', list: 'consul/ListSessions' } as const;
 const sessionPermissions: Permissions = {
   [methods.open]: { on: 'some', verb: 'configure', kind: 'key' },
@@ -90,7 +75,8 @@ const sessionPermissions: Permissions = {
 /** The end of a session frees its keys within milliseconds, unless the leader fails just then. */
 const freedMsMax = 5_000;
 
-export class ReplicatedKeysApi implements KeysApi {
+/** Consul-style key operations, and the sessions that lock keys. */
+export class KeysApi {
   readonly #options: KeysApiOptions;
 
   constructor(options: KeysApiOptions) {
@@ -173,6 +159,7 @@ export class ReplicatedKeysApi implements KeysApi {
     return failures.length === 0 ? undefined : { failures, rows: [], revision: replica.state.position.revision };
   }
 
+  /** Resolves with its lease. */
   async openSession(session: Omit<KeySession, 'leaseId'>, caller: Caller): Promise<number> {
     const { replica, writes } = this.#options;
     await needFeature(replica, 'session', 'key-sessions');
@@ -188,6 +175,7 @@ export class ReplicatedKeysApi implements KeysApi {
     });
   }
 
+  /** Undefined: there is no such session. */
   async renewSession(leaseId: number, caller: Caller): Promise<OpenedKeySession | undefined> {
     const session = await this.#sessionOf(leaseId);
     if (session === undefined) return undefined;
@@ -200,6 +188,7 @@ export class ReplicatedKeysApi implements KeysApi {
     }
   }
 
+  /** Resolves once its keys are free. */
   async endSession(leaseId: number, caller: Caller): Promise<void> {
     const { access, clock, replica, writes } = this.#options;
     if ((await this.#sessionOf(leaseId)) === undefined) return;
@@ -219,10 +208,12 @@ export class ReplicatedKeysApi implements KeysApi {
     }
   }
 
+  /** Throws unless the caller may list sessions. */
   authorizeSessionList(caller: Caller): void {
     this.#options.access.check(methods.list, caller);
   }
 
+  /** A caller sees its own sessions, and those that hold a key that it may read. */
   isSessionVisible({ leaseId, namespace }: KeySession, caller: Caller): boolean {
     const { access, replica } = this.#options;
     if (replica.state.lease(leaseId)?.ended !== false) return false;

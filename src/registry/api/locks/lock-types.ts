@@ -1,6 +1,6 @@
 import type { HeldLock, LockName, LockOwner } from '../../../core/state-machine/tables/lock-table.ts';
 import type { Freshness } from '../fresh-state.ts';
-import type { Caller, Header } from '../types.ts';
+import type { Header } from '../types.ts';
 
 export interface LockRequest extends LockName {
   readonly leaseId: number;
@@ -40,15 +40,4 @@ export interface LocksResponse {
   readonly header: Header;
   readonly locks: readonly ListedLock[];
   readonly more: boolean;
-}
-
-/** Exclusive distributed locks. */
-export interface LocksApi {
-  /**
-   * @param ended Aborted with a RollcallError when the call ends early. The caller loses its place in the queue, unless
-   * it is only being redirected to another member.
-   */
-  lock(request: LockRequest, caller: Caller, ended: AbortSignal): Promise<LockResponse>;
-  unlock(request: UnlockRequest, caller: Caller): Promise<UnlockResponse>;
-  list(request: ListLocksRequest, caller: Caller): Promise<LocksResponse>;
 }

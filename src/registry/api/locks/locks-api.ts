@@ -35,7 +35,6 @@ import type {
   LockResponse,
   LockRequest,
   LocksResponse,
-  LocksApi,
   UnlockResponse,
   UnlockRequest,
 } from './lock-types.ts';
@@ -78,7 +77,7 @@ interface Place extends LockRequest {
 }
 
 /** Cluster-wide locks, granted in log order. */
-export class ReplicatedLocksApi implements LocksApi {
+export class LocksApi {
   readonly #options: LocksApiOptions;
   readonly #waiters: LockWaiters;
 
@@ -88,6 +87,10 @@ export class ReplicatedLocksApi implements LocksApi {
     options.quotas.add('lock_waiters', this.#waiters);
   }
 
+  /**
+   * @param ended Aborted with a RollcallError when the call ends early. The caller loses its place in the queue, unless
+   * it is only being redirected to another member.
+   */
   async lock(request: LockRequest, caller: Caller, ended: AbortSignal): Promise<LockResponse> {
     const { access, clock, random, replica } = this.#options;
     const { leaseId, name, namespace, reason, waitMs } = request;

@@ -2,13 +2,14 @@ import type { Permission } from '../../auth/permissions.ts';
 import type { Reason } from '../../../base/errors.ts';
 import type { rollcall } from '../../../gen/rollcall.js';
 import type { services } from '../../../gen/services.ts';
-import type { ConfigApi } from '../config/config-types.ts';
-import type { LocksApi } from '../locks/lock-types.ts';
-import type { TrafficApi } from '../traffic/traffic-types.ts';
-import type { AccessApi, Caller, ClusterApi, RegistryApi } from '../types.ts';
+import type { Caller, ClusterApi, RegistryApi } from '../types.ts';
 import type { Write } from './encode.ts';
 import type { Activity } from '../cluster/activity.ts';
 import type { Restorer } from '../restore/restorer.ts';
+import type { AccessApi } from '../access/access-api.ts';
+import type { ConfigApi } from '../config/config-api.ts';
+import type { LocksApi } from '../locks/locks-api.ts';
+import type { TrafficApi } from '../traffic/traffic-api.ts';
 
 /** The use cases of a member, by service. */
 export interface Apis {

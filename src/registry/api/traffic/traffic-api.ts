@@ -47,7 +47,6 @@ import type {
   ResolveRequest,
   SetPolicyResponse,
   SetPolicyRequest,
-  TrafficApi,
   UndrainResponse,
   UndrainRequest,
   WatcherSource,
@@ -78,7 +77,7 @@ const stale: Freshness = { consistency: 'stale', minRevision: 0 };
 const noService: ServiceName = { namespace: '', service: '' };
 
 /** Says which instances can be called, and lets operators change that. */
-export class ReplicatedTrafficApi implements TrafficApi {
+export class TrafficApi {
   readonly follows: FollowHub;
   readonly outages: ServiceOutages;
   readonly inventory: Inventory;
@@ -247,6 +246,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
     });
   }
 
+  /** Resolves with the delay until the next report. */
   reportCalls(request: ReportCallsRequest, caller: Caller): Promise<number> {
     return this.#read('ReportCalls', noService, stale, caller, () => this.#options.callers.report(request, caller));
   }
@@ -282,6 +282,7 @@ export class ReplicatedTrafficApi implements TrafficApi {
     });
   }
 
+  /** Resolves with the time within which the next report must come. */
   reportHealth(report: HealthReport, caller: Caller): Promise<number> {
     const { access, admission, replica, reports } = this.#options;
     // A report keeps an instance callable, as a renewal keeps it registered.

@@ -1,15 +1,12 @@
 import type { ViewMatcher } from '../../../core/filter/types.ts';
-import type { HealthReport, CheckReport } from '../../health/types.ts';
+import type { CheckReport } from '../../health/types.ts';
 import type { Drain, DrainSelector } from '../../../core/state-machine/codecs/condition-codec.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import type { Policy, PolicyRecord } from '../../../core/state-machine/tables/policy-table.ts';
 import type { Freshness } from '../fresh-state.ts';
-import type { GetCallStatsResponse } from '../../../gen/responses.ts';
-import type { Inventory } from '../inventory/inventory.ts';
-import type { GetCallStatsRequest, GetMapResponse, GetMapRequest, ReportCallsRequest } from './map-types.ts';
-import type { NoteLookup, RecentCallersListed } from './recent-callers.ts';
+import type { RecentCallersListed } from './recent-callers.ts';
 import type { RemoteReport } from './remote-types.ts';
-import type { Caller, Header, StreamSink, SubscriptionStream } from '../types.ts';
+import type { Header } from '../types.ts';
 import type { ExpiryReport } from '../../../gen/responses.ts';
 
 export interface ResolveRequest extends ServiceName, Freshness {
@@ -173,26 +170,4 @@ export interface ListWatchersResponse extends RecentCallersListed {
   readonly watchers: readonly (Watcher & { readonly member: string })[];
   /** Members that did not respond. */
   readonly silentMembers: readonly string[];
-}
-
-/** Which instances of a service can be called, and why. */
-export interface TrafficApi {
-  resolve(request: ResolveRequest, caller: Caller): Promise<ResolveResult>;
-  openFollow(sink: StreamSink, caller: Caller): SubscriptionStream;
-  explain(request: ExplainRequest, caller: Caller): Promise<ExplainResult>;
-  drain(request: DrainRequest, caller: Caller): Promise<DrainResponse>;
-  undrain(request: UndrainRequest, caller: Caller): Promise<UndrainResponse>;
-  setPolicy(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyResponse>;
-  listPolicies(request: ListPoliciesRequest, caller: Caller): Promise<ListPoliciesResponse>;
-  setRemote(request: SetPolicyRequest, caller: Caller): Promise<SetPolicyResponse>;
-  listRemotes(request: void, caller: Caller): Promise<ListRemotesResult>;
-  listWatchers(request: ListWatchersRequest, caller: Caller): Promise<ListWatchersResponse>;
-  readonly noteLookup: NoteLookup;
-  /** Resolves with the delay until the next report. */
-  reportCalls(request: ReportCallsRequest, caller: Caller): Promise<number>;
-  getMap(request: GetMapRequest, caller: Caller): Promise<GetMapResponse>;
-  getCallStats(request: GetCallStatsRequest, caller: Caller): Promise<GetCallStatsResponse>;
-  readonly inventory: Inventory;
-  /** Resolves with the time within which the next report must come. */
-  reportHealth(report: HealthReport, caller: Caller): Promise<number>;
 }
