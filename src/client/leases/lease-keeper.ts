@@ -1,14 +1,13 @@
-import type { ServiceError } from '@grpc/grpc-js';
-import type { Clock, Timer } from '../../base/clock.ts';
+import type { Clock } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { rollcall } from '../../gen/rollcall.js';
-import { backoffMs, reopenPauseMs } from '../connection/backoff.ts';
+import { backoffMs } from '../connection/backoff.ts';
 import { ClientError } from '../client-error.ts';
 import { LeaseSchedule } from './lease-schedule.ts';
 import { clientLimits } from '../limits.ts';
 import type { PooledMember, MemberPool } from '../connection/member-pool.ts';
-import { asBuffer } from '../connection/methods.ts';
 import type { LaneStream } from '../connection/stream-lanes.ts';
+import { type Connection, MemberStream } from '../connection/member-stream.ts';
 
 const statuses = rollcall.v1.KeepAliveStatus;
 
@@ -48,13 +47,6 @@ interface Request {
   readonly sentMs: number;
 }
 
-interface Connection {
-  readonly member: PooledMember;
-  readonly lane: LaneStream;
-  /** Requests in flight, oldest first. Responses arrive in the same order. */
-  readonly unanswered: Request[];
-}
-
 /**
  * Renews leases in batches on one KeepAlive stream, each after a third of its TTL. If the stream breaks or a response
  * times out, all leases move to the next member. Leases may be added and removed at any time.
@@ -63,11 +55,9 @@ export class LeaseKeeper {
   readonly #options: LeaseKeeperOptions;
   readonly #leases = new Map<number, Lease>();
   readonly #schedule: LeaseSchedule;
-  #connection: Connection | undefined;
-  #answerTimer: Timer | undefined;
-  #reopenTimer: Timer | undefined;
-  /** Stream failures since the last acknowledged renewal. */
-  #failures = 0;
+  readonly #stream: MemberStream;
+  /** Oldest first. Responses arrive in the same order. */
+  readonly #inFlight: Request[] = [];
   #ttlMsMin = Number.POSITIVE_INFINITY;
   #closed = false;
 
@@ -78,6 +68,22 @@ export class LeaseKeeper {
   constructor(options: LeaseKeeperOptions) {
     this.#options = options;
     this.#schedule = new LeaseSchedule(options.clock, () => this.#send());
+    this.#stream = new MemberStream(options, {
+      open: options.openStream,
+      opened: () => this.#send(),
+      received: (connection, bytes) => this.#receive(connection, bytes),
+      closed: () => {
+        for (const request of this.#inFlight.splice(0)) this.#reschedule(request);
+      },
+      failed: (error) => {
+        this.#stream.retry(error);
+        options.onTrouble?.(error);
+      },
+      remainingMs: () => (this.#inFlight[0]?.sentMs ?? Infinity) + this.#timeoutMs - options.clock.monotonicMs(),
+      timedOut: () => `did not answer a renewal within ${Math.round(this.#timeoutMs)} ms`,
+      // Only a renewal shows that a member works.
+      stableAfterMs: Infinity,
+    });
   }
 
   /** Leases that are being kept. */
@@ -106,7 +112,7 @@ export class LeaseKeeper {
   remove(leaseId: number): void {
     this.#leases.delete(leaseId);
     this.#schedule.remove(leaseId);
-    if (this.#leases.size === 0) this.#disconnect();
+    if (this.#leases.size === 0) this.#stream.disconnect();
   }
 
   /**
@@ -125,15 +131,15 @@ export class LeaseKeeper {
     this.#closed = true;
     this.#leases.clear();
     this.#schedule.close();
-    this.#disconnect();
+    this.#stream.disconnect();
     this.#options.onClosed(this);
   }
 
-  /** Sends renewals that are due, unless too many are unanswered. */
+  /** Sends renewals that are due, unless too many are in flight. */
   #send(): void {
-    if (this.#closed || this.#reopenTimer !== undefined) return;
-    const connection = this.#connection ?? this.#open();
-    while (connection.unanswered.length < clientLimits.keepAliveUnansweredMax) {
+    if (this.#leases.size === 0) return;
+    if (this.#stream.connection === undefined) return this.#stream.start();
+    while (this.#inFlight.length < clientLimits.keepAliveUnansweredMax) {
       const due = this.#schedule.takeDue(clientLimits.leaseIdsPerRequestMax);
       const [first] = due;
       if (first === undefined) break;
@@ -141,67 +147,39 @@ export class LeaseKeeper {
       const leaseIds = due.filter((id) => this.#clusterOf(id) === clusterId);
       // Leases of another cluster need a separate request.
       for (const id of due) if (this.#clusterOf(id) !== clusterId) this.#schedule.put(id, 0, 0);
-      connection.unanswered.push({ ids: leaseIds, sentMs: this.#options.clock.monotonicMs() });
-      connection.lane.stream.write(asBuffer(rollcall.v1.KeepAliveRequest.encode({ leaseIds, clusterId }).finish()));
+      this.#inFlight.push({ ids: leaseIds, sentMs: this.#options.clock.monotonicMs() });
+      this.#stream.send(rollcall.v1.KeepAliveRequest.encode({ leaseIds, clusterId }));
     }
-    this.#awaitAnswer(connection);
+    this.#stream.restartTimeout();
   }
 
   #clusterOf(leaseId: number): string {
     return this.#leases.get(leaseId)?.clusterId ?? '';
   }
 
-  #open(): Connection {
-    const member = this.#options.pool.current;
-    const connection: Connection = { member, lane: this.#options.openStream(member), unanswered: [] };
-    const { stream } = connection.lane;
-    stream.on('data', (bytes: Buffer) => this.#receive(connection, bytes));
-    stream.on('error', (error: ServiceError) => this.#broken(connection, ClientError.ofCall(error, member.address)));
-    stream.on('status', () => this.#broken(connection, brokenBy(member, 'ended the stream')));
-    this.#connection = connection;
-    return connection;
-  }
-
-  #disconnect(): void {
-    const { lane } = this.#connection ?? {};
-    this.#connection = undefined;
-    this.#answerTimer?.cancel();
-    this.#answerTimer = undefined;
-    this.#reopenTimer?.cancel();
-    this.#reopenTimer = undefined;
-    lane?.stream.cancel();
-    lane?.release();
-  }
-
-  #awaitAnswer(connection: Connection): void {
-    this.#answerTimer?.cancel();
-    this.#answerTimer = undefined;
-    const [oldest] = connection.unanswered;
-    if (oldest === undefined) return;
+  get #timeoutMs(): number {
     const { keepAliveAnswerMsMin, keepAliveAnswerMsMax } = clientLimits;
-    const allowedMs = Math.min(keepAliveAnswerMsMax, Math.max(keepAliveAnswerMsMin, this.#ttlMsMin / 3));
-    const leftMs = Math.max(0, oldest.sentMs + allowedMs - this.#options.clock.monotonicMs());
-    this.#answerTimer = this.#options.clock.setTimer(leftMs, () => {
-      const message = `did not answer a renewal within ${Math.round(allowedMs)} ms`;
-      this.#broken(connection, brokenBy(connection.member, message));
-    });
+    return Math.min(keepAliveAnswerMsMax, Math.max(keepAliveAnswerMsMin, this.#ttlMsMin / 3));
+  }
+
+  #reschedule({ ids }: Request): void {
+    for (const id of ids) if (this.#leases.has(id)) this.#schedule.put(id, 0, 0);
   }
 
   #receive(connection: Connection, bytes: Buffer): void {
-    if (connection !== this.#connection) return;
-    const request = connection.unanswered.shift();
+    const request = this.#inFlight.shift();
     try {
       const { results } = rollcall.v1.KeepAliveResponse.decode(bytes);
       if (request === undefined || results.length !== request.ids.length) throw new Error('request mismatch');
       this.#take(request, results);
     } catch (cause) {
       if (!(cause instanceof Error)) throw cause;
-      if (request !== undefined) connection.unanswered.unshift(request);
-      this.#broken(connection, ClientError.badAnswer(connection.member.address, 'no answer to a renewal', cause));
+      if (request !== undefined) this.#reschedule(request);
+      this.#stream.fail(connection, ClientError.badAnswer(connection.member.address, 'no answer to a renewal', cause));
       return;
     }
     // A listener may have closed the keeper.
-    if (connection === this.#connection) this.#send();
+    if (connection === this.#stream.connection) this.#send();
   }
 
   #take(request: Request, results: readonly rollcall.v1.KeepAliveResult.$Properties[]): void {
@@ -219,11 +197,11 @@ export class LeaseKeeper {
     }
     if (unavailable === 0) return;
     const message = `no leader confirmed ${unavailable} of ${results.length} renewals`;
-    const connection = this.#connection;
+    const { connection } = this.#stream;
     if (connection === undefined) return;
     const error = new ClientError('UNAVAILABLE', 'NO_LEADER', message, { address: connection.member.address });
     // Perhaps only this member has lost contact with the others.
-    if (this.#options.pool.size > 1) this.#broken(connection, error);
+    if (this.#options.pool.size > 1) this.#stream.fail(connection, error);
     else this.#options.onTrouble?.(error);
   }
 
@@ -231,7 +209,7 @@ export class LeaseKeeper {
     lease.ttlMs = ttlMs;
     lease.countedFromMs = sentMs;
     lease.failures = 0;
-    this.#failures = 0;
+    this.#stream.resetBackoff();
     this.#ttlMsMin = Math.min(this.#ttlMsMin, ttlMs);
     const waitedMs = this.#options.clock.monotonicMs() - sentMs;
     this.#schedule.put(leaseId, Math.max(0, ttlMs / 3 - waitedMs), ttlMs / 24);
@@ -247,27 +225,4 @@ export class LeaseKeeper {
     this.remove(leaseId);
     this.#options.onLost?.(leaseId);
   }
-
-  #broken(connection: Connection, error: ClientError): void {
-    if (connection !== this.#connection) return;
-    const { pool, clock, random, onTrouble } = this.#options;
-    this.#disconnect();
-    pool.moveOn(connection.member);
-    for (const { ids } of connection.unanswered) {
-      for (const id of ids) if (this.#leases.has(id)) this.#schedule.put(id, 0, 0);
-    }
-    if (this.#leases.size > 0) {
-      this.#failures += 1;
-      const pauseMs = reopenPauseMs(this.#failures, pool.size, error, random);
-      this.#reopenTimer = clock.setTimer(pauseMs, () => {
-        this.#reopenTimer = undefined;
-        this.#send();
-      });
-    }
-    onTrouble?.(error);
-  }
-}
-
-function brokenBy(member: PooledMember, what: string): ClientError {
-  return new ClientError('UNAVAILABLE', 'BROKEN', `${member.address} ${what}`, { address: member.address });
 }

@@ -1,16 +1,14 @@
 import { setMaxListeners } from 'node:events';
-import type { ServiceError } from '@grpc/grpc-js';
-import type { Timer } from '../../base/clock.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import { type Decode, decoded, type Encoded } from '../calls/answers.ts';
-import { pause, reopenPauseMs } from '../connection/backoff.ts';
 import { ClientError } from '../client-error.ts';
 import type { ConfigChange, ConfigEntry, WatchConfigOptions } from '../config/config-types.ts';
 import { fromHeader } from '../convert.ts';
 import { clientLimits } from '../limits.ts';
-import { asBuffer, type MethodName, methods } from '../connection/methods.ts';
+import { type MethodName, methods } from '../connection/methods.ts';
 import { UselessAddresses } from '../connection/useless-addresses.ts';
 import type { WatchStreamOptions } from './watch-stream.ts';
+import { MemberStream } from '../connection/member-stream.ts';
 
 const kinds = rollcall.v1.ConfigBatchKind;
 
@@ -97,6 +95,7 @@ export class TableWatches {
     try {
       yield* this.#follow({ ...options, table, ended: ended.signal, entries: new Map(), revision: 0, clusterId: '' });
     } finally {
+      end();
       for (const each of signals) each.removeEventListener('abort', end);
       this.#open -= 1;
     }
@@ -104,33 +103,33 @@ export class TableWatches {
 
   /** Yields changes, reopening the stream after each failure. */
   async *#follow<Entry extends TableEntry>(watch: Watch<Entry>): AsyncGenerator<TableChange<Entry>, void> {
-    const { clock, failFast, pool, random } = this.#options;
+    const { failFast, pool } = this.#options;
     const { ended, onInterrupted } = watch;
     const useless = new UselessAddresses(pool.size, failFast);
-    for (let failures = 0; !ended.aborted; ) {
-      const openedMs = clock.monotonicMs();
-      const member = pool.current;
+    const stream = new TableStream(this.#options, watch);
+    while (!ended.aborted) {
       const { revision } = watch;
       try {
-        yield* this.#read(watch);
+        yield* this.#read(watch, stream);
       } catch (error) {
         if (!(error instanceof ClientError)) throw error;
         if (watch.revision > revision) useless.clear();
-        useless.add(error, member.address);
+        useless.add(error, stream.address);
         if (useless.areAll || !(error.retryable || error.isForeign)) throw useless.explain(error);
-        pool.moveOn(member);
+        if (!ended.aborted) stream.retry(error);
         onInterrupted?.(error);
-        failures = clock.monotonicMs() - openedMs < clientLimits.streamLastedMsMin ? failures + 1 : 1;
-        await pause(clock, reopenPauseMs(failures, pool.size, error, random), ended);
       }
     }
   }
 
-  /** Yields the changes from one stream until it breaks. */
-  async *#read<Entry extends TableEntry>(watch: Watch<Entry>): AsyncGenerator<TableChange<Entry>, void> {
+  /** Yields the changes from one connection until it breaks. */
+  async *#read<Entry extends TableEntry>(
+    watch: Watch<Entry>,
+    stream: TableStream<Entry>,
+  ): AsyncGenerator<TableChange<Entry>, void> {
     const { idOf } = watch.table;
     let parts: Entry[] = [];
-    for await (const { entries, header, kind, more, toRevision } of batchesOf(this.#options, watch)) {
+    for await (const { entries, header, kind, more, toRevision } of stream.batches()) {
       parts.push(...entries);
       if (more) continue;
       const isReset = kind === kinds.CONFIG_BATCH_KIND_RESET;
@@ -176,62 +175,70 @@ function replaced<Entry extends TableEntry>(
   return [...deletions, ...present.filter(isNew)];
 }
 
-/** Yields one stream's messages until it breaks or is closed locally. */
-async function* batchesOf<Entry extends TableEntry>(
-  { clock, pool }: TableWatchesOptions,
-  { clusterId, ended, revision: resumeRevision, table }: Watch<Entry>,
-): AsyncGenerator<TableBatch<Entry>, void> {
-  const member = pool.current;
-  const { address } = member;
-  const stream = member.stream(methods[table.method]);
-  /** Queued messages, ending with the error, or with undefined if the stream was closed locally. */
-  const waiting: (Buffer | ClientError | undefined)[] = [];
-  let waitingBytes = 0;
-  let isOver = false;
-  let wake = (): void => undefined;
-  const stop = (failure?: ClientError): void => {
-    if (isOver) return;
-    isOver = true;
-    silence.cancel();
-    forgetReturn();
-    stream.cancel();
-    waiting.push(failure);
-    wake();
-  };
-  const broken = (what: string): void =>
-    stop(new ClientError('UNAVAILABLE', 'BROKEN', `${address} ${what}`, { address }));
-  const expect = (ms: number): Timer => clock.setTimer(ms, () => broken(`sent nothing for ${ms} ms`), { unref: true });
-  // Use a shorter first timeout if there is another member to try.
-  let silence = expect(pool.size > 1 ? clientLimits.watchFirstWordMs : clientLimits.watchSilenceMs);
-  const end = (): void => stop();
-  ended.addEventListener('abort', end);
-  const forgetReturn = pool.onReturn(() => {
-    if (pool.isFallback(member)) stop();
-  });
-  stream.on('data', (bytes) => {
-    silence.cancel();
-    silence = expect(clientLimits.watchSilenceMs);
-    waiting.push(bytes);
-    waitingBytes += bytes.length;
-    wake();
-    // A slow reader gets the rest from a new stream.
-    if (waitingBytes > clientLimits.configWatchQueueBytesMax) stop();
-  });
-  stream.on('error', (error: ServiceError) => stop(ClientError.ofCall(error, address)));
-  stream.on('status', () => broken('ended the stream'));
-  stream.write(asBuffer(table.request({ resumeRevision, clusterId }).finish()));
-  stream.end();
-  try {
-    for (;;) {
-      while (waiting.length === 0) await new Promise<void>((resolve) => (wake = resolve));
-      const next = waiting.shift();
-      if (next === undefined) return;
-      if (next instanceof ClientError) throw next;
-      waitingBytes -= next.length;
-      yield decoded(next, table.decode, address);
+/** Queues a watch's messages. It reconnects only when they are read, since the request has the last revision read. */
+class TableStream<Entry extends TableEntry> {
+  /** The member of the latest connection. */
+  address = '';
+  readonly #decode: Decode<TableBatch<Entry>>;
+  readonly #stream: MemberStream;
+  /** Ends with the error, or with undefined if the connection was closed locally. */
+  #queue: (Buffer | ClientError | undefined)[] = [];
+  #queuedBytes = 0;
+  #wake = (): void => undefined;
+
+  constructor(options: TableWatchesOptions, watch: Watch<Entry>) {
+    const { ended, table } = watch;
+    this.#decode = table.decode;
+    this.#stream = new MemberStream(options, {
+      open: (member) => ({ stream: member.stream(methods[table.method]) }),
+      opened: ({ member, stream }) => {
+        this.address = member.address;
+        this.#stream.send(table.request({ resumeRevision: watch.revision, clusterId: watch.clusterId }));
+        stream.end();
+      },
+      received: (_connection, bytes) => {
+        this.#queue.push(bytes);
+        this.#queuedBytes += bytes.length;
+        this.#wake();
+        // A slow reader gets the rest from a new connection.
+        if (this.#queuedBytes > clientLimits.configWatchQueueBytesMax) this.#stop();
+      },
+      failed: (error) => this.#stop(error),
+      // The first timeout is shorter if there is another member to try.
+      remainingMs: ({ hasReceived }, silentMs) =>
+        (hasReceived || options.pool.size === 1 ? clientLimits.watchSilenceMs : clientLimits.watchFirstWordMs) -
+        silentMs,
+      preferredReturned: () => this.#stop(),
+    });
+    ended.addEventListener('abort', () => this.#stop());
+  }
+
+  /** Yields the messages of the next connection until it breaks or is closed locally. */
+  async *batches(): AsyncGenerator<TableBatch<Entry>, void> {
+    try {
+      this.#stream.start();
+      for (;;) {
+        while (this.#queue.length === 0) await new Promise<void>((resolve) => (this.#wake = resolve));
+        const next = this.#queue.shift();
+        if (next === undefined) return;
+        if (next instanceof ClientError) throw next;
+        this.#queuedBytes -= next.length;
+        yield decoded(next, this.#decode, this.address);
+      }
+    } finally {
+      this.#stream.disconnect();
+      this.#queue = [];
+      this.#queuedBytes = 0;
     }
-  } finally {
-    ended.removeEventListener('abort', end);
-    stop();
+  }
+
+  retry(error: ClientError): void {
+    this.#stream.retry(error);
+  }
+
+  #stop(failure?: ClientError): void {
+    this.#stream.disconnect();
+    this.#queue.push(failure);
+    this.#wake();
   }
 }

@@ -70,6 +70,7 @@ it('leaves a preferred member that fails, and returns with all its streams once 
   const [session, resolver] = [client.openSession(), client.resolver('web')];
   const set = client.watchSet({ service: 'web' });
   const view = await client.config.view({ prefix: 'web/', parse: ({ port }) => Number(port) });
+  client.keepAlive().add((await client.grantLease({ ttlMs: 30_000 })).leaseId);
   const deploy = async (port: number): Promise<void> => {
     const endpoints = [{ name: 'main', protocol: 'http', address: '10.0.0.1', port }];
     await session.register({ service: 'web', id: String(port), endpoints });
@@ -80,7 +81,7 @@ it('leaves a preferred member that fails, and returns with all its streams once 
     );
   };
   await deploy(1);
-  expect([...streams.values()]).toEqual(['c:2', 'c:2', 'c:2', 'c:2']);
+  expect([...streams.values()]).toEqual(['c:2', 'c:2', 'c:2', 'c:2', 'c:2']);
   cluster.kill('c');
   await deploy(2);
   await cluster.startMember('c');
@@ -89,6 +90,6 @@ it('leaves a preferred member that fails, and returns with all its streams once 
   isServing = true;
   await net.elapse(clientLimits.preferredProbeMs);
   await deploy(3);
-  expect([...streams.values()]).toEqual(['c:2', 'c:2', 'c:2', 'c:2']);
+  expect([...streams.values()]).toEqual(['c:2', 'c:2', 'c:2', 'c:2', 'c:2']);
   expect((await client.status()).memberId).toBe('c');
 });

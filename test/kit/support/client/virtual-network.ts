@@ -6,6 +6,7 @@ import { type Behaviour, FakeMember } from '../../doubles/fake-member.ts';
 import { MemoryWire } from '../../simulator/wire/memory-wire.ts';
 import type { ServeOptions, ServingProcess } from '../../simulator/wire/serving-process.ts';
 import { WorldClock } from '../../simulator/world/world-clock.ts';
+import type { HostClock } from '../../simulator/wire/pipe.ts';
 
 const latencyMs = 1;
 const waitMsMax = 300_000;
@@ -51,11 +52,11 @@ export class VirtualNetwork {
   }
 
   /** The options that put one client on this network. */
-  runtime(): Pick<ClientOptions, 'clock' | 'connect' | 'random'> {
+  runtime(clock: HostClock = this.clock): Pick<ClientOptions, 'clock' | 'connect' | 'random'> {
     this.#lastClient = `client-${++this.#hosts}`;
-    const { connect } = this.#wire.connector(this.#lastClient, this.clock);
+    const { connect } = this.#wire.connector(this.#lastClient, clock);
     // Each client needs its own seed, since it draws request ids.
-    return { clock: this.clock, connect, random: new SeededRandom(this.#hosts) };
+    return { clock, connect, random: new SeededRandom(this.#hosts) };
   }
 
   client(servers: readonly string[], options: Partial<ClientOptions> = {}): RollcallClient {
