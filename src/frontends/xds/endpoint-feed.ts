@@ -9,6 +9,7 @@ import { assignmentOf, usableInstances } from './endpoints.ts';
 import type { UsableInstances } from './localities.ts';
 import type { NamedCluster } from './names.ts';
 import type { XdsNode } from './node.ts';
+import { type Evaluation, SharedQueries } from '../../registry/api/follow/shared-queries.ts';
 
 /** One stream's subscription to the endpoints of a cluster. */
 export interface FollowedEndpoints {
@@ -27,36 +28,34 @@ export interface EndpointFeedOptions {
   readonly onStillOmitted: OnOmitted;
 }
 
+/** The state of a query that outlasts its evaluations. */
 interface Shared {
   readonly query: ClusterQuery;
   readonly isPlaintext: boolean;
-  readonly listeners: Set<() => void>;
-  /** Undefined: the service has changed, and nobody has read it since. */
-  present: Present | undefined;
   /** Reasons by id from the last evaluation, so that each instance is logged once. */
   omitted: ReadonlyMap<string, string>;
   /** Since when updates have been waiting for lookups of host names. */
   waitingSinceMs?: number | undefined;
 }
 
-interface Present {
+interface Endpoints extends Evaluation {
   readonly usable: UsableInstances;
   /** Undefined if unknown, in which case clients keep their current endpoints. */
   readonly set: ServiceSet | undefined;
   /** By kind of client and zone. */
   readonly encoded: Map<string, Uint8Array>;
-  readonly stop: () => void;
 }
 
 /** How often host names are compared, which also keeps them fresh in the cache. */
 const pollMs = 1_000;
 const pendingPollMs = 50;
+const noneOmitted: ReadonlyMap<string, string> = new Map();
 const preferred = { grpc: ['grpc'], http: ['http', 'https'], '': [] } as const;
 
 /** Encodes the endpoints of a cluster once for all streams, and only when one of them is about to send. */
 export class EndpointFeed {
   readonly #options: EndpointFeedOptions;
-  readonly #shared = new Map<string, Shared>();
+  readonly #queries = new SharedQueries<Endpoints>();
 
   constructor(options: EndpointFeedOptions) {
     this.#options = options;
@@ -66,28 +65,12 @@ export class EndpointFeed {
     const query = { ...queryOf(cluster), prefer: preferred[cluster.calls], quotaKey };
     const { isPlaintext } = cluster;
     const key = `${cluster.cluster} ${isPlaintext} ${keyOf(query)}`;
-    const shared = this.#shared.get(key) ?? {
-      query,
-      isPlaintext,
-      listeners: new Set(),
-      present: undefined,
-      omitted: new Map(),
-    };
-    this.#shared.set(key, shared);
-    shared.listeners.add(listener);
-    return {
-      read: (node) => this.#read(shared, node),
-      leave: () => {
-        if (!shared.listeners.delete(listener) || shared.listeners.size > 0) return;
-        shared.present?.stop();
-        this.#shared.delete(key);
-      },
-    };
+    const shared: Shared = { query, isPlaintext, omitted: noneOmitted };
+    const { leave, read } = this.#queries.subscribe(key, listener, (changed) => this.#evaluate(shared, changed));
+    return { read: (node) => this.#encode(read(), node), leave };
   }
 
-  #read(shared: Shared, node: XdsNode): Uint8Array | null {
-    shared.present ??= this.#present(shared);
-    const { encoded, set, usable } = shared.present;
+  #encode({ encoded, set, usable }: Endpoints, node: XdsNode): Uint8Array | null {
     if (set === undefined) return null;
     const key = `${node.isEnvoy} ${node.zone}`;
     const body = encoded.get(key) ?? assignmentOf(usable, set, node);
@@ -95,7 +78,7 @@ export class EndpointFeed {
     return body;
   }
 
-  #present(shared: Shared): Present {
+  #evaluate(shared: Shared, changed: () => void): Endpoints {
     const { clock, hosts, onStillOmitted, view } = this.#options;
     const { query } = shared;
     const known = this.#known(query);
@@ -108,12 +91,6 @@ export class EndpointFeed {
     const stop = (): void => {
       unfollow();
       timer?.cancel();
-    };
-    // During a burst, only its first change costs an evaluation.
-    const changed = (): void => {
-      stop();
-      shared.present = undefined;
-      for (const listener of shared.listeners) listener();
     };
     const unfollow = view.follow(query, changed);
     const poll = (): void => {

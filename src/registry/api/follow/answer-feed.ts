@@ -4,6 +4,7 @@ import { type ClusterQuery, clusterKeyOf, type ClusterView } from '../traffic/cl
 import { encodeAnswer } from './encode-follow.ts';
 import { describeService } from './follow-answer.ts';
 import { followLimits } from './limits.ts';
+import { type Evaluation, SharedQueries } from './shared-queries.ts';
 
 export interface EncodedAnswer {
   readonly bytes: Uint8Array;
@@ -28,24 +29,15 @@ export interface Subscription {
   leave(): void;
 }
 
-interface SharedQuery {
-  readonly query: ClusterQuery;
-  readonly listeners: Set<() => void>;
-  /** Undefined: the service has changed, and nobody has read it since. */
-  current: Generation | undefined;
-}
-
-/** A query between two changes. */
-interface Generation {
+interface Generation extends Evaluation {
   readonly isPending: boolean;
   readonly instances: number;
-  readonly stop: () => void;
 }
 
 /** Encodes the answer to a query once for all its follows, and only when one of them is about to send. */
 export class AnswerFeed {
   readonly #clusters: ClusterView;
-  readonly #queries = new Map<string, SharedQuery>();
+  readonly #queries = new SharedQueries<Generation>();
   /** A number stands for an answer that is too large, and is the limit to use instead. */
   #cache = new WeakMap<Generation, Map<string, EncodedAnswer | number>>();
   #cachedBytes = 0;
@@ -55,33 +47,19 @@ export class AnswerFeed {
   }
 
   subscribe(query: ClusterQuery, caller: CallerOptions, listener: () => void): Subscription {
-    const key = clusterKeyOf(query);
-    const shared = this.#queries.get(key) ?? { query, listeners: new Set(), current: undefined };
-    this.#queries.set(key, shared);
-    shared.listeners.add(listener);
+    const evaluate = (onChanged: () => void): Generation => ({
+      instances: this.#clusters.read(query).set.instances.length,
+      isPending: this.#clusters.isPending(query),
+      stop: this.#clusters.follow(query, onChanged),
+    });
+    const { leave, read } = this.#queries.subscribe(clusterKeyOf(query), listener, evaluate);
     return {
       read: () => {
-        const current = (shared.current ??= this.#generation(shared));
+        const current = read();
         return current.isPending ? undefined : this.#read(query, current, caller);
       },
-      leave: () => {
-        if (!shared.listeners.delete(listener) || shared.listeners.size > 0) return;
-        shared.current?.stop();
-        this.#queries.delete(key);
-      },
+      leave,
     };
-  }
-
-  #generation(shared: SharedQuery): Generation {
-    const { listeners, query } = shared;
-    const instances = this.#clusters.read(query).set.instances.length;
-    const isPending = this.#clusters.isPending(query);
-    const stop = this.#clusters.follow(query, () => {
-      stop();
-      shared.current = undefined;
-      for (const listener of listeners) listener();
-    });
-    return { isPending, instances, stop };
   }
 
   #read(query: ClusterQuery, current: Generation, caller: CallerOptions): EncodedAnswer {
