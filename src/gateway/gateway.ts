@@ -22,7 +22,7 @@ import type { GatewayConfig } from './config.ts';
 import { multiplexProtocols } from './listener/protocol-multiplexer.ts';
 import type { CallReport } from './telemetry/call-record.ts';
 import { GatewayServer, type ServedService } from './listener/gateway-server.ts';
-import { type RemoteHopOf, openRemoteGateways } from './remote-gateways.ts';
+import { type RemoteHopLookup, openRemoteGateways } from './remote-gateways.ts';
 import { GatewayMetrics } from './telemetry/gateway-metrics.ts';
 import { GrpcCalls } from './grpc/grpc-calls.ts';
 import type { GrpcJson } from './grpc/grpc-json.ts';
@@ -86,7 +86,7 @@ export class Gateway {
     const { clock, config, onCall, onFault, onRefused, random } = this.#options;
     const far = await usable('remotes', openRemoteGateways(config, { clock, onRefused }));
     this.#files.push(far.files);
-    const services = this.#services(far.legOf);
+    const services = this.#services(far.findHop);
     const metrics = new GatewayMetrics(services);
     const resolvers = new Map([...services].map(([name, { resolver }]) => [name, resolver]));
     const types = await usable('services', typesOf(config));
@@ -203,7 +203,7 @@ export class Gateway {
     });
   }
 
-  #services(legOf: RemoteHopOf): ReadonlyMap<string, ServedService & { readonly resolver: ServiceResolver }> {
+  #services(findHop: RemoteHopLookup): ReadonlyMap<string, ServedService & { readonly resolver: ServiceResolver }> {
     const { clock, config } = this.#options;
     return new Map(
       Object.entries(config.services).map(([name, settings]) => {
@@ -214,7 +214,7 @@ export class Gateway {
           withInstances: true,
         });
         const gate = new RateLimit(callsPerSecond || Infinity, clock);
-        const service = { name, resolver, budget: new RetryBudget(), timeoutMs, gate, host, legOf };
+        const service = { name, resolver, budget: new RetryBudget(), timeoutMs, gate, host, findHop };
         // An instance may serve both HTTP and gRPC, on different ports.
         const onChange = (): void => calls.update();
         const grpcOptions = { ...resolverOptions(settings), prefer: ['grpc'], viaGateways: true, onChange };

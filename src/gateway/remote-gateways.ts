@@ -14,13 +14,13 @@ export interface RemoteHop {
 }
 
 /** Undefined: the endpoint is an instance. Throws Problem if the configuration lacks that cluster. */
-export type RemoteHopOf = (server: ResolvedEndpoint & { done(): void }, service: string) => RemoteHop | undefined;
+export type RemoteHopLookup = (server: ResolvedEndpoint & { done(): void }, service: string) => RemoteHop | undefined;
 
 /** Rejects if a file cannot be read. */
 export async function openRemoteGateways(
   { remotes }: Pick<GatewayConfig, 'remotes'>,
   options: Omit<RereadOptions<unknown>, 'read'>,
-): Promise<{ readonly legOf: RemoteHopOf; readonly files: RereadFiles<unknown> }> {
+): Promise<{ readonly findHop: RemoteHopLookup; readonly files: RereadFiles<unknown> }> {
   const read = async (): Promise<ReadonlyMap<string, { readonly token: string; readonly ca: string | undefined }>> => {
     const all = Object.entries(remotes).map(async ([name, { ca, tokenFile }]) => {
       const token = (await readFile(tokenFile, 'utf8')).trim();
@@ -30,7 +30,7 @@ export async function openRemoteGateways(
     return new Map(await Promise.all(all));
   };
   const files = await RereadFiles.open({ ...options, read });
-  const legOf: RemoteHopOf = (server, service) => {
+  const findHop: RemoteHopLookup = (server, service) => {
     if (server.protocol !== gatewayProtocol) return undefined;
     const found = files.content.get(server.cluster ?? '');
     if (found !== undefined)
@@ -41,5 +41,5 @@ export async function openRemoteGateways(
       `this gateway has no token for cluster ${server.cluster}; add it to \`remotes\` in its configuration`,
     );
   };
-  return { legOf, files };
+  return { findHop, files };
 }

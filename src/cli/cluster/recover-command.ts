@@ -170,7 +170,8 @@ export function checkAlone(
   }
   const wronglyNamed = answering.find(({ id }) => isNamed(id));
   if (wronglyNamed !== undefined) {
-    throw new CliError(exitCodes.conflict, `--gone: ${wronglyNamed.id} answers, with its data`, 'do not name it');
+    const problem = `--gone: ${wronglyNamed.id} is running and still has its data`;
+    throw new CliError(exitCodes.conflict, problem, 'remove it from --gone');
   }
   const unnamed = others.filter(({ id }) => !answers.has(id) && !isNamed(id));
   if (unnamed.length > 0) {

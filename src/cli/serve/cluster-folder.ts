@@ -236,7 +236,7 @@ export class ClusterFolder {
       if (certificate === undefined) throw new Error(`${authorities[kind]}.key is not the key of the certificate`);
       return { certificate, key };
     } catch (error) {
-      const hint = 'put the folder "authority" of `rollcall init` back there, or name another folder with --directory';
+      const hint = 'restore the folder "authority" that `rollcall init` created, or name its parent with --directory';
       throw new CliError(exitCodes.usage, `cannot load the CA: ${(error as Error).message}`, hint);
     }
   }

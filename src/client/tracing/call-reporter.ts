@@ -81,8 +81,8 @@ export class CallReporter {
   #name: Name | undefined;
   #sinceMs = 0;
   #timer: Timer | undefined;
-  /** A new service must not move the timer: the report is due soon, or the last one has failed. */
-  #isFixed = false;
+  /** Set while a report is due soon or is backing off, so that the first call to a service does not reschedule it. */
+  #isTimerPinned = false;
   #isClosed = false;
   /** Reports have no versions until this time, because an older member has rejected them. */
   #totalsUntilMs = Number.NEGATIVE_INFINITY;
@@ -123,12 +123,12 @@ export class CallReporter {
   }
 
   #hurry(): void {
-    if (!this.#isFixed) this.#reportAfter(clientLimits.firstCallReportMs, true);
+    if (!this.#isTimerPinned) this.#reportAfter(clientLimits.firstCallReportMs, true);
   }
 
-  #reportAfter(ms: number, isFixed: boolean): void {
+  #reportAfter(ms: number, isTimerPinned: boolean): void {
     this.#timer?.cancel();
-    this.#isFixed = isFixed && this.#meters.size > 0;
+    this.#isTimerPinned = isTimerPinned && this.#meters.size > 0;
     if (this.#isClosed || this.#meters.size === 0) return;
     this.#timer = this.#options.clock.setTimer(ms, () => void this.#report(), { unref: true });
   }
@@ -139,10 +139,10 @@ export class CallReporter {
     const nowMs = clock.monotonicMs();
     const intervalMs = Math.max(1, Math.round(nowMs - this.#sinceMs));
     this.#sinceMs = nowMs;
-    this.#isFixed = false;
+    this.#isTimerPinned = false;
     try {
       const { nextMs } = await this.#send(intervalMs);
-      if (!this.#isFixed) this.#reportAfter(Math.min(Math.max(nextMs, callReportMsMin), callReportMsMax), false);
+      if (!this.#isTimerPinned) this.#reportAfter(Math.min(Math.max(nextMs, callReportMsMin), callReportMsMax), false);
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
       // An older member does not know the call.

@@ -9,7 +9,7 @@ import { PeerGate, type StreamStage, type Verdict } from './peer-gate.ts';
 import { PeerLink } from './peer-link.ts';
 import { PeerRejection, printable, type RejectionCounter, type PeerRejectionReason } from './peer-rejection.ts';
 import type { PeerWire } from './peer-wire.ts';
-import { Peer, StreamEnds } from './peer.ts';
+import { Peer, DisconnectDeduplicator } from './peer.ts';
 import type { TransportLimits } from './transport-limits.ts';
 import type { LocalIdentity, PeerAddress, TransportHandlers } from './types.ts';
 
@@ -151,7 +151,7 @@ export class PeerTable {
         onUnreachable: (reason) => handlers.onUnreachable(memberId, reason),
       },
     });
-    const peer = new Peer(address, link, new StreamEnds(clock, limits.sameEndMsMax));
+    const peer = new Peer(address, link, new DisconnectDeduplicator(clock, limits.sameEndMsMax));
     return peer;
   }
 

@@ -8,7 +8,7 @@ import type { PeerAddress, ProbeResult } from './types.ts';
 /** The transport's state for one peer, with the streams from and to it. */
 export class Peer {
   readonly link: PeerLink;
-  readonly ends: StreamEnds;
+  readonly ends: DisconnectDeduplicator;
   /** The address from the log or the configuration, or the one that a caller announced. */
   address: PeerAddress;
   /** The only stream from which batches are accepted. */
@@ -26,7 +26,7 @@ export class Peer {
   snapshot: OutgoingSnapshot | undefined;
   probing: Promise<ProbeResult> | undefined;
 
-  constructor(address: PeerAddress, link: PeerLink, ends: StreamEnds) {
+  constructor(address: PeerAddress, link: PeerLink, ends: DisconnectDeduplicator) {
     this.address = address;
     this.link = link;
     this.ends = ends;
@@ -69,7 +69,7 @@ export class Peer {
  * that is reported once. It is another event if a stream was opened in between, or if the second end comes late: one
  * stream may have broken before the peer died.
  */
-export class StreamEnds {
+export class DisconnectDeduplicator {
   readonly #clock: Clock;
   readonly #sameEndMsMax: number;
   #told: { readonly boot: number; readonly atMs: number } | undefined;

@@ -63,7 +63,7 @@ export class DeltaBatch {
     return joined(encodeHead(watchId, 'delta', from), must(this.#bodies[part], 'part of a batch'));
   }
 
-  /** All live watches have the batch. Those that wait for it get responses of their own. */
+  /** Frees the shared responses after the fan-out. A slow watch encodes its own when it reads the batch. */
   forgetResponses(): void {
     this.#responses.clear();
     this.#lastFrom = this.#lastWatchId = -1;

@@ -70,7 +70,7 @@ export class HubStream implements WatchStream, WatchOwner, CatchUpHost {
       throw invalidField('create.watch_id', `is ${watchId}, which is open on this stream`);
     const max = this.#hub.bounds.watchesPerStreamMax;
     if (this.#watches.size + this.#endings >= max) {
-      const message = `${max} watches are open or ended but unread, the limit per stream; use another stream`;
+      const message = `a stream allows ${max} watches, including ended ones with unread responses; use another stream`;
       throw new RollcallError('OVERLOADED', message, { retryAfterMs: 1_000 });
     }
     const { revision } = this.#hub.state().position;

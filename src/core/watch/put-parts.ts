@@ -44,7 +44,7 @@ export class PutParts {
     return this.#bytes + this.#out.length + 8 * this.#revisions.length;
   }
 
-  /** The size before `fixed` instances are removed. */
+  /** Includes the events of instances that have changed since, although these are not sent. */
   get lastPartBytes(): number {
     return this.#parts.at(-1)?.addedBytes ?? 0;
   }

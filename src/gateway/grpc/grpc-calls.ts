@@ -92,11 +92,11 @@ export class GrpcCalls {
   }
 
   async #attempt(server: PickedEndpoint, call: GrpcCall, request: Request): Promise<GrpcResponse | Failure> {
-    const { legOf, name } = this.#service;
-    const leg = legOf?.(server, name);
+    const { findHop, name } = this.#service;
+    const hop = findHop?.(server, name);
     let connection: InstanceConnection;
     try {
-      connection = await this.#connections.open(server, leg);
+      connection = await this.#connections.open(server, hop);
     } catch (error) {
       server.done({ failed: true });
       return { error: error as Error, isUntouched: true };
@@ -105,7 +105,7 @@ export class GrpcCalls {
       server.done();
       return { error: new Error('the caller disconnected'), isUntouched: true };
     }
-    const stream = connection.call(leg ? { ...call.headers, ...leg.headers } : call.headers);
+    const stream = connection.call(hop ? { ...call.headers, ...hop.headers } : call.headers);
     const left = (): void => stream.close(NGHTTP2_CANCEL);
     call.signal.addEventListener('abort', left);
     const answer = new GrpcResponse(stream, connection);

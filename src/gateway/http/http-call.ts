@@ -1,6 +1,6 @@
 import type { ServerResponse, IncomingMessage } from 'node:http';
 import type { Forwarded } from '../headers.ts';
-import type { RemoteHopOf } from '../remote-gateways.ts';
+import type { RemoteHopLookup } from '../remote-gateways.ts';
 import type { ServiceResolver } from '../../client/resolve/service-resolver.ts';
 import type { Picking } from '../../client/resolve/attempts.ts';
 import type { CallSpan } from '../../base/call-span.ts';
@@ -11,7 +11,7 @@ export interface CalledService {
   readonly name: string;
   readonly resolver: Pick<ServiceResolver, 'ageMs' | 'avoided'> & Picking;
   /** Default: there is no gateway of another cluster. */
-  readonly legOf?: RemoteHopOf;
+  readonly findHop?: RemoteHopLookup;
   readonly budget: RetryBudget;
   /** The timeout for the response headers, ms. */
   readonly timeoutMs: number;

@@ -59,11 +59,11 @@ export class HttpForwarder {
     const { path, request } = call;
     const { method = 'GET' } = request;
     const { address: host, port, protocol } = server;
-    const leg = call.service.legOf?.(server, call.service.name);
-    const headers = leg
-      ? { ...headersFor(request, server, { ...call, host: '' }), ...leg.headers }
+    const hop = call.service.findHop?.(server, call.service.name);
+    const headers = hop
+      ? { ...headersFor(request, server, { ...call, host: '' }), ...hop.headers }
       : headersFor(request, server, call);
-    const origin = `${protocol === 'https' || leg ? 'https' : 'http'}://${formatHostPort({ host, port })}`;
+    const origin = `${protocol === 'https' || hop ? 'https' : 'http'}://${formatHostPort({ host, port })}`;
     return new Promise((resolve, reject) => {
       const attempt = new Attempt({
         call,
@@ -77,7 +77,7 @@ export class HttpForwarder {
       });
       const body = hasBody(request) ? bodyOf(request, attempt) : null;
       // Undici also accepts iterables, although its types do not.
-      this.#agentFor(leg?.ca).dispatch({ origin, path, method, headers, body: body as Readable | null }, attempt);
+      this.#agentFor(hop?.ca).dispatch({ origin, path, method, headers, body: body as Readable | null }, attempt);
     });
   }
 

@@ -79,14 +79,14 @@ async function bodyOf({ head, request, socket }: UpgradeCall): Promise<Buffer> {
 function attempt(call: UpgradeCall, server: PickedEndpoint, body: Buffer): Promise<number | Miss> {
   const { clock, path, request, service, socket } = call;
   const { method, headers: asked } = request;
-  const leg = service.legOf?.(server, service.name);
-  const own = { ...headersFor(request, server, leg ? { ...call, host: '' } : call), ...leg?.headers };
+  const hop = service.findHop?.(server, service.name);
+  const own = { ...headersFor(request, server, hop ? { ...call, host: '' } : call), ...hop?.headers };
   const headers = { ...own, connection: 'Upgrade', upgrade: asked.upgrade ?? '' };
   const { address: host, port, protocol } = server;
-  const send = protocol === 'https' || leg ? sendSecurely : sendPlainly;
+  const send = protocol === 'https' || hop ? sendSecurely : sendPlainly;
   return new Promise((resolve) => {
     const options = { host, port, method, path, headers, setHost: false, agent: false } as const;
-    const upstream = send({ ...options, ...(leg?.ca && { ca: leg.ca }), maxHeaderSize: answerHeadBytesMax });
+    const upstream = send({ ...options, ...(hop?.ca && { ca: hop.ca }), maxHeaderSize: answerHeadBytesMax });
     let [wasSent, isLate] = [false, false];
     whenConnected(upstream, clock, () => {
       wasSent = true;

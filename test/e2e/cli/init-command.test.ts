@@ -40,7 +40,7 @@ describe('rollcall certs', () => {
     await cli('init', '--members', 'a=127.0.0.1', ...directory);
     renameSync(join(folder, 'authority'), scratch.file('safe'));
     const { exitCode, stderr } = await cli('certs', 'renew', ...directory);
-    expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining('put the folder "authority"')]);
+    expect([exitCode, stderr]).toEqual([exitCodes.usage, expect.stringContaining('restore the folder "authority"')]);
   });
 
   it('fails to renew in the wrong folder', async () => {

@@ -48,7 +48,7 @@ it('moves a write that no member has received, and never repeats another', async
 });
 
 it.each(['silent', 'refusing'] as const)(
-  'serves only stale reads of services, by token, if all are %s',
+  'when all members are %s, serves only stale service reads that it cached for the same token',
   async (fault) => {
     await agent.put('agent/service/register', { Name: 'web', Port: 80 });
     const last = await agent.call('GET health/service/web');

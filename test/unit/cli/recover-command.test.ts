@@ -43,7 +43,7 @@ describe('rollcall cluster recover', () => {
 
   it('requires --gone to list exactly the unresponsive voters', () => {
     expect(refusal([says('b', 7, 9)], 'c', 'd')).toBe('no answer from e');
-    expect(refusal([says('b', 7, 9)], 'b', 'c', 'd', 'e')).toBe('--gone: b answers, with its data');
+    expect(refusal([says('b', 7, 9)], 'b', 'c', 'd', 'e')).toBe('--gone: b is running and still has its data');
     expect(refusal([], 'x')).toBe('--gone: x is not a voter of the cluster');
   });
 });

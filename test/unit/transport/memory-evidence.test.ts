@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import type { Packet } from '../../kit/twins/memory-network.ts';
-import { StreamEnds } from '../../../src/core/transport/peer.ts';
+import { DisconnectDeduplicator } from '../../../src/core/transport/peer.ts';
 import type { ProbeResult } from '../../../src/core/transport/types.ts';
 import { Bench, settle } from '../../kit/support/transport/bench.ts';
 import { identityOf, type Member, peerOf } from '../../kit/support/transport/member.ts';
@@ -110,21 +110,21 @@ describe('the end of streams', () => {
   });
 });
 
-describe('StreamEnds', () => {
+describe('DisconnectDeduplicator', () => {
   it.each([
     ['at once', 0, [true, false]],
     ['within the bound', 100, [true, false]],
     ['after it: the second stream may have died with its peer', 101, [true, true]],
   ])('decides whether to report a second end %s', (_name, afterMs, told) => {
     const clock = new ManualClock();
-    const ends = new StreamEnds(clock, 100);
+    const ends = new DisconnectDeduplicator(clock, 100);
     const first = ends.ended(3, 3);
     clock.advance(afterMs);
     expect([first, ends.ended(3, 3)]).toEqual(told);
   });
 
   it('reports only ends of the current boot, once per opened stream', () => {
-    const ends = new StreamEnds(new ManualClock(), 100);
+    const ends = new DisconnectDeduplicator(new ManualClock(), 100);
     expect([ends.ended(2, 3), ends.ended(3, 3), ends.ended(3, 3)]).toEqual([false, true, false]);
     ends.opened();
     expect([ends.ended(3, 3), ends.ended(4, 4), ends.ended(4, 4)]).toEqual([true, true, false]);

@@ -32,7 +32,7 @@ interface Parts {
 export class MissingChanges {
   readonly #parts: Parts;
   readonly #entry: TableEntry;
-  /** Keeps the entry short. The leader finds any further reused addresses. */
+  /** Limits the work of one entry. The leader later drops any other missing instances whose address was reused. */
   #addressMatchesLeft: number;
 
   constructor(parts: Parts, entry: TableEntry) {

@@ -59,7 +59,7 @@ describe('a simulated run', () => {
     );
   });
 
-  it('keeps its other faults if one is omitted', async () => {
+  it('injects mostly the same faults when one fault is removed from its plan', async () => {
     const [whole, part] = [short(), short([1])];
     await whole.run();
     await part.run();

@@ -77,7 +77,7 @@ describe('the read checker', () => {
     expectViolation(story, 'reads', 'answered revision 2, asked for at least 3');
   });
 
-  it('detects a response that is older than its stated age, by the slowest clock', () => {
+  it('detects a response that understates its age by more than clock drift allows', () => {
     const old = (ageMs: number): Story => {
       const story = new Story();
       story.register(1);
