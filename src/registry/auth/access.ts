@@ -114,6 +114,11 @@ export class Access {
     return this.#options.alwaysEnforces === true;
   }
 
+  /** The identities in this member's `auth.administrators`. */
+  get administrators(): ReadonlySet<string> {
+    return this.#administrators;
+  }
+
   /** Changes whenever a permission, a role or a token does. */
   get revision(): number {
     return this.#present().revision;

@@ -126,10 +126,13 @@ describe('an agent', () => {
       revisionOf({}),
       revisionOf({ administrators: ['anonymous'] }),
       revisionOf({ administrators: ['token:web'] }),
+      revisionOf({ administrators: ['jwt:corp:ann'] }),
+      revisionOf({ administrators: ['jwt:corp:ann', 'jwt:corp:bob'] }),
       revisionOf({ alwaysEnforces: true }),
       revisionOf({}, 'restored'),
     ];
     expect([new Set(revisions).size, revisionOf({})]).toEqual([revisions.length, revisions[0]]);
+    expect(revisionOf({ administrators: ['jwt:corp:bob', 'jwt:corp:ann'] })).toBe(revisions[4]);
   });
 
   it('fetches permissions again by their age', async () => {

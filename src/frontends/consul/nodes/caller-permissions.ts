@@ -1,9 +1,8 @@
 import { createHash } from 'node:crypto';
 import type { Replica } from '../../../core/replica/types.ts';
-import { accessTableName, rolesIn, tokensIn } from '../../../core/state-machine/tables/access-table.ts';
+import { accessTableName, rolesIn } from '../../../core/state-machine/tables/access-table.ts';
 import type { Caller } from '../../../registry/api/types.ts';
 import type { Access } from '../../../registry/auth/access.ts';
-import { anonymous } from '../../../registry/auth/identity.ts';
 import type { PermissionsResponse } from '../agent-protocol.ts';
 
 interface Rules {
@@ -52,8 +51,7 @@ export class CallerPermissions {
     const table = this.#replica.state.table(accessTableName);
     const rules = [...rolesIn(table)].flatMap((role) => role.rules);
     const names = [...new Set(rules.filter(({ kind }) => kind === 'service').map(({ name }) => name))];
-    const actors = [anonymous, ...Array.from(tokensIn(table), ({ name }) => `token:${name}`)];
-    const administrators = actors.filter((actor) => access.may(actor, 'admin', '*'));
+    const administrators = [...access.administrators].sort();
     const hash = createHash('sha256').update(JSON.stringify([source, access.enforcement, administrators]));
     return (this.#rules = { source, digest: hash.digest().readUIntBE(0, 6), names });
   }
