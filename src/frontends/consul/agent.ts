@@ -170,9 +170,13 @@ export class Agent implements PathHandler {
     if ((kind !== 'id' && kind !== 'name') || name === '') return undefined;
     requireMethod('GET', asked);
     const found: ServiceEntry[] = [];
-    const matches = (each: Registered): boolean =>
-      kind === 'id' ? each.id === name : each.name.service === name.toLowerCase();
-    await asked.work.forEach(await this.#own(asked, matches), (entry) => {
+    const { registrations, services } = this.#parts;
+    services.authorizeList(asked.caller);
+    const entries =
+      kind === 'id'
+        ? services.own(registrations.readableOnNode(name, this.#agentOf(asked)), asked.caller)
+        : await this.#own(asked, (each) => each.name.service === name.toLowerCase());
+    await asked.work.forEach(entries, (entry) => {
       asked.work.retain(JSON.stringify(entry).length);
       if (kind === 'id' || entry.Service.Service === name) found.push(entry);
     });

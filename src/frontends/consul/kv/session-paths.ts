@@ -26,6 +26,8 @@ import { BadRequest, durationMs } from '../parameters.ts';
 import type { RegistrationWriter } from '../registrations/registration-writer.ts';
 import type { Access } from '../../../registry/auth/access.ts';
 import { serfHealth } from '../registrations/check-state.ts';
+import { serviceTarget } from '../../../registry/api/allowed-commands.ts';
+import { checkOneService } from '../nodes/id-lookup.ts';
 import { mayChange } from '../registrations/registration-draft.ts';
 import { type BoundCheck, healthyCheckIds } from './session-checks.ts';
 import type { BlockingQueries } from '../blocking-queries.ts';
@@ -198,7 +200,11 @@ export class SessionPaths implements PathHandler {
     const choices = hasAgent ? [on(node)] : [on(node), on(this.#nodeOf(asked)), all.length === 1 ? all : []];
     const matches = choices.find(({ length }) => length > 0) ?? [];
     // Another team may use the same id on this node.
-    const found = matches.find(({ name }) => mayChange(access, asked.caller, name)) ?? matches[0];
+    const own = matches.filter(({ name }) => mayChange(access, asked.caller, name));
+    const readable = matches.filter(({ name }) => access.sees(asked.caller, serviceTarget(name)));
+    const meant = [own, readable].find(({ length }) => length > 0) ?? matches;
+    checkOneService(access, { kind: 'check', id }, meant, 'Send a token that may register only one of them');
+    const [found] = meant;
     if (found === undefined)
       throw new ServerError(`Missing check '${id}' registration on node ${JSON.stringify(node)}`);
     return { name: found.name, id };

@@ -1,5 +1,6 @@
 import { levelAllows } from '../../../base/feature-levels.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
+import type { Access } from '../../../registry/auth/access.ts';
 import { BadRequest } from '../parameters.ts';
 import type { Registered, RegisteredInstances } from '../registrations/registered.ts';
 import type { RegistrationDraft } from '../registrations/registration-draft.ts';
@@ -105,6 +106,23 @@ export function registrationFor(
     );
   }
   throw unknownId(kind, id);
+}
+
+/**
+ * Teams that share a node may use one id for different services. Without enforced roles, there are no teams.
+ *
+ * @throws BadRequest if these registrations of one node are of several services.
+ */
+export function checkOneService(
+  access: Access,
+  { id, kind }: Lookup,
+  found: readonly Registered[],
+  nextStep: string,
+): void {
+  if (access.enforcement !== 'on' || found.every(({ name }) => name.service === found[0]?.name.service)) return;
+  throw new BadRequest(
+    `Ambiguous ${kind} ID ${JSON.stringify(id)}: several services on this node use it. ${nextStep}, or give each a unique id`,
+  );
 }
 
 export function unknownId(kind: Lookup['kind'], id: string): NotFound {

@@ -1,9 +1,11 @@
+import { must } from '../../../base/assert.ts';
 import { serviceTarget } from '../../../registry/api/allowed-commands.ts';
 import { printedName } from '../../../registry/api/rejection.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import { type ConsulResponse, type ConsulRequest, checkDatacenter, requireMethod, ServerError } from '../request.ts';
 import { type Fields, fieldsOf } from '../body.ts';
 import type { Members } from '../members.ts';
+import { checkOneService } from '../nodes/id-lookup.ts';
 import type { Registered } from './registered.ts';
 import type { RegistrationDraft } from './registration-draft.ts';
 import { putChecks, putNode, putService, removeCheck } from './registration-edits.ts';
@@ -37,9 +39,16 @@ export class CatalogWrites {
       const needsRecord = checks.has('') && this.#writer.registered.recordOf(namespace, node.name) === undefined;
       if (!fields.flag('SkipNodeUpdate') || needsRecord) putNode(draft, own);
       for (const [id, definitions] of checks) {
-        const [found] = onNode(draft, node.name, id);
-        if (found === undefined) throw new ServerError(`Missing service registration for ServiceID "${id}"`);
-        putChecks(draft, found.name, definitions);
+        const found = onNode(draft, node.name, id);
+        if (found.length === 0) throw new ServerError(`Missing service registration for ServiceID "${id}"`);
+        const targets = definitions.map((check) => targetOf(draft, check, found));
+        for (const target of new Set(targets)) {
+          putChecks(
+            draft,
+            target.name,
+            definitions.filter((_, i) => targets[i] === target),
+          );
+        }
       }
     });
     return { body: true };
@@ -124,4 +133,16 @@ function checksByService(fields: Fields): ReadonlyMap<string, readonly Fields[]>
 function onNode(draft: RegistrationDraft, node: string, serviceId: string): readonly Registered[] {
   const found = draft.withId(node, serviceId || node);
   return draft.preferChangeable(found.filter(({ record }) => (record === undefined) === (serviceId !== '')));
+}
+
+/** Chooses among the services with a check's `ServiceID`, since an external monitor may change those of all teams. */
+function targetOf(draft: RegistrationDraft, check: Fields, found: readonly Registered[]): Registered {
+  const checkId = check.text('CheckID') || check.text('ID') || check.text('Name');
+  const named = found.filter(({ name }) => name.service === check.text('ServiceName').toLowerCase());
+  const holders = found.filter(({ checkIds }) => checkIds.includes(checkId));
+  const meant = [named, holders].find(({ length }) => length > 0) ?? found;
+  const changeable = meant.filter(({ name }) => draft.mayChange(name));
+  const lookup = { kind: 'service', id: check.text('ServiceID') } as const;
+  checkOneService(draft.options.access, lookup, changeable, "Set the check's ServiceName");
+  return must(meant[0], 'a registration');
 }

@@ -59,6 +59,7 @@ export function registeredOf(name: InstanceName, instance: Registration & Instan
   };
 }
 
+const formerUsersMax = 16;
 const indexes = new WeakMap<Replica, RegisteredInstances>();
 
 /** The one index of a member. It is built at its first use, since most clusters have no Consul clients. */
@@ -87,6 +88,7 @@ export class RegisteredInstances implements InstanceReader {
   readonly #byAlias = new Map<string, Set<Registered>>();
   readonly #listeners: ((changed: Registered) => void)[] = [];
   readonly #records = new Map<string, Registered>();
+  readonly #formerUsers = new WeakMap<Registered, readonly string[]>();
   #recordChanges = 0;
   #found = new Set<string>();
   #isWhole = false;
@@ -124,6 +126,11 @@ export class RegisteredInstances implements InstanceReader {
     const [byId, byNode] = [this.#byId.get(keyOf(namespace, id)), this.#byNode.get(keyOf(namespace, node))];
     if (byId === undefined || byNode === undefined) return [];
     return [...(byId.size < byNode.size ? byId : byNode)].filter((each) => each.id === id && each.node === node);
+  }
+
+  /** The other services that have shared its id on its node, as far as this index has seen them change or go. */
+  formerUsersOf(registered: Registered): readonly string[] {
+    return this.#formerUsers.get(registered) ?? [];
   }
 
   /** The registrations of a node that have an alias check of this service id. */
@@ -183,12 +190,15 @@ export class RegisteredInstances implements InstanceReader {
   put(name: InstanceName, view: Uint8Array): void {
     const { condition = null, meta = null, spec = null } = rollcall.v1.InstanceView.decode(view);
     const written = consulFieldsOf({ spec });
+    const key = keyOf(name.namespace, `${name.service}/${name.id}`);
+    const former = this.#all.get(key);
     this.gone(name);
     // An agent would remove a copy on its node, and requests by id would change it.
     if (written === undefined || isImported(spec?.metadata)) return;
-    const key = keyOf(name.namespace, `${name.service}/${name.id}`);
     const registered = registeredOf(name, { spec: spec ?? {}, condition, meta, written });
     this.#all.set(key, registered);
+    const formerUsers = former && this.#formerUsers.get(former);
+    if (formerUsers !== undefined) this.#formerUsers.set(registered, formerUsers);
     if (registered.record !== undefined) {
       this.#records.set(keyOf(name.namespace, registered.node), registered);
       this.#recordChanges += 1;
@@ -214,6 +224,11 @@ export class RegisteredInstances implements InstanceReader {
       const set = index.get(text);
       set?.delete(registered);
       if (set?.size === 0) index.delete(text);
+    }
+    for (const other of this.withIdOnNode(name.namespace, registered.node, registered.id)) {
+      const known = this.formerUsersOf(other);
+      if (other.name.service === name.service || known.includes(name.service)) continue;
+      this.#formerUsers.set(other, [...known, name.service].slice(-formerUsersMax));
     }
     for (const listener of this.#listeners) listener(registered);
   }

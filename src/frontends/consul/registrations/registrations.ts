@@ -7,7 +7,14 @@ import { must } from '../../../base/assert.ts';
 import type { WriteResponse } from '../agent-protocol.ts';
 import { isWorthWriting } from '../nodes/agent-reports.ts';
 import { type AgentCaller, isHeldBy, LeaseNotHeld } from '../nodes/caller-nodes.ts';
-import { duplicatesOf, isScoped, registrationFor, registrationToChange, unknownId } from '../nodes/id-lookup.ts';
+import {
+  checkOneService,
+  duplicatesOf,
+  isScoped,
+  registrationFor,
+  registrationToChange,
+  unknownId,
+} from '../nodes/id-lookup.ts';
 import type { Fields } from '../body.ts';
 import { BadRequest } from '../parameters.ts';
 import type { Registered, RegisteredInstances } from './registered.ts';
@@ -158,9 +165,30 @@ export class Registrations {
     await this.#registered.whole(by.signal);
     // Another member may have registered it a moment ago.
     if (find().length === 0) await this.#writer.caughtUp(by.signal);
-    const all = find();
+    return registrationFor({ kind: 'service', id, isLenient: true }, this.#meant(id, find(), by), by, this.#registered);
+  }
+
+  /** As `readable`, but only on the caller's node. */
+  readableOnNode(id: string, by: AgentCaller): readonly InstanceName[] {
+    const all = this.#registered.withIdOnNode(by.namespace, by.node.name, id);
+    const readable = all.filter(({ name }) => this.#isReadable(name, by));
+    return this.#meant(id, readable, by).map(({ name }) => name);
+  }
+
+  /** The caller's own registrations with this id, else the others. @throws BadRequest if that is ambiguous. */
+  #meant(id: string, readable: readonly Registered[], by: AgentCaller): readonly Registered[] {
+    // The record of a node has the node's name as its id, which a service may have too.
+    const services = readable.filter(({ record }) => record === undefined);
+    const all = services.length > 0 ? services : readable;
     const own = all.filter(({ name }) => this.#isOwn(name, by));
-    return registrationFor({ kind: 'service', id, isLenient: true }, own.length > 0 ? own : all, by, this.#registered);
+    // Another team's service must not take the place of one that has gone.
+    const hadOwn = (each: Registered): boolean =>
+      each.node === by.node.name &&
+      this.#registered.formerUsersOf(each).some((service) => this.#isOwn({ ...each.name, service }, by));
+    const meant = own.length > 0 || all.some(hadOwn) ? own : all;
+    const onNode = meant.filter(({ node }) => node === by.node.name);
+    checkOneService(this.#options.access, { kind: 'service', id }, onNode, 'Use agent/health/service/name/NAME');
+    return meant;
   }
 
   /** @param edit Returns the registration that it has changed. */
