@@ -48,6 +48,7 @@ func (s *session) run() {
 		cancel()
 	}()
 	defer func() { s.end(); cancel(); <-stopped }()
+	defer s.deregisterExpired(ctx)
 
 	s.failover.maxPause = min(maxPause, s.ttl/10)
 	for ctx.Err() == nil && !s.isFinished() {
@@ -67,6 +68,22 @@ func (s *session) run() {
 			sleep(ctx, pause)
 		}
 	}
+}
+
+// deregisterExpired removes an instance that no session holds, since callers may get it as a missing instance.
+func (s *session) deregisterExpired(ctx context.Context) {
+	if s.held || s.retired || s.err != nil || s.Incarnation() == 0 {
+		return
+	}
+	request := &pb.DeregisterRequest{Key: s.key(), Incarnation: s.Incarnation(), Reason: "the session was closed"}
+	// The id may belong to another process by now. Whatever else fails, the registration has ended.
+	_ = s.failover.repeat(ctx, "the removal of the instance", func(m *member) *Error {
+		return m.invoke(ctx, closeTimeout/2, pb.MethodDeregister, request, &pb.DeregisterResponse{})
+	})
+}
+
+func (s *session) key() *pb.InstanceKey {
+	return &pb.InstanceKey{Namespace: s.spec.Namespace, Service: s.spec.Service, Id: s.spec.Id}
 }
 
 // isFinished reports whether the session should end, and has nothing to deregister. An empty session just expires.
@@ -200,8 +217,7 @@ func (s *session) nextOperation() *pb.SessionOperation {
 		return nil
 	}
 	s.drainEnd = time.Now().Add(s.drainTimeout)
-	key := &pb.InstanceKey{Namespace: s.spec.Namespace, Service: s.spec.Service, Id: s.spec.Id}
-	retire := &pb.SessionRetire{Key: key, Incarnation: s.Incarnation()}
+	retire := &pb.SessionRetire{Key: s.key(), Incarnation: s.Incarnation()}
 	return &pb.SessionOperation{Operation: &pb.SessionOperation_Retire{Retire: retire}}
 }
 

@@ -224,7 +224,35 @@ func TestCloseDeregistersAtAnotherMember(t *testing.T) {
 		go c.Close()
 		call, _ = openSession(n)
 		Equal(t, endsWithHalfClose(call), true)
+		n.ExpectNone(pb.MethodDeregister)
 	})
+}
+
+func TestCloseDeregistersAnExpiredInstance(t *testing.T) {
+	for _, isRestoring := range []bool{false, true} {
+		scripted(t, Config{}, func(t *testing.T, n *Network, c *Client) {
+			call, r := registerWeb(n, c)
+			if isRestoring {
+				call.End(errExpired)
+				call, _ = openSession(n)
+				nextWrite(call)
+			}
+			closed := Async(func() (any, error) { return nil, c.Close() })
+			<-c.ctx.Done()
+			if isRestoring {
+				Equal(t, endsWithHalfClose(call), true)
+			} else {
+				call.End(errExpired)
+			}
+			n.Accept(pb.MethodDeregister).End(errBroken)
+			call = n.Accept(pb.MethodDeregister)
+			request := Receive[pb.DeregisterRequest](call)
+			Equal(t, fmt.Sprintln(request.Key.Service, request.Key.Id, request.Incarnation), "web filled 7\n")
+			// Close returns also without a response.
+			Check(t, errorOf(closed()))
+			Check(t, r.Err())
+		})
+	}
 }
 
 func TestServerRunsWithoutARegistryAndUnderRun(t *testing.T) {

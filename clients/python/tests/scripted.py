@@ -15,7 +15,8 @@ from rollcall_client import _wire as wire
 
 TIMEOUT = 60
 _TYPES = {
-    name: name for name in ("Follow", "GrantLease", "Lock", "RenewLease", "ReportCalls", "RevokeLease", "Session")
+    name: name
+    for name in ("Deregister", "Follow", "GrantLease", "Lock", "RenewLease", "ReportCalls", "RevokeLease", "Session")
 }
 _TYPES |= {"Watch": "WatchConfig", "List": "ListConfig", "Check": "HealthCheck"}
 

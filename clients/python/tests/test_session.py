@@ -150,6 +150,28 @@ def test_retire_is_repeated_but_never_restores(client: Client, cluster: Cluster,
     assert (opening.session_id, written(call).operations[0].retire.incarnation) == (0, 10)
     retired.result()
     assert cluster.calls["Session"].empty()
+    client.close()
+    assert cluster.calls["Deregister"].empty()
+
+
+@pytest.mark.parametrize("stage", ["resuming", "opening", "restoring"])
+def test_close_deregisters_an_expired_instance(client: Client, cluster: Cluster, pool: Executor, stage: str) -> None:
+    registration, call = register(client, cluster, pool)
+    expired = ("NOT_FOUND", "UNKNOWN_SESSION")
+    if stage == "resuming":
+        call.fail()
+    else:
+        call.fail(*expired)
+    call = cluster.open_session()[0] if stage == "restoring" else cluster.take("Session")
+    call.take()
+    closed = pool.submit(client.close)
+    if stage == "resuming":
+        until(lambda: registration._session is not None and registration._session._ending)
+        call.fail(*expired)
+    cluster.take("Deregister").fail()
+    request = cluster.take("Deregister").respond()
+    assert (request.key.service, request.key.id, request.incarnation) == ("web", "filled", 10)
+    closed.result()
 
 
 def test_a_rejection_names_the_field(client: Client, cluster: Cluster, pool: Executor) -> None:

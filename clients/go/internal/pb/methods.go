@@ -4,6 +4,7 @@ package pb
 // Full method names.
 const (
 	MethodSession     = "/rollcall.v1.Registry/Session"
+	MethodDeregister  = "/rollcall.v1.Registry/Deregister"
 	MethodGrantLease  = "/rollcall.v1.Registry/GrantLease"
 	MethodRenewLease  = "/rollcall.v1.Registry/RenewLease"
 	MethodRevokeLease = "/rollcall.v1.Registry/RevokeLease"

@@ -4,6 +4,7 @@ import asyncio
 import math
 import secrets
 from collections.abc import Callable
+from contextlib import suppress
 from time import monotonic
 
 from . import _limits as limits
@@ -15,6 +16,7 @@ from ._runtime import log, wait
 from ._stream import Method, Stream
 
 _SESSION = Method("/rollcall.v1.Registry/Session", wire.SessionRequest, wire.SessionResponse)
+_DEREGISTER = Method("/rollcall.v1.Registry/Deregister", wire.DeregisterRequest, wire.DeregisterResponse)
 _SessionStream = Stream[wire.SessionRequest, wire.SessionResponse]
 
 
@@ -65,6 +67,7 @@ class Session:
         self._gone = asyncio.Event()
         self._rejection: RollcallError | None = None
         self._retire_until: float | None = None
+        self._retired = False
         self._ending = False
         self._reset()
 
@@ -100,10 +103,23 @@ class Session:
         """Deregisters at once. If no member confirms that, the lease expires."""
         self._ending = True
         self._wake()
+        deadline = monotonic() + limits.CLOSE_TIMEOUT
         if self._task:
             if self._opened is not None:
                 await asyncio.wait([self._task], timeout=limits.CLOSE_TIMEOUT)
             self._task.cancel()
+        if self.incarnation and not (self._registered or self._retired or self.lost):
+            await self._deregister_expired(deadline - monotonic())
+
+    async def _deregister_expired(self, timeout: float) -> None:
+        """No session holds the instance, but callers may get it as a missing instance."""
+        request = wire.DeregisterRequest(key=self._key(), incarnation=self.incarnation, reason="the session was closed")
+        # The id may belong to another process by now. Whatever else fails, the registration has ended.
+        with suppress(RollcallError, asyncio.TimeoutError):
+            await asyncio.wait_for(self.engine.members.call(_DEREGISTER, request, "deregister"), timeout)
+
+    def _key(self) -> wire.InstanceKey:
+        return wire.InstanceKey(namespace=self.spec.namespace, service=self.spec.service, id=self.spec.id)
 
     def abandon(self) -> None:
         self._ending = True
@@ -199,8 +215,9 @@ class Session:
             operation = wire.SessionOperation(register=register)
         elif self._retire_until:
             duration = max(0.001, self._retire_until - monotonic())
-            key = wire.InstanceKey(namespace=self.spec.namespace, service=self.spec.service, id=self.spec.id)
-            retire = wire.SessionRetire(key=key, incarnation=self.incarnation, timeout_ms=round(duration * 1000))
+            retire = wire.SessionRetire(
+                key=self._key(), incarnation=self.incarnation, timeout_ms=round(duration * 1000)
+            )
             operation = wire.SessionOperation(retire=retire)
         else:
             return math.inf
@@ -216,6 +233,7 @@ class Session:
         is_older = 0 < result.incarnation < self.incarnation
         was_registration, self._registering = self._registering, False
         if not was_registration:
+            self._retired = True
             self._gone.set()
             self.abandon()
         elif result.status != wire.SESSION_RESULT_STATUS_REFUSED:

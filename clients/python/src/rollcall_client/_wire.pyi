@@ -113,6 +113,18 @@ METADATA_OPERATOR_EQUALS: MetadataOperator
 METADATA_OPERATOR_IN: MetadataOperator
 METADATA_OPERATOR_EXISTS: MetadataOperator
 
+class DeregisterRequest(_message.Message):
+    key: InstanceKey
+    incarnation: int
+    request_id: str
+    reason: str
+    def __init__(self, key: _Optional[_Union[InstanceKey, _Mapping]] = ..., incarnation: _Optional[int] = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
+
+class DeregisterResponse(_message.Message):
+    header: ResponseHeader
+    existed: bool
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., existed: _Optional[bool] = ...) -> None: ...
+
 class GrantLeaseRequest(_message.Message):
     ttl_ms: int
     request_id: str
@@ -284,6 +296,12 @@ class HealthCheckResponse(_message.Message):
     status: HealthCheckResponse.ServingStatus
     def __init__(self, status: _Optional[_Union[HealthCheckResponse.ServingStatus, str]] = ...) -> None: ...
 
+class InstanceKey(_message.Message):
+    namespace: str
+    service: str
+    id: str
+    def __init__(self, namespace: _Optional[str] = ..., service: _Optional[str] = ..., id: _Optional[str] = ...) -> None: ...
+
 class ResponseHeader(_message.Message):
     revision: int
     member: str
@@ -423,12 +441,6 @@ class SessionResult(_message.Message):
     instance: InstanceSpec
     unacknowledged_watchers: int
     def __init__(self, status: _Optional[_Union[SessionResultStatus, str]] = ..., incarnation: _Optional[int] = ..., error_reason: _Optional[str] = ..., error_message: _Optional[str] = ..., error_status: _Optional[bytes] = ..., instance: _Optional[_Union[InstanceSpec, _Mapping]] = ..., unacknowledged_watchers: _Optional[int] = ...) -> None: ...
-
-class InstanceKey(_message.Message):
-    namespace: str
-    service: str
-    id: str
-    def __init__(self, namespace: _Optional[str] = ..., service: _Optional[str] = ..., id: _Optional[str] = ...) -> None: ...
 
 class ResolveRequest(_message.Message):
     namespace: str
