@@ -153,3 +153,37 @@ describe('a session', () => {
     expect(await create({ Checks: Array.from({ length: 129 }, (_, i) => `${i}`) })).toMatch(/^400 .* at most 128/);
   });
 });
+
+describe('the limit on the checks of a node', () => {
+  const tooLarge = { status: 400, text: expect.stringMatching(/of a node have 40 KiB together/) as unknown };
+  const node = { Node: '10.0.0.1', Address: '10.0.0.1' };
+  const small = (length: number): object[] => Array.from({ length }, (_, i) => ({ Name: `c${i}`, Status: 'passing' }));
+  const revision = (): number => cluster.replica(cluster.firstLeader).state.position.revision;
+
+  it('rejects a whole request, and names the node', async () => {
+    await put(cluster, 'catalog/register', { ...node, Checks: small(400) });
+    const before = revision();
+    for (const count of [800, 1_000]) {
+      const request = { ...external, ...node, Checks: small(count) };
+      expect(await cluster.call('PUT catalog/register', request)).toMatchObject(tooLarge);
+    }
+    const large = { Name: 'large', TTL: '1h', Notes: 'n'.repeat(30_000) };
+    expect(await cluster.call('PUT agent/check/register', large)).toMatchObject(tooLarge);
+    expect(revision()).toBe(before);
+  });
+
+  it.each(['catalog/register', 'agent/check/register'])("leaves space for an agent's lease in %s", async (path) => {
+    const renew = (owner: string): Promise<void> =>
+      write((draft) => void putAgentNode(draft, { name: node.Node, address: node.Address }, owner));
+    await renew('key');
+    const fill = async (): Promise<void> => {
+      for (let i = 0; i < 60; i++) {
+        const Check = { Name: `c${i}`, TTL: '1h', Notes: 'n'.repeat(i === 0 ? 39_000 : 0) };
+        const response = await cluster.call(`PUT ${path}`, path === 'catalog/register' ? { ...node, Check } : Check);
+        if (response.status !== 200) throw new Error(`${response.status} ${response.text}`);
+      }
+    };
+    await expect(fill()).rejects.toThrow(/^400 .* of a node have 40 KiB together/);
+    await renew('key'.repeat(100));
+  });
+});

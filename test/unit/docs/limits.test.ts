@@ -35,6 +35,7 @@ import { watchHubLimits } from '../../../src/core/watch/watch-limits.ts';
 import { configTableLimits } from '../../../src/core/state-machine/tables/config-table.ts';
 import { xdsLimits } from '../../../src/frontends/xds/limits.ts';
 import { readText } from '../../kit/project/project.ts';
+import { checkLimits } from '../../../src/base/limits/check-limits.ts';
 import { restoreLimits } from '../../../src/base/limits/restore-limits.ts';
 import { activityLimits } from '../../../src/registry/api/cluster/activity.ts';
 
@@ -102,6 +103,11 @@ const limits: readonly (readonly [string, string])[] = [
     'time that one health check may take',
     `${time(apiLimits.checkTimeoutMsMin)} to ${time(apiLimits.checkTimeoutMsMax)}`,
   ],
+  [
+    "a Consul node's own checks and metadata, or a Consul service's checks, tags and metadata",
+    bytes(apiLimits.consulBytesMax),
+  ],
+  ['checks that members run for one instance or Consul node', count(checkLimits.moreMax + 1)],
 
   ['a request', bytes(apiLimits.requestBytesMax)],
   ['instances of a `BatchRegister`, operations of a session write', count(apiLimits.batchItemsMax)],

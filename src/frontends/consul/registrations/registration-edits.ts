@@ -5,7 +5,7 @@ import type { HealthReport } from '../../../registry/health/types.ts';
 import { ServerError } from '../request.ts';
 import { BadRequest } from '../parameters.ts';
 import { checkStatus, serfHealth } from './check-state.ts';
-import { continuedCheck, outputLengthMax } from './stored-checks.ts';
+import { checkNodeCapacity, continuedCheck, outputLengthMax } from './stored-checks.ts';
 import { authorizedCheck } from './aliases.ts';
 import { Fields } from '../body.ts';
 import { type DefinedCheck, definedCheck } from './check-definition.ts';
@@ -147,6 +147,10 @@ export function putChecks(
     }
     return { written, checks: [...all.values()] };
   });
+  // Whoever adds checks to the node of an agent must leave space for its lease.
+  const record = draft.get(name)?.written;
+  const isLease = added.size === 1 && added.has(serfHealth.id);
+  if (record?.owner !== undefined && !isLease) checkNodeCapacity(record);
   return [...added.values()];
 }
 

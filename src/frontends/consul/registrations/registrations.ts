@@ -29,7 +29,6 @@ import {
   reportStatus,
 } from './registration-edits.ts';
 import type { RegistrationWriter, RegistrationWriterOptions } from './registration-writer.ts';
-import { checkNodeCapacity } from './stored-checks.ts';
 import type { Status } from './consul-fields.ts';
 import type { TrafficApi } from '../../../registry/api/traffic/traffic-api.ts';
 
@@ -91,7 +90,6 @@ export class Registrations {
       const { written } = must(putChecks(draft, name, [fields], agentRuns)[0], 'a check');
       if (agentRuns) takeIds(draft, name, [written.id], by);
       if (written.type === '') throw new BadRequest('Invalid check: TTL must be > 0 or Interval must be > 0');
-      if (agentRuns && id === '') checkNodeCapacity(must(draft.get(name), 'a record').written);
       return name;
     });
   }

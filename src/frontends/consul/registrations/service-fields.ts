@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
 import { RollcallError } from '../../../base/errors.ts';
+import { nodeService } from '../../../base/instances/placed-id.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { rollcall } from '../../../gen/rollcall.js';
 import { checkSpec } from '../../../registry/api/registry/parse-spec.ts';
@@ -24,6 +25,14 @@ const fieldNames: readonly (readonly [native: RegExp, name: string])[] = [
 
 /** Validates and encodes a spec. Errors name Consul's fields. */
 export function validatedSpec(spec: Spec): Uint8Array {
+  const nodeBytes = spec.service === nodeService ? Buffer.byteLength(spec.consul ?? '') : 0;
+  if (nodeBytes > apiLimits.consulBytesMax) {
+    throw new RollcallError(
+      'INVALID_FIELD',
+      `Invalid node: the checks and the metadata of a node have ${apiLimits.consulBytesMax / 1_024} KiB together, and ` +
+        `these would need ${nodeBytes} bytes; deregister some checks, shorten Name and Notes, or set a ServiceID`,
+    );
+  }
   try {
     return checkSpec(rollcall.v1.InstanceSpec.encode(spec).finish(), 'service', { isPortless: true }).bytes;
   } catch (error) {
