@@ -14,14 +14,23 @@ export interface CommandRow<Name extends string = CommandName> {
   readonly bundle: Bundle | { readonly memberWith: string };
   /** Further commands that the same function defines. */
   readonly siblings?: readonly string[];
+  /** Whether it keeps running or starts a user's program, even without a command after `--`. Default: no. */
+  readonly isLasting?: (args: readonly string[]) => boolean;
 }
 
+const always = (): boolean => true;
+
 const rows = [
-  { name: 'dev', group: 'Run', bundle: 'member' },
+  { name: 'dev', group: 'Run', bundle: 'member', isLasting: always },
   { name: 'init', group: 'Run', bundle: 'member' },
-  { name: 'serve', group: 'Run', bundle: 'member' },
-  { name: 'run', group: 'Register', bundle: 'main' },
-  { name: 'register', group: 'Register', bundle: { memberWith: '--dry-run' } },
+  { name: 'serve', group: 'Run', bundle: 'member', isLasting: always },
+  { name: 'run', group: 'Register', bundle: 'main', isLasting: always },
+  {
+    name: 'register',
+    group: 'Register',
+    bundle: { memberWith: '--dry-run' },
+    isLasting: (args) => args.includes('--keep-alive'),
+  },
   { name: 'deregister', group: 'Register', bundle: 'main' },
   { name: 'undo', group: 'Register', bundle: 'main' },
   { name: 'apply', group: 'Register', bundle: 'member' },
@@ -35,18 +44,24 @@ const rows = [
   { name: 'fail-open', group: 'Call', bundle: 'main' },
   { name: 'fallback', group: 'Call', bundle: 'main' },
   { name: 'secure', group: 'Call', bundle: 'main' },
-  { name: 'gateway', group: 'Call', bundle: 'member' },
+  { name: 'gateway', group: 'Call', bundle: 'member', isLasting: always },
   { name: 'services', group: 'Read', bundle: 'main' },
   { name: 'hosts', group: 'Read', bundle: 'main' },
   { name: 'discover', group: 'Read', bundle: 'main' },
-  { name: 'watch', group: 'Read', bundle: 'main' },
+  { name: 'watch', group: 'Read', bundle: 'main', isLasting: (args) => !args.includes('--once') },
   { name: 'history', group: 'Read', bundle: 'main' },
-  { name: 'config', group: 'Configure', bundle: 'main' },
+  {
+    name: 'config',
+    group: 'Configure',
+    bundle: 'main',
+    isLasting: (args) => args.includes('watch') || args.includes('edit'),
+  },
   { name: 'lock', group: 'Configure', bundle: 'main', siblings: ['locks'] },
-  { name: 'agent', group: 'Move', bundle: 'agent' },
-  { name: 'sync', group: 'Move', bundle: 'member' },
-  { name: 'import', group: 'Move', bundle: 'member' },
-  { name: 'export', group: 'Move', bundle: 'member' },
+  { name: 'agent', group: 'Move', bundle: 'agent', isLasting: always },
+  { name: 'sync', group: 'Move', bundle: 'member', isLasting: always },
+  // These two may start the credential plugin of a kubeconfig file.
+  { name: 'import', group: 'Move', bundle: 'member', isLasting: always },
+  { name: 'export', group: 'Move', bundle: 'member', isLasting: always },
   { name: 'status', group: 'Members', bundle: 'main' },
   { name: 'cluster', group: 'Members', bundle: { memberWith: 'recover' } },
   { name: 'remote', group: 'Members', bundle: 'main' },
@@ -74,6 +89,12 @@ export function bundleFor(args: readonly string[]): Bundle {
   const { bundle = 'main' } = commandIn(args) ?? {};
   if (typeof bundle === 'string') return bundle;
   return args.includes(bundle.memberWith) ? 'member' : 'main';
+}
+
+/** Whether nothing but the command itself is lost if the kernel kills it, and no user's program descends from it. */
+export function isShortLived(args: readonly string[]): boolean {
+  const row = commandIn(args);
+  return row !== undefined && !args.includes('--') && row.isLasting?.(args) !== true;
 }
 
 /** The first word that is neither an option nor an option value. Undefined if --help precedes it. */

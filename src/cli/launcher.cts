@@ -30,6 +30,19 @@ function endWhileLoading(): void {
   }
 }
 
+/**
+ * When a container's memory runs out, the kernel kills its largest process, which may be a member beside this command.
+ * The highest score makes it choose the command. Raising it needs no privilege, and child processes inherit it.
+ */
+function raiseOomScore(): void {
+  const { writeFileSync } = require('node:fs') as { writeFileSync: (path: string, text: string) => void };
+  try {
+    if (process.platform === 'linux') writeFileSync('/proc/self/oom_score_adj', '1000');
+  } catch {
+    // A sandbox may lack the file.
+  }
+}
+
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
 if (major < nodeMajorMin || (major === nodeMajorMin && minor < nodeMinorMin)) {
   process.stderr.write(
@@ -41,8 +54,13 @@ if (major < nodeMajorMin || (major === nodeMajorMin && minor < nodeMinorMin)) {
   if (process.pid === 1) endWhileLoading();
   try {
     const { runProgram } = require('../base/system-program.ts') as { runProgram: (file: string) => unknown };
-    const { bundleFor } = require('./command-table.ts') as { bundleFor: (args: readonly string[]) => string };
-    runProgram(`${__dirname}/${bundleFor(process.argv.slice(2))}.cjs`);
+    const { bundleFor, isShortLived } = require('./command-table.ts') as {
+      bundleFor: (args: readonly string[]) => string;
+      isShortLived: (args: readonly string[]) => boolean;
+    };
+    const args = process.argv.slice(2);
+    if (isShortLived(args)) raiseOomScore();
+    runProgram(`${__dirname}/${bundleFor(args)}.cjs`);
   } catch (error) {
     process.stderr.write(`rollcall could not start: ${error instanceof Error ? error.stack : String(error)}\n`);
     process.exitCode = 1;

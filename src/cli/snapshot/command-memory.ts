@@ -6,7 +6,7 @@ import { HeapLimiter } from '../../server/memory/heap-limiter.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { formatBytes } from '../values.ts';
 
-// These commands may run in a member's container. At its limit, the kernel kills the largest process: the member.
+// These commands may run in a member's container. At its limit, Kubernetes has all its processes killed.
 
 const mib = 1024 * 1024;
 /** What streaming a backup adds to the memory of the started program, with a margin for the member. */

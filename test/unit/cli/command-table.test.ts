@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { bundleFor } from '../../../src/cli/command-table.ts';
+import { bundleFor, isShortLived } from '../../../src/cli/command-table.ts';
 
 it.each([
   ['apply -f instances.yaml', 'member'],
@@ -14,4 +14,29 @@ it.each([
   ['--help', 'main'],
 ])('rollcall %s loads the bundle %s', (line, bundle) => {
   expect(bundleFor(line.split(' '))).toBe(bundle);
+});
+
+it.each(['config export', '--namespace dev status', 'snapshot save a', 'register web', 'watch web --once', 'locks'])(
+  'rollcall %s is short-lived',
+  (line) => {
+    expect(isShortLived(line.split(' '))).toBe(true);
+  },
+);
+
+it.each([
+  'dev',
+  '--output json serve',
+  'agent',
+  'gateway',
+  'sync',
+  'import kubernetes',
+  'run web -- program',
+  'lock job -- program',
+  'watch web',
+  'watch web --once -- program',
+  'register web --keep-alive',
+  'config watch a',
+  'config edit a',
+])('rollcall %s is not short-lived', (line) => {
+  expect(isShortLived(line.split(' '))).toBe(false);
 });
