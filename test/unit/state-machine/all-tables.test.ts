@@ -1,5 +1,6 @@
 // Random commands of every kind, under limits small enough to be reached. No entry may crash a member, and a member
 // loaded from disk must behave like one that kept running.
+import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
@@ -7,38 +8,57 @@ import { supportedLevels } from '../../../src/base/feature-levels.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { configKeysIn, configVersionsIn } from '../../../src/core/state-machine/tables/config-table.ts';
+import { retainedBytesMax, retentionLimits } from '../../../src/core/state-machine/tables/retention-table.ts';
 import type { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
-import type { Command } from '../../../src/core/state-machine/types.ts';
-import { metaOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
+import type { Command, CommandResult } from '../../../src/core/state-machine/types.ts';
+import { conditionOf, metaOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { randomLimits } from '../../kit/doubles/random-limits.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
 import { command, Driver, reload } from '../../kit/support/state-machine/driver.ts';
-import { type TableStep, tableSteps } from './table-steps.ts';
+import { historySteps, hostDrainSteps, limitHistories, type TableStep, tableSteps } from './table-steps.ts';
 import { type Present, resolve, type Step, steps } from './model-steps.ts';
 
 /** The most events that one of these commands needs: a token revocation with its change markers. */
 const eventsMin = 4;
-const tables = ['access', 'config', 'drains', 'locks'];
+const tables = ['access', 'config', 'drains', 'locks', 'retention'];
 
-/** Real specs for the steps' placeholders, since drains read the version and zone. */
+/** Real specs for the steps' placeholders, since drains read the version, zone and host. */
 const specs: Readonly<Record<string, string>> = {
-  one: specOf({ version: '1', locality: { zone: 'z/1' } }),
-  two: specOf({ version: '2' }),
+  one: specOf({ version: '1', locality: { zone: 'z/1' }, endpoints: [{ address: 'h1' }] }),
+  two: specOf({ version: '2', endpoints: [{ address: 'h2' }] }),
 };
 
 function specOf(spec: rollcall.v1.IInstanceSpec): string {
   return Buffer.from(rollcall.v1.InstanceSpec.encode(spec).finish()).toString();
 }
 
-const entries = fc.array(
-  fc.record({
-    steps: fc.array(fc.oneof({ arbitrary: tableSteps, weight: 2 }, { arbitrary: steps, weight: 1 }), { maxLength: 6 }),
-    elapsedMs: fc.constantFrom(0, 0, 10, 60_000),
-    isNewTerm: fc.nat(9).map((n) => n === 0),
-    isLoaded: fc.nat(7).map((n) => n === 0),
-  }),
-  { minLength: 1, maxLength: 80, size: 'max' },
-);
+interface Entry {
+  readonly steps: readonly (Step | TableStep)[];
+  readonly elapsedMs: number;
+  readonly isNewTerm: boolean;
+  readonly isLoaded: boolean;
+}
+
+const anyStep = fc.oneof({ arbitrary: tableSteps, weight: 2 }, { arbitrary: steps, weight: 1 });
+
+// The default comparison takes seconds for a large value.
+function digested(value: unknown): unknown {
+  if (value instanceof Uint8Array) return createHash('sha256').update(value).digest('hex');
+  if (Array.isArray(value)) return value.map(digested);
+  if (typeof value !== 'object' || value === null || Object.getPrototypeOf(value) !== Object.prototype) return value;
+  return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, digested(each)]));
+}
+
+const entriesOf = (step: fc.Arbitrary<Step | TableStep>, minLength: number = 1): fc.Arbitrary<Entry[]> =>
+  fc.array(
+    fc.record({
+      steps: fc.array(step, { maxLength: 6 }),
+      elapsedMs: fc.constantFrom(0, 0, 10, 60_000),
+      isNewTerm: fc.nat(9).map((n) => n === 0),
+      isLoaded: fc.nat(7).map((n) => n === 0),
+    }),
+    { minLength, maxLength: 80, size: 'max' },
+  );
 
 function presentIn(state: RegistryState): Present {
   const leases = [...state.endedLeases(), ...state.liveLeases(0, 20)];
@@ -91,35 +111,85 @@ function expectBounds({ bounds, state }: Driver): void {
   }
 }
 
+function newDriver(seed: number): Driver {
+  const driver = new Driver(randomLimits(new SeededRandom(seed), eventsMin));
+  driver.raiseLevel(supportedLevels.max);
+  return driver;
+}
+
+/** Applies the entries to the driver, and to a state that is loaded from its records now and then. */
+function expectIdentical(
+  driver: Driver,
+  list: readonly Entry[],
+  onApplied: (results: readonly CommandResult[]) => void,
+): void {
+  let loaded = reload(driver.flush(), driver.state.position, driver.bounds).state;
+  let term = 1;
+  for (const { elapsedMs, isLoaded, isNewTerm, steps: drawn } of list) {
+    term += Number(isNewTerm);
+    const present = presentIn(driver.state);
+    const commands = drawn.map((step) => commandOf(step, present, term));
+    const outcome = driver.applyAll(commands, { term, elapsedMs });
+    expect(digested(loaded.apply(must(driver.entries.at(-1), 'an entry')))).toEqual(digested(outcome));
+    expect(loaded.stateHash()).toBe(driver.state.stateHash());
+    onApplied(outcome.results);
+    if (!isLoaded) continue;
+    const { state, stateHash } = reload(driver.flush(), driver.state.position, driver.bounds);
+    expect(stateHash).toBe(driver.state.stateHash());
+    expect(digested(readsOf(state))).toEqual(digested(readsOf(driver.state)));
+    loaded = state;
+  }
+  expectBounds(driver);
+}
+
 describe('a state with all tables', () => {
   it('applies every entry under small limits, and is identical after a load', () => {
     const seen = new Set<string>();
     fc.assert(
-      fc.property(fc.nat(), entries, (seed, list) => {
-        const driver = new Driver(randomLimits(new SeededRandom(seed), eventsMin));
-        driver.raiseLevel(supportedLevels.max);
-        let loaded = reload(driver.flush(), driver.state.position, driver.bounds).state;
-        let term = 1;
-        for (const { elapsedMs, isLoaded, isNewTerm, steps: drawn } of list) {
-          term += Number(isNewTerm);
-          const present = presentIn(driver.state);
-          const commands = drawn.map((step) => commandOf(step, present, term));
-          const outcome = driver.applyAll(commands, { term, elapsedMs });
-          expect(loaded.apply(must(driver.entries.at(-1), 'an entry'))).toEqual(outcome);
-          expect(loaded.stateHash()).toBe(driver.state.stateHash());
-          for (const result of outcome.results) seen.add('problem' in result ? result.problem : result.kind);
-          if (!isLoaded) continue;
-          const { state, stateHash } = reload(driver.flush(), driver.state.position, driver.bounds);
-          expect(stateHash).toBe(driver.state.stateHash());
-          expect(readsOf(state)).toEqual(readsOf(driver.state));
-          loaded = state;
-        }
-        expectBounds(driver);
+      fc.property(fc.nat(), entriesOf(anyStep), (seed, list) => {
+        expectIdentical(newDriver(seed), list, (results) => {
+          for (const result of results) seen.add('problem' in result ? result.problem : result.kind);
+        });
       }),
       { numRuns: cases(50), seed: firstSeed },
     );
     expect([...seen]).toEqual(
       expect.arrayContaining(['change-too-large', 'drain-marked', 'judged', 'session-written']),
     );
+  });
+
+  it('is identical after a load while whole hosts are drained', () => {
+    let marked = 0;
+    fc.assert(
+      fc.property(fc.nat(), entriesOf(fc.oneof(anyStep, steps, hostDrainSteps), 40), (seed, list) => {
+        const driver = newDriver(seed);
+        expectIdentical(driver, list, () => {
+          const views = ['a', 'a-1', 'b', 'B', '~'].map((id) => driver.state.view('default', 'web', id));
+          if (views.some((view) => view && conditionOf(view)?.drain?.allServices)) marked += 1;
+        });
+      }),
+      { numRuns: cases(10), seed: firstSeed },
+    );
+    expect(marked).toBeGreaterThan(0);
+  });
+
+  it('is identical after a load while histories are trimmed', () => {
+    let trimmed = 0;
+    fc.assert(
+      fc.property(fc.nat(), entriesOf(fc.oneof(anyStep, historySteps), 60), (seed, list) => {
+        const driver = newDriver(seed);
+        const limit = (): number => retainedBytesMax(driver.state.table('retention'));
+        while (limit() > retentionLimits.bytesMin) driver.apply(limitHistories(0));
+        let before = { limit: limit(), floor: 0 };
+        expectIdentical(driver, list, () => {
+          const after = { limit: limit(), floor: driver.state.historyFloor };
+          if (after.limit < before.limit && after.floor > before.floor) trimmed += 1;
+          before = after;
+        });
+      }),
+      // Shrinking such large cases takes minutes.
+      { numRuns: cases(4), seed: firstSeed, endOnFailure: true },
+    );
+    expect(trimmed).toBeGreaterThan(0);
   });
 });

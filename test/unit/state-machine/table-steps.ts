@@ -1,4 +1,5 @@
 import fc from 'fast-check';
+import { everyService } from '../../../src/base/instances/host.ts';
 import {
   type AccessCommand,
   accessTableName,
@@ -33,7 +34,14 @@ import {
   type PolicyCommand,
   policyTableName,
 } from '../../../src/core/state-machine/tables/policy-table.ts';
+import {
+  encodeRetentionCommand,
+  retentionLimits,
+  retentionTableName,
+} from '../../../src/core/state-machine/tables/retention-table.ts';
 import type { CommandBody } from '../../../src/core/state-machine/types.ts';
+import { rollcall } from '../../../src/gen/rollcall.js';
+import { nameOf, register } from '../../kit/support/state-machine/driver.ts';
 import type { Present } from './model-steps.ts';
 
 /** A table command or a related one. Its lease and term are chosen when it runs. */
@@ -259,3 +267,37 @@ export const tableSteps: fc.Arbitrary<TableStep> = fc.oneof(
     weight: 5,
   },
 );
+
+const onHost = { selector: fc.record({ kind: fc.constant('host' as const), value: fc.constantFrom('h1', 'h2') }) };
+
+/** Drains of whole hosts, which overlap with those of one service there. */
+export const hostDrainSteps: fc.Arbitrary<TableStep> = fc
+  .tuple(drains, fc.record(onHost), fc.constantFrom(everyService, everyService, {}))
+  .map(([drain, host, scope]) => fixed(changeOf(drainTableName, encodeDrainCommand({ ...drain, ...host, ...scope }))));
+
+export function limitHistories(bytes: number): CommandBody {
+  return changeOf(retentionTableName, encodeRetentionCommand(bytes));
+}
+
+const large = new Uint8Array(450_000);
+const largeKeys = fc.constantFrom('k1', 'k2', 'k3');
+const largeSpec = rollcall.v1.InstanceSpec.encode({ consul: 'x'.repeat(large.length) }).finish();
+
+function changeKey(operation: ConfigOperation): CommandBody {
+  return changeOf(
+    configTableName,
+    encodeConfigCommand({ namespace: 'default', compare: [], then: [operation], otherwise: [] }),
+  );
+}
+
+/** Limits near the lowest, and changes that are large enough to exceed them. */
+export const historySteps: fc.Arbitrary<TableStep> = fc
+  .oneof(
+    fc
+      .constantFrom(0, retentionLimits.bytesMin + 1, retentionLimits.bytesMin + retentionLimits.stepBytes)
+      .map(limitHistories),
+    fc.constantFrom('a', 'b').map((id) => register(nameOf(id), { spec: largeSpec })),
+    largeKeys.map((key) => changeKey({ kind: 'put', key, value: large, flags: 0, isSecret: false })),
+    largeKeys.map((key) => changeKey({ kind: 'delete', key })),
+  )
+  .map(fixed);
