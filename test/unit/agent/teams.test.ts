@@ -84,6 +84,16 @@ describe.each([
   });
 });
 
+it("health by id means the agent's service, whatever the catalog adds under that id", async () => {
+  await start();
+  await cluster.enforce({ balancer: ['read service default/*'] });
+  await agent.put(register, { Name: 'pay', ID: 'x', Port: 1 }, 'pay');
+  const Service = { Service: 'web', ID: 'x', Port: 9 };
+  await agent.put('catalog/register', { Node: 'one', SkipNodeUpdate: true, Service }, 'web');
+  const { status, text } = await agent.call('GET agent/health/service/id/x', undefined, 'balancer');
+  expect([status, text]).toEqual([200, expect.stringContaining('"Service":"pay"')]);
+});
+
 it('two teams use the same ids, also after a restart and a loss of data', async () => {
   await start();
   for (const Name of teams) await agent.put(register, { Name, ID: 'x', Port: 1, Check: ttl }, Name);

@@ -25,6 +25,8 @@ export interface Registered {
   readonly nodeMaintenance: string | undefined;
   /** An agent or a trusted proxy has named the node. */
   readonly isDirect: boolean;
+  /** The agent of its node has registered it. */
+  readonly isOfAgent: boolean;
   /** The digest of the node's record that a service has copied. For the record, its current digest. */
   readonly nodeDigest: string | undefined;
   /** Its condition differs from the state of its checks. */
@@ -50,6 +52,7 @@ export function registeredOf(name: InstanceName, instance: Registration & Instan
     checkIds: written.checks.map(({ id }) => id),
     aliases: written.checks.flatMap(({ alias }) => alias ?? []),
     nodeMaintenance: written.nodeMaintenance,
+    isOfAgent: written.agentRuns === true,
     isDirect: written.isDirect === true,
     nodeDigest: (name.service === nodeService ? nodeStateOf(written) : written).nodeDigest,
     hasStaleCondition: failure !== instanceFailure(written),

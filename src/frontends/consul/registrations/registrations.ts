@@ -177,7 +177,9 @@ export class Registrations {
   #meant(id: string, readable: readonly Registered[], by: AgentCaller): readonly Registered[] {
     // The record of a node has the node's name as its id, which a service may have too.
     const services = readable.filter(({ record }) => record === undefined);
-    const all = services.length > 0 ? services : readable;
+    // Any machine can add the same id to this node through the catalog.
+    const ofAgent = services.filter(({ isOfAgent, node }) => isOfAgent && node === by.node.name);
+    const all = [by.agentKey === undefined ? [] : ofAgent, services].find(({ length }) => length > 0) ?? readable;
     const own = all.filter(({ name }) => this.#isOwn(name, by));
     // Another team's service must not take the place of one that has gone.
     const hadOwn = (each: Registered): boolean =>
