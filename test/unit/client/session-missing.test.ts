@@ -1,5 +1,5 @@
 // Under `fail-open full`, a program that leaves after its lease has expired must lose its calls.
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type { RollcallClient } from '../../../src/client/client.ts';
 import type { Session } from '../../../src/client/session/session-types.ts';
 import { VirtualCluster } from '../../kit/support/client/virtual-cluster.ts';
@@ -41,6 +41,25 @@ it.each<[string, (session: Session) => Promise<unknown>]>([
   net.reconnectClients();
   await left;
   expect(await called()).toEqual([]);
+});
+
+it('a close that the expiry overtakes drops the missing instance', async () => {
+  const session = net.client(['a:2']).openSession({ ttlMs });
+  await session.register(web('1'));
+  const replica = cluster.replica('a');
+  const execute = replica.execute.bind(replica);
+  let atExpiry: string[] | undefined;
+  vi.spyOn(replica, 'execute').mockImplementation(async (command, deadlineMs) => {
+    if (command.body.kind === 'close-session') {
+      net.disconnectLastClient();
+      await net.elapse(3 * ttlMs);
+      atExpiry = await called();
+    }
+    return execute(command, deadlineMs);
+  });
+  await session.close({ drainTimeoutMs: 0 }).catch(() => undefined);
+  await net.elapse(5 * ttlMs);
+  expect([atExpiry, await called()]).toEqual([['1'], []]);
 });
 
 it('retire waits for the callers of a missing instance', async () => {

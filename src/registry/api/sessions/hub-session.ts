@@ -11,7 +11,7 @@ import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { isForeignCluster } from '../clusters.ts';
 import { rejectionError } from '../rejection.ts';
 import { LeaderLoss } from './leader-loss.ts';
-import { dropMissingInstances } from '../drop-missing.ts';
+import { dropMissingInstances, dropMissingOfLease } from '../drop-missing.ts';
 import { Retirement } from './retirement.ts';
 import { withStoredDefaults } from './stored-defaults.ts';
 import { resultsOf, toOperations } from './session-operations.ts';
@@ -360,8 +360,10 @@ export class HubSession implements SessionCall {
     try {
       const result = await executeAllowed(access, replica, { body, caller, reason, requestId });
       if (result.kind !== 'refused') return result;
-      // The session is already closed, perhaps by an earlier attempt.
+      // The session is already closed by an earlier attempt, or has just expired.
       if (body.kind === 'close-session' && result.reason === 'UNKNOWN_SESSION') {
+        await replica.waitForRevision(result.revision);
+        await dropMissingOfLease(this.#options, body.sessionId, reason);
         return { kind: 'lease-ended', revision: result.revision, existed: false, instances: 0, remaining: 0 };
       }
       return rejectionError(body, result);

@@ -52,6 +52,10 @@ export class VirtualCluster {
     this.#frontEnds.set(id, this.#net.serve(`${id}:2`, { registry, cluster, traffic, config, locks }));
   }
 
+  replica(id: string): ReturnType<MemoryCluster['replica']> {
+    return this.#cluster.replica(id);
+  }
+
   kill(id: string): void {
     this.#frontEnds.get(id)?.kill();
     this.#cluster.kill(id);
