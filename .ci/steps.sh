@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Shared by .ci/run and .ci/full: runs named steps, and prints their times at the end.
 
 # Makes a skipped test fail the run.

@@ -3,16 +3,26 @@ EXAMPLE := $(ROOT)/examples/go
 VERSION := $(shell sed -n 's/^  "version": "\(.*\)",/\1/p' $(ROOT)/package.json)
 PROTOS := $(patsubst %,rollcall/goclient/%.proto,instance registry traffic config locks)
 PB := rollcall.example/rollcall/internal/pb
+# Programs that use this module's dependencies. Each is one file, or one pattern in quotes.
+PROGRAMS := '$(ROOT)/scripts/bench/cluster/load/*.go' $(ROOT)/test/release/upgrade/names/main.go \
+  $(wildcard $(ROOT)/test/release/examples/gateway-clients/*.go)
 OUT ?= build
 
-.PHONY: check generate generate-check build/pb programs package
+.PHONY: check lint-modules generate generate-check build/pb programs package
 
 check: build/tools/staticcheck
-	gofmt -d *.go internal rollcallgrpc $(EXAMPLE)
+	gofmt -d *.go internal rollcallgrpc $(ROOT)/examples $(ROOT)/scripts $(ROOT)/test
 	go vet ./...
 	build/tools/staticcheck ./...
 	cd $(EXAMPLE) && go vet . && "$(CURDIR)/build/tools/staticcheck" .
-	go test -vet=off -timeout 5m ./...
+	for files in $(PROGRAMS); do go vet $$files && build/tools/staticcheck $$files || exit; done
+	go test -race -vet=off -timeout 5m ./...
+
+# Apart from `check`, since their dependencies take minutes to compile.
+lint-modules: build/tools/staticcheck
+	for module in examples/mesh/go test/release/sync/go; do \
+	  (cd $(ROOT)/$$module && go vet . && "$(CURDIR)/$<" .) || exit; \
+	done
 
 generate: build/pb
 	cp build/pb/*.pb.go internal/pb

@@ -119,6 +119,9 @@
             <directory>${project.basedir}/../spring-driver/src</directory>
             <directory>${project.basedir}/../../../examples/java/src</directory>
             <directory>${project.basedir}/../../../examples/spring/src</directory>
+            <directory>${project.basedir}/../../../examples/mesh/java/src</directory>
+            <directory>${project.basedir}/../../../test/release/examples</directory>
+            <directory>${project.basedir}/../../../test/release/sync/java/src</directory>
           </additionalSourceDirectories>
         </configuration>
       </plugin>
@@ -132,8 +135,8 @@
           <excludes>**/target/**</excludes>
           <sourceDirectories>
             <directory>${project.basedir}</directory>
-            <directory>${project.basedir}/../../examples/java</directory>
-            <directory>${project.basedir}/../../examples/spring</directory>
+            <directory>${project.basedir}/../../examples</directory>
+            <directory>${project.basedir}/../../test/release</directory>
           </sourceDirectories>
         </configuration>
         <dependencies>

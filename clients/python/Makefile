@@ -4,6 +4,7 @@ OUT ?= build/dist
 bin := $(CURDIR)/.venv/bin
 pip := "$(bin)/python" -m pip --quiet --disable-pip-version-check
 example := ../../examples/python
+linted := . ../../examples ../../test
 ready := .venv/ready
 
 # $(call script,NAME,FILE)
@@ -12,14 +13,14 @@ script = printf '\#!/bin/sh\nexec "%s" "%s" "$$@"\n' "$(bin)/python" "$(CURDIR)/
 .PHONY: check format generate generate-check package programs venv
 
 check: $(ready)
-	"$(bin)/ruff" format --check --config pyproject.toml . $(example)
-	"$(bin)/ruff" check --config pyproject.toml . $(example)
+	"$(bin)/ruff" format --check --config pyproject.toml $(linted)
+	"$(bin)/ruff" check --config pyproject.toml $(linted)
 	"$(bin)/python" -m mypy
 	"$(bin)/python" -m pytest -q
 
 format: $(ready)
-	"$(bin)/ruff" check --fix-only --config pyproject.toml . $(example)
-	"$(bin)/ruff" format --config pyproject.toml . $(example)
+	"$(bin)/ruff" check --fix-only --config pyproject.toml $(linted)
+	"$(bin)/ruff" format --config pyproject.toml $(linted)
 
 generate: $(ready)
 	"$(bin)/python" tools/generate.py .

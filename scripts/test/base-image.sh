@@ -14,7 +14,9 @@ for tool in debootstrap docker npm node; do
 done
 [ "$(id -u)" = 0 ] || { echo "error: debootstrap needs root" >&2; exit 1; }
 
+# shellcheck source=/dev/null
 suite="$(. /etc/os-release && echo "${VERSION_CODENAME:-bookworm}")"
+# shellcheck disable=SC2016 # apt expands this itself.
 mirror="$(apt-get indextargets --format '$(REPO_URI)' 2>/dev/null | grep -v security | head -n 1)"
 work="$(mktemp -d)"
 trap 'rm -rf "$work"' EXIT

@@ -20,7 +20,7 @@ type job struct {
 	Store, Kind                   string
 	Addresses                     []string
 	Connections, Lanes, Instances int
-	WarmMs, MeasuredMs            time.Duration
+	WarmMs, MeasuredMs            int
 }
 
 func fail(reason any) {
@@ -64,10 +64,10 @@ func (j job) repeat(steps ...func()) int {
 			}
 		}()
 	}
-	time.Sleep(j.WarmMs * time.Millisecond)
+	time.Sleep(time.Duration(j.WarmMs) * time.Millisecond)
 	before := count.Load()
 	begin()
-	time.Sleep(j.MeasuredMs * time.Millisecond)
+	time.Sleep(time.Duration(j.MeasuredMs) * time.Millisecond)
 	// A slow machine may need longer for a single step.
 	for count.Load() == before {
 		time.Sleep(time.Millisecond)

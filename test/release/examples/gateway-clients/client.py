@@ -18,7 +18,14 @@ def metadata(entries):
 
 
 def finish(name, call, answers):
-    tell(name, str(call.code()), call.details(), answers, metadata(call.initial_metadata()), metadata(call.trailing_metadata()))
+    tell(
+        name,
+        str(call.code()),
+        call.details(),
+        answers,
+        metadata(call.initial_metadata()),
+        metadata(call.trailing_metadata()),
+    )
 
 
 def unary(name, message=b"", given=()):

@@ -3,6 +3,7 @@
 import sys
 import time
 from collections.abc import Iterator
+from contextlib import suppress
 from http.client import HTTPConnection
 from urllib.parse import urlsplit
 
@@ -17,10 +18,9 @@ def slow_body() -> Iterator[bytes]:
 def call(name: str, url: str, body: bytes | Iterator[bytes] | None) -> None:
     address = urlsplit(url)
     connection = HTTPConnection(address.netloc, timeout=60)
-    try:
+    # The response may have arrived anyway.
+    with suppress(BrokenPipeError, ConnectionResetError):
         connection.request("GET" if body is None else "POST", address.path, body)
-    except (BrokenPipeError, ConnectionResetError):
-        pass  # The answer may have come all the same.
     answer = connection.getresponse()
     text = answer.read().decode().replace("\n", "|")
     print(name, text if body is None else f"{answer.status} {text}")

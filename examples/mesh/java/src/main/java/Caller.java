@@ -6,7 +6,9 @@ import io.grpc.health.v1.HealthGrpc;
 import io.grpc.xds.XdsChannelCredentials;
 import java.util.concurrent.TimeUnit;
 
-/** Calls the health service of a target such as xds:///web, again and again, and prints each result. */
+/**
+ * Calls the health service of a target such as xds:///web, again and again, and prints each result.
+ */
 public final class Caller {
   public static void main(String[] args) throws InterruptedException {
     if (args.length != 1) {
@@ -19,7 +21,8 @@ public final class Caller {
     while (true) {
       try {
         var request = HealthCheckRequest.getDefaultInstance();
-        System.out.println(health.withDeadlineAfter(30, TimeUnit.SECONDS).check(request).getStatus());
+        System.out.println(
+            health.withDeadlineAfter(30, TimeUnit.SECONDS).check(request).getStatus());
       } catch (StatusRuntimeException error) {
         System.out.println("failed: " + error.getMessage());
       }
