@@ -57,7 +57,7 @@ it('a close that the expiry overtakes drops the missing instance', async () => {
     }
     return execute(command, deadlineMs);
   });
-  await session.close({ drainTimeoutMs: 0 }).catch(() => undefined);
+  await session.close().catch(() => undefined);
   await net.elapse(5 * ttlMs);
   expect([atExpiry, await called()]).toEqual([['1'], []]);
 });
