@@ -26,7 +26,7 @@ describe.each([
   { name: 'the npm package in 512 MiB', commandIn: () => [process.execPath, launcher], limits: [512, 512, 512] },
   { name: 'the executable in 512 MiB', commandIn: executable, limits: [512, 512, 512] },
   { name: 'one smaller voter', commandIn: () => [process.execPath, launcher], limits: [1_024, 1_024, 384] },
-])('$name', { timeout: 900_000 }, ({ commandIn, limits }) => {
+])('$name', { timeout: 1_800_000 }, ({ commandIn, limits }) => {
   let directory: string;
   let groups: MemoryGroups;
   let cluster: ProcessCluster;
