@@ -13,10 +13,13 @@ export interface Heap {
   /** Objects alone, and the size at which V8 ends the thread. */
   objectBytes(): number;
   objectBytesMax(): number;
-  collect(generation: 'young' | 'all'): void;
+  /** `release` also returns free pages to the system, which Node.js 22 and later keep otherwise. */
+  collect(kind: 'young' | 'all' | 'release'): void;
 }
 
-let collectGarbage: ((isMinor?: true) => void) | undefined;
+let collectGarbage: ((...options: readonly unknown[]) => void) | undefined;
+/** The arguments of V8's `gc`. Node.js 20 takes any argument for `young`. */
+const gcArguments = { young: [true], all: [], release: [{ type: 'major', flavor: 'last-resort' }] } as const;
 
 export const threadHeap: Heap = {
   bytes: () => {
@@ -32,14 +35,13 @@ export const threadHeap: Heap = {
     const [, flagMib = Infinity] = [...flags.matchAll(/--max[-_]old[-_]space[-_]size=([1-9]\d*)/g)].at(-1) ?? [];
     return Math.min(limitMib, Number(flagMib)) * mib;
   },
-  collect: (generation) => {
+  collect: (kind) => {
     if (collectGarbage === undefined) {
       // Not at startup: V8 rejects the code caches once a flag has changed.
       setFlagsFromString('--expose-gc');
       collectGarbage = runInNewContext('gc') as () => void;
     }
-    if (generation === 'young') collectGarbage(true);
-    else collectGarbage();
+    collectGarbage(...gcArguments[kind]);
   },
 };
 
@@ -55,6 +57,8 @@ export class HeapLimiter {
   readonly #garbageBytesMax: number;
   readonly #heap: Heap;
   #liveBytes: number;
+  /** The most that a full collection has left since the last release. */
+  #peakObjectBytes = 0;
   #collectedMs = -Infinity;
   #pauseMs = 0;
   #hasTriedYoung = false;
@@ -88,6 +92,11 @@ export class HeapLimiter {
     if (this.#hasTriedYoung) return this.#heap.collect('young');
     if (!hasGrown && !(pressure !== undefined && restedMs >= Math.max(2_000, 50 * this.#pauseMs))) return;
     this.#heap.collect('all');
+    const objectBytes = this.#heap.objectBytes();
+    // A release takes about three times as long, so it waits until removals have made it worthwhile.
+    const releases = pressure !== undefined && this.#peakObjectBytes - objectBytes > garbageBytesMax;
+    if (releases) this.#heap.collect('release');
+    this.#peakObjectBytes = releases ? objectBytes : Math.max(this.#peakObjectBytes, objectBytes);
     this.#collectedMs = this.#clock.monotonicMs();
     this.#pauseMs = this.#collectedMs - startMs;
     this.#liveBytes = this.#heap.bytes();

@@ -131,6 +131,14 @@ describe('the memory of the process', () => {
     expect(memory.claim(10 * mib)).toBe(false);
   });
 
+  it("releases the heap's free pages once after removals, and not for ordinary garbage", () => {
+    const { collections, usedAfter } = measured(384);
+    for (const change of [{ live: 200, resident: 360 }, { old: 30 }, {}]) usedAfter(change);
+    expect(collections).not.toContain('release');
+    for (const change of [{ live: 180, old: 20 }, {}, {}]) usedAfter(change);
+    expect(collections.filter((kind) => kind === 'release')).toHaveLength(1);
+  });
+
   it('falls after removals, although the allocator keeps the memory', () => {
     const { usedAfter } = measured(384);
     expect(usedAfter({ live: 200, resident: 360 })).toBe(360);
