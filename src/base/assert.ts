@@ -1,4 +1,4 @@
-// Assertions stay on in production: a broken invariant must stop the member before it can be acknowledged or stored.
+// Assertions stay on in production: a broken invariant must stop the member before it stores or acknowledges bad data.
 
 /**
  * A broken invariant: a bug in Rollcall, never the result of bad input. It ends the process, except while a request is
@@ -50,7 +50,7 @@ function printed(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value);
   if (typeof value === 'bigint') return `${value}n`;
   if (typeof value !== 'object' || value === null) return String(value);
-  // Only a tagged union ends here, and its tag is what a reader needs.
+  // The only objects that get here are tagged unions, and the tag identifies them.
   return Object.entries(value)
     .map(([key, field]) => (typeof field === 'object' ? key : `${key}=${String(field)}`))
     .join(' ');

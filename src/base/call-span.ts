@@ -33,9 +33,9 @@ export interface IncomingCall {
   /** The headers of W3C Trace Context. */
   readonly traceparent: unknown;
   readonly tracestate: unknown;
-  /** Its caller has a credential. */
+  /** The caller has a credential. */
   readonly isKnown: boolean;
-  /** It may last for hours, so it is never recorded. */
+  /** A stream may last for hours, so it is never recorded. */
   readonly isStream?: boolean;
 }
 
@@ -53,8 +53,8 @@ export function tracedMethod(method: string): string {
 }
 
 /**
- * The span of one call. It gets names from configuration, registry and proto files, and statuses. Paths, headers and
- * messages of errors stay out, since they may hold secrets.
+ * The span of one call. It records only statuses, and names from the configuration, registry and proto files. Paths,
+ * headers and error messages are omitted, since they may hold secrets.
  */
 export class CallSpan {
   /** False: attributes would be thrown away, so do not gather them. */

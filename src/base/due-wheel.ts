@@ -14,9 +14,9 @@ const tickMs = 50;
 const duePerTickMax = 1_000;
 
 /**
- * Calls `due` for each entry at its time; it returns whether the entry stays, and is then due at least two ticks later.
- * Late by at most two ticks while it is not overloaded. One timer serves all entries: it is set for the next one that
- * may be due, and not at all while there is none.
+ * A timing wheel that calls `due` for each entry at its time, at most two ticks late unless overloaded. If `due`
+ * returns true, the entry stays and is due again at least two ticks later. All entries share one timer, which is set
+ * for the earliest entry and is off while the wheel is empty.
  */
 export class DueWheel<E extends DueEntry> {
   readonly #clock: Clock;

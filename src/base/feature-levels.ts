@@ -36,7 +36,7 @@ export const featureLevels = {
   'lease-owner': 5,
   /** The history says who has made a change, when, from where and why. */
   'change-cause': 5,
-  /** A member that lost its data directory may replace its former entry, once the leader finds that silent. */
+  /** A member that lost its data directory may replace its former id, once the leader no longer hears that id. */
   rejoin: 5,
   /** Instances have a condition: their check failure and drain. */
   callable: 6,
@@ -66,7 +66,7 @@ export const featureLevels = {
   'fail-open': 9,
   /** Under `fail-open full`, an expiry copies instances into a table, and members check them for the leader. */
   'missing-instances': 9,
-  /** A write through Consul's API is one command with a request id, and a transaction stops at its first excess. */
+  /** A Consul API write is one command with a request id, and a transaction stops at the first exceeded limit. */
   'atomic-consul-writes': 9,
   /** A member without a leader may query its peers for whether they have one. */
   'freshness-query': 9,
@@ -74,7 +74,7 @@ export const featureLevels = {
   'memory-report': 9,
   /** Members exchange the callers that have read a service without a watch. */
   'recent-callers': 9,
-  /** Members exchange the figures of the map for each version. */
+  /** Members exchange the service map's statistics per version. */
   'version-map': 9,
   /** Members exchange the calls of the last 15 minutes. */
   'call-history': 9,

@@ -24,7 +24,7 @@ export class TimeSlices {
   /**
    * Resolves when the response may continue. Call it only if `isUsedUp`.
    *
-   * @param slices How many it has waited for before.
+   * @param slices How many slices the response has already waited for.
    */
   next(slices: number): Promise<void> {
     return new Promise((resolve) => {

@@ -67,7 +67,7 @@ export class BackupDirectory {
     } finally {
       await target.discard();
     }
-    // With a clock that was wrong, older ones may have later names.
+    // If the clock was wrong, older backups may have later timestamps in their names.
     const others = (await disk.list('')).filter((each) => each !== name && this.#timeOf(each) !== undefined);
     for (const old of others.slice(0, Math.max(0, others.length + 1 - keep))) await disk.remove(old);
     return { file, bytes: target.bytes };

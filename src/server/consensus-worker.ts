@@ -89,7 +89,7 @@ async function serve({ data, port }: ConsensusThreadStart): Promise<void> {
 const isRaised = raiseThreadPriority();
 const owner = must(parentPort, 'owner of the consensus thread');
 owner.once('message', (start: ConsensusThreadStart) => {
-  // Only now: the thread may have started before its owner listened.
+  // Reply only now: the thread may have started before its owner listened.
   owner.postMessage(isRaised);
   void serve(start);
 });

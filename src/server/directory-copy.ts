@@ -38,7 +38,7 @@ export async function withDirectoryCopy<R>(root: string, use: (copy: string) => 
   }
 }
 
-/** Locking rewrites the files beside LOCK. With a link to the original LOCK, that happens in the copy. */
+/** Locking rewrites the files beside LOCK, so this locks the copy, whose LOCK is a symlink to the original. */
 async function lockThrough(copy: string, root: string): Promise<DirectoryLock> {
   const original = join(root, 'lock', 'LOCK');
   await mkdir(join(copy, 'lock'));

@@ -67,7 +67,7 @@ export interface ListenAddress {
 /** The certificates of a member, and who may call without one. */
 export interface MemberTls extends ClientTlsOptions {
   readonly paths: TlsPaths;
-  /** Of its own certificate. */
+  /** The validity period of the member's own certificate. */
   readonly validity: () => Validity;
 }
 
@@ -389,7 +389,7 @@ export class Member {
   }
 
   async #stop(graceMs: number): Promise<void> {
-    // First, while calls still arrive: calls until the end of the drain then go to the new leader.
+    // Transfer leadership first, so that calls that arrive during the drain go to the new leader.
     await this.replica.handOver(graceMs / 2);
     this.#health.stop();
     this.#remotes.stop();

@@ -86,7 +86,7 @@ export interface JoinRun {
   readonly learner: boolean;
   /**
    * Asks the cluster to add the member that listens for peers at this address, and retries until it has. Rejects with
-   * RollcallError if the cluster refuses.
+   * RollcallError if the cluster rejects the member.
    */
   readonly ask: (peerAddress: string) => Promise<RecordedMembership>;
 }

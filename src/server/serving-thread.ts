@@ -38,7 +38,7 @@ export async function runInServingThread(memberConfig: MemberConfig): Promise<nu
   if (budgetMib === Infinity || !isCompiled) return undefined;
   // A thread that exits unloads the addons that only it has loaded, while LevelDB's background thread still runs.
   await import('level');
-  // The budget ends growth long before the heap is that large.
+  // The budget stops growth long before the heap reaches this limit.
   const limits = { maxOldGenerationSizeMb: Math.ceil(1.25 * budgetMib), maxYoungGenerationSizeMb: youngMib(budgetMib) };
   let worker: Worker | undefined;
   let isStopping = false;
@@ -56,7 +56,7 @@ export async function runInServingThread(memberConfig: MemberConfig): Promise<nu
   }
 }
 
-/** Two thirds of it stay resident after a burst. */
+/** The size of V8's young generation. Two thirds of it stay resident after a burst. */
 function youngMib(budgetMib: number): number {
   if (budgetMib < 1_024) return 12;
   return budgetMib < 2_048 ? 24 : 48;

@@ -56,7 +56,7 @@ export class TlsFiles implements TlsSource {
     return this.#material;
   }
 
-  /** Of the certificate of this member. */
+  /** The validity period of this member's certificate. */
   get validity(): Validity {
     return this.#validity;
   }

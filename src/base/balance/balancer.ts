@@ -80,7 +80,7 @@ export const balancerBounds = {
   reportAgeMsMax: 180_000,
 } as const;
 
-/** Spreads the calls of one caller over one group of a routing answer. */
+/** Spreads the calls of one caller over one group of routing targets. */
 export class Balancer<T extends Target> {
   readonly #options: BalancerOptions;
   readonly #roll: () => number;
@@ -128,7 +128,7 @@ export class Balancer<T extends Target> {
     this.#sharesUntilMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Gives new instances their full share now. Those whose calls have failed still return slowly. */
+  /** Gives new instances their full share now. Instances whose calls have failed still ramp up slowly. */
   endSlowStart(): void {
     for (const server of this.#order) if (server.failures === 0) server.startedMs = Number.NEGATIVE_INFINITY;
     this.#sharesUntilMs = Number.NEGATIVE_INFINITY;
@@ -246,7 +246,7 @@ export class Balancer<T extends Target> {
     });
     this.#open = open;
     this.#avoided = this.#order.flatMap((each) => (!each.isOpen && each.avoidedUntilMs > nowMs ? [each.target] : []));
-    // Avoided instances send calls to the standby zones, as unregistered ones would.
+    // Avoided instances count as absent, so calls may spill over to the standby zones.
     this.#shares = sharesOf(shares, nearPart(open.filter(isCalled).length, this.#order.filter(isCalled).length));
     this.#sharesUntilMs = isMoving ? nowMs + shareAgeMsMax : Number.POSITIVE_INFINITY;
     for (const { avoidedUntilMs } of this.#order) {

@@ -63,7 +63,7 @@ export function* nodesFor<Node>({ nodes, points }: HashRing<Node>, key: string):
   }
 }
 
-/** How many calls a node may have at a time: a quarter more than its share of all of them. */
+/** A node's limit on concurrent calls: 1.25 times its share of all calls. */
 export function loadBound(allCalls: number, share: number): number {
   return Math.ceil(1.25 * (allCalls + 1) * share);
 }

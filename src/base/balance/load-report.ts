@@ -22,7 +22,7 @@ export function capacityOf({ errorsPerSecond, requestsPerSecond, utilization }: 
   return Number.isFinite(used) ? requestsPerSecond / used : undefined;
 }
 
-/** For each server the factor for its share; 1 for those without a capacity, so that they get an average one. */
+/** The factor for each server's share. A server of unknown capacity gets 1, the average. */
 export function capacityFactors(capacities: readonly (number | undefined)[]): number[] {
   const known = capacities.filter((capacity) => capacity !== undefined);
   const mean = known.reduce((sum, capacity) => sum + capacity, 0) / known.length;

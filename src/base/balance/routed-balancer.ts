@@ -7,7 +7,7 @@ import { Balancer, type BalancerOptions, type Outcome, type Target, type Wish } 
 import { evenRoll } from './shares.ts';
 
 export interface GroupTarget extends Target {
-  /** One part of the route in one cluster. Its number may differ between updates. */
+  /** Identifies one part of the route in one cluster. The number may change between updates. */
   readonly group: number;
   /** Undefined: the caller's cluster. */
   readonly cluster?: string | undefined;
@@ -18,7 +18,7 @@ export interface GroupTarget extends Target {
 export interface TargetGroup<T> {
   readonly cluster: string | undefined;
   readonly isGateway: boolean;
-  /** The lowest of its targets. */
+  /** The lowest priority number among its targets. */
   priority: number;
   /** 0: only called if there is no other. */
   share: number;
@@ -29,7 +29,7 @@ interface Lane<T extends Target> extends TargetGroup<T> {
   readonly balancer: Balancer<T>;
 }
 
-/** The groups of a routing answer, by priority. */
+/** Groups the routing targets, in order of priority. */
 export function groupsOf<T extends GroupTarget>(targets: readonly T[]): TargetGroup<T>[] {
   const groups = new Map<number, TargetGroup<T>>();
   for (const target of targets) {
@@ -52,7 +52,7 @@ export function groupsOf<T extends GroupTarget>(targets: readonly T[]): TargetGr
 /** Keeps the hash that chooses a version apart from the one that chooses an instance. */
 const versionSalt = 0x5bd1e995;
 
-/** Picks from a routing answer: first a group, then one of its targets. */
+/** Picks a routing target in two steps: first a group, then one of its targets. */
 export class RoutedBalancer<T extends GroupTarget> {
   readonly #options: BalancerOptions;
   readonly #roll: () => number;
@@ -73,7 +73,7 @@ export class RoutedBalancer<T extends GroupTarget> {
     const unused = new Set<Balancer<T> | undefined>(before.values());
     this.#byTarget = new Map();
     this.#lanes = groupsOf(targets).map((group) => {
-      // Groups have no lasting name, so each continues with the balancer that knows one of its targets.
+      // Groups have no stable id, so each reuses the balancer that already has one of its targets.
       const known = group.targets.map(({ id }) => before.get(id)).find((each) => unused.delete(each));
       const balancer = known ?? new Balancer<T>(this.#options, this.#roll);
       balancer.update(group.targets, nowMs);

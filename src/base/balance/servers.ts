@@ -11,7 +11,7 @@ export interface Server<Target> {
   failures: number;
   /** Calls since its last success. */
   errors: number;
-  /** The balancer's count of successes at the first of these calls, or when it was last avoided. */
+  /** The balancer's success count at the first of these `errors`, or when the server was last avoided. */
   successesSeen: number;
   avoidedUntilMs: number;
   /** Whether it currently receives calls. */

@@ -37,7 +37,7 @@ export interface FailOpen {
 
 export const defaultFailOpen: FailOpen = { mode: 'checks', isExplicit: false };
 
-/** What is decided on the whole service, before any filter. */
+/** Decisions that depend on all instances of a service, and are made before any filter. */
 interface ServiceDecisions {
   /** Ids of instances whose address and port belong to a newer registration. */
   readonly replaced: ReadonlySet<string>;
@@ -109,7 +109,7 @@ function failingMajority(offered: readonly Choosable[], works = isCallable): Cho
   return failing.flatMap(({ instances }) => instances);
 }
 
-/** A registration of the same address decides instead, unless it is the returning process, before its first check. */
+/** A registration hides a missing instance at its address, unless it is newer than the expiry and still starting. */
 function offeredMissing(all: readonly Choosable[]): Choosable[] {
   const holders = new Map(all.filter(({ missing }) => !missing).map((each) => [addressKeyOf(each), each]));
   return all.filter((instance) => {
@@ -121,20 +121,24 @@ function offeredMissing(all: readonly Choosable[]): Choosable[] {
   });
 }
 
-/** Those that pass, while fewer than half of the service work, or none in versions with over half of the calls. */
+/**
+ * The missing instances that pass their check, if they are needed: fewer than half of the service's instances work, or
+ * none works in versions that get over half of the calls.
+ */
 function neededMissing(offered: readonly Choosable[], missing: readonly Choosable[]): Choosable[] {
   if (missing.length === 0) return [];
   const all = [...offered, ...missing];
   const works = (each: Choosable): boolean => each.missing === undefined && isCallable(each);
   const working = offered.filter(works).length;
   if (2 * working >= all.length && failingMajority(all, works).length === 0) return [];
-  // Without the unchecked ones, the first instance that passes would get all calls.
+  // Include unchecked instances, or the first one that passes its check would get all calls.
   return missing.filter((each) => isCallable(each) || (working === 0 && each.missing?.state === 'unchecked'));
 }
 
 /**
- * Restored instances yield to those of their part of the route that have registered since. While only instances of the
- * backup return, it seems current: the rest then yield at half, so that the first one does not get all calls.
+ * Drops restored instances in favour of those in the same route part that have registered since the restore. If only
+ * ids from the backup have returned, the backup seems current: restored instances then stay until half have returned,
+ * so that the first to return does not get all calls.
  */
 function withoutOutdated<Instance extends Choosable>(all: readonly Instance[]): readonly Instance[] {
   const isRestored = ({ sinceRestore }: Instance): boolean => sinceRestore === 'restored';

@@ -64,7 +64,7 @@ export function chooseFrom<Instance extends Pick<Choosable, 'id' | 'idHash' | 'w
     const { id, idHash = idHashOf(id), weight, zone: own } = instances[i] as Instance;
     // Two rounds: one alone would pair instances whose hashes differ by the same bits.
     const word = mixed(mixed(idHash ^ seedHash) + seedHash) >>> 0;
-    // The smallest of exponentially distributed numbers belongs to an instance in proportion to its rate.
+    // Weighted sampling: the chance of drawing the smallest exponential variate is proportional to the rate.
     const score = -Math.log((word + 0.5) / wordRange) / (weight || 1);
     const rank = (weight === 0 ? 2 : 0) + (zone !== '' && own === zone ? 0 : 1);
     scores[i] = rank * rankStep + score;
@@ -83,7 +83,7 @@ function smallest(numbers: Float64Array, countMax: number): number[] {
     places = places.slice(0, countMax);
     limit = numbers[places[countMax - 1] as number] as number;
   };
-  // Sorts now and then instead of once: most of a large set is then never sorted.
+  // Sorts and trims the candidates in batches, so most of a large set is never sorted.
   const pendingMax = 2 * countMax + 16;
   for (let place = 0; place < numbers.length; place++) {
     if ((numbers[place] as number) >= limit) continue;

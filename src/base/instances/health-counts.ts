@@ -2,7 +2,7 @@
 export interface HealthCounts {
   readonly registered: number;
   readonly callable: number;
-  /** They fail a check or report that they are down, and are not drained. */
+  /** Instances that fail a check or report that they are down, and are not drained. */
   readonly failing: number;
   readonly drained: number;
 }

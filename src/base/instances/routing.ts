@@ -8,7 +8,7 @@ import { distinctAddresses } from './shared-addresses.ts';
 /** The values of `rollcall.v1.Target.priority`. Each further standby cluster has the next number. */
 export const priorities = { called: 0, otherZone: 1, lastResort: 2, standbyCluster: 3 } as const;
 
-/** One entry of a routing answer: rollcall.v1.Target. */
+/** An instance with its share of the calls: rollcall.v1.Target. */
 export interface RoutingTarget<Instance> {
   readonly instance: Instance;
   readonly priority: number;
@@ -37,7 +37,7 @@ interface Group<Instance> extends RoutePart<Instance> {
 }
 
 /**
- * The routing answer: whom one caller calls, and how often. It divides the calls by cluster and version, then by zone,
+ * Computes which instances one caller calls, and how often. It divides the calls by cluster and version, then by zone,
  * then by weight. Every interface only encodes this result. Unless it is empty, it has a target of priority 0.
  */
 export function routingAnswer<Instance extends Choosable>(

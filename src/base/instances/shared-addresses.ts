@@ -61,7 +61,7 @@ function newestByAddress(all: readonly Addressed[]): ReadonlyMap<string | undefi
     const key = addressKeyOf(instance);
     if (key === undefined) continue;
     const other = newest.get(key);
-    // A batch has one incarnation; its ids then decide, so that all members agree.
+    // The instances of a batch share an incarnation. Their ids break the tie, so that all members agree.
     if (other === undefined || (compare(instance, other) || Number(instance.id > other.id)) > 0)
       newest.set(key, instance);
   }

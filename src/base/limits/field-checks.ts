@@ -21,7 +21,7 @@ notCallable.addSubnet('ff00::', 8, 'ipv6');
 
 /** Rejects more than `bytesMax` bytes of UTF-8. */
 export function checkBytesMax(field: string, text: string, bytesMax: number): void {
-  // UTF-8 has at least as many bytes as a string has units: most texts need no counting.
+  // A UTF-16 unit takes at most 3 bytes in UTF-8, so most texts need no counting.
   if (text.length * 3 <= bytesMax) return;
   const bytes = Buffer.byteLength(text, 'utf8');
   if (bytes > bytesMax) throw invalidField(field, `has ${bytes} bytes, at most ${bytesMax} are allowed`);

@@ -1,11 +1,11 @@
 const mib = 1024 * 1024;
 
 export interface MemoryThresholds {
-  /** From here on, the cluster keeps less history. */
+  /** Above this, the cluster keeps less history. */
   readonly shortBytes: number;
-  /** From here on, the member warns. */
+  /** Above this, the member warns. */
   readonly warnBytes: number;
-  /** From here on, the member is full. The rest of the budget is for requests in flight and for removals. */
+  /** Above this, the member is full. The rest of the budget is for requests in flight and for removals. */
   readonly fullBytes: number;
   /** Each condition ends this far below its threshold, to avoid flapping. */
   readonly marginBytes: number;
@@ -17,7 +17,7 @@ export function memoryThresholds(budgetBytes: number): MemoryThresholds {
   return { shortBytes: warnBytes - 2 * marginBytes, warnBytes, fullBytes: budgetBytes - reserveBytes, marginBytes };
 }
 
-/** What the state leaves of the budget, for responses and caches. */
+/** The part of the memory budget that the state leaves free for responses and caches. */
 export interface FreeMemory {
   /** Whether caches must shrink, so that they do not make the member full. */
   readonly isShort: boolean;
@@ -28,7 +28,7 @@ export interface FreeMemory {
 /** Each kind of response may hold this much on any member, so that a full one still serves ordinary reads. */
 const assuredBytes = 4 * mib;
 
-/** Lowers the limit of a kind of response to what it holds, unless the member has memory for `moreBytes`. */
+/** Caps the limit for a kind of response at its current usage, unless the member has memory for `moreBytes`. */
 export function limitWithin(
   memory: FreeMemory | undefined,
   limit: number,

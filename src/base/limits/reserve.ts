@@ -19,9 +19,10 @@ export interface RecordOwner {
 }
 
 /**
- * The rule for small limits, whose records can all be read. At the limit, an identity may still have a tenth of it,
- * apart from its fullest other namespace. No identity counts for more than that tenth against this second limit, so
- * neither invented names nor concurrent requests use it up. Anonymous callers count by namespace.
+ * Like `fitsReserve`, for limits small enough to scan all records. At the limit, an identity may still own up to a
+ * tenth of the limit, not counting its fullest other namespace. The total is then capped too, with each identity
+ * counted as at most that tenth, so that invented names or concurrent requests cannot exhaust the reserve. Anonymous
+ * callers count by namespace.
  */
 export function fitsShare(limit: number, records: readonly RecordOwner[], caller: RecordOwner): boolean {
   if (records.length < limit) return true;

@@ -6,7 +6,7 @@ export const retireLimits = {
   lingerMs: 1_000,
   timeoutMsDefault: 5_000,
   timeoutMsMax: 86_400_000,
-  /** The interval between queries for watchers doubles from the first to the second. */
+  /** The interval between queries for watchers doubles from `pollMsMin` up to `pollMsMax`. */
   pollMsMin: 100,
   pollMsMax: 1_000,
   /** Concurrent queries for watchers on one member. They share the peer links with writes. */

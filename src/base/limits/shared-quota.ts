@@ -31,7 +31,7 @@ export class SharedQuota {
   #used = 0;
   #rejections = 0;
 
-  /** @param memory For a quota of bytes, which then also ends where the free memory does. */
+  /** @param memory Also limits a byte quota to the free memory. */
   constructor(limit: number, memory?: FreeMemory) {
     this.limit = limit;
     this.#memory = memory;

@@ -1,4 +1,4 @@
-// Certificates name their owner by a URI, whatever else is in them.
+// A certificate identifies its owner by a URI. Its other names are ignored.
 const memberPrefix = 'rollcall://member/';
 const clientPrefix = 'rollcall://client/';
 

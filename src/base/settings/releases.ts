@@ -16,9 +16,9 @@ export function isReached(instance: string, percent: number): boolean {
 }
 
 /**
- * The values that an instance gets, by their keys.
+ * The values that an instance gets, by key.
  *
- * @param instance Its id; undefined: no release reaches it.
+ * @param instance Its id. If undefined, gradual releases are ignored.
  */
 export function valuesFor<Entry extends StoredKey>(
   entries: Iterable<Entry>,

@@ -29,7 +29,7 @@ export function formatFileProblem({ file, line, field, text }: FileProblem): str
 const newline = 0x0a;
 const byteOrderMarks = [
   ['UTF-8', [0xef, 0xbb, 0xbf]],
-  // Before UTF-16, whose mark it begins with.
+  // Must precede UTF-16, whose byte-order mark is a prefix of this one.
   ['UTF-32', [0xff, 0xfe, 0, 0]],
   ['UTF-32', [0, 0, 0xfe, 0xff]],
   ['UTF-16LE', [0xff, 0xfe]],

@@ -4,7 +4,7 @@ export function misspelt(name: string, known: readonly string[]): string | undef
   const letters = (text: string): string => text.toLowerCase().split('').sort().join('');
   return known.find((each) => {
     if (plain(each) === plain(name) || letters(each) === letters(name)) return true;
-    // `version` and `ifVersion` are two names.
+    // A different name, not a typo: `version` and `ifVersion`.
     if (each.toLowerCase().endsWith(name.toLowerCase())) return false;
     return editDistance(name.toLowerCase(), each.toLowerCase()) <= (name.length < 8 ? 1 : 2);
   });

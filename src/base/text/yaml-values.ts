@@ -12,7 +12,7 @@ interface Anchored {
   readonly weight: number;
 }
 
-/** A key of a map as it is written, so that `007` stays what it is. Undefined: a list or a map. */
+/** The source text of a map key, so that `007` does not become 7. Undefined if the key is a list or a map. */
 export function keyOf(key: unknown): string | undefined {
   if (key === null) return '';
   return isScalar(key) ? (key.source ?? '') : undefined;

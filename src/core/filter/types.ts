@@ -34,7 +34,7 @@ export type MetadataCondition =
 export interface ViewMatcher {
   /** Equivalent filters have equal keys, so their watches share batches. '' for the filter that matches all. */
   readonly key: string;
-  /** It tests tags or metadata, which may name a role. Default: false. */
+  /** The filter tests tags or metadata, which may name a role. Default: false. */
   readonly mayNameRole?: boolean;
   /** @param view An encoded rollcall.v1.InstanceView that was checked when it came in. */
   matches(view: Uint8Array): boolean;

@@ -87,7 +87,7 @@ function parseAlternative(text: string): Comparator[] | string {
   const comparators: Comparator[] = [];
   for (let rest = text; rest !== ''; ) {
     const found = term.exec(rest);
-    assert(found !== null, 'a term begins where there is no space');
+    assert(found !== null, 'a term starts at every non-space character');
     const partial = parsePartial(found[2] ?? '');
     if (typeof partial === 'string') return partial;
     comparators.push(...comparatorsOf((found[1] ?? '=') as Operator, partial));

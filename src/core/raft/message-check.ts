@@ -65,7 +65,7 @@ function bodyIsFine(message: Message): boolean {
         isNumber(message.index, 0)
       );
     default:
-      // A peer of another version may send a kind that these types do not know; that is no broken invariant of ours.
+      // A peer of another version may send an unknown kind, so this must not throw.
       message satisfies never;
       return false;
   }

@@ -81,7 +81,7 @@ export class Progress {
     return this.isLoading || this.#state === 'snapshot' || (this.#state === 'probe' && this.#probeSent);
   }
 
-  /** Entries may go out now: not paused and the window has room. */
+  /** Entries may be sent now: replication is not paused and the window is not full. */
   get open(): boolean {
     return !this.paused && !(this.#state === 'replicate' && this.inflights.full);
   }
@@ -163,8 +163,8 @@ export class Progress {
 
   /** Messages to the follower were lost. */
   unreachable(): void {
-    // In a probe nothing is resent before the follower answers a heartbeat: reporting each lost message must not
-    // produce the next one.
+    // While probing, nothing is resent until the follower responds to a heartbeat. Otherwise each lost message would
+    // trigger another send.
     if (this.#state === 'replicate') this.becomeProbe();
   }
 

@@ -3,7 +3,7 @@ import { extendPrefixHash } from '../../base/encoding/hash.ts';
 import { dataBytesOf, evicted, hasData } from './evicted-entry.ts';
 import type { Entry, LogBase, PrefixHash } from './types.ts';
 
-/** What a cached entry costs beside its data: a view, and a share of the buffer in which it arrived. */
+/** The memory overhead of a cached entry: a view, and a share of the buffer in which it arrived. */
 const entryOverheadBytes = 512;
 
 /** Term and prefix hash at one index: equal in two logs only if they are equal up to there. */

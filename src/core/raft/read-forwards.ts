@@ -18,7 +18,7 @@ export class ReadForwards {
   readonly #sent = new Map<string, Forwarded>();
 
   constructor(pendingMax: number) {
-    assert(pendingMax >= 1, () => `bound of ${pendingMax} reads`);
+    assert(pendingMax >= 1, () => `limit of ${pendingMax} reads`);
     this.#pendingMax = pendingMax;
   }
 

@@ -30,7 +30,7 @@ export class ReadRounds {
   #newest = 0;
 
   constructor(pendingMax: number, roundsMax: number) {
-    assert(pendingMax >= 1 && roundsMax >= 1, () => `bounds of ${pendingMax} reads and ${roundsMax} rounds`);
+    assert(pendingMax >= 1 && roundsMax >= 1, () => `limits of ${pendingMax} reads and ${roundsMax} rounds`);
     this.#pendingMax = pendingMax;
     this.#roundsMax = roundsMax;
   }
@@ -72,7 +72,7 @@ export class ReadRounds {
 
   /** Starts a round with all waiting reads. Its number must go out with heartbeats from now on. */
   start(commit: number): void {
-    assert(this.canJoin, () => `no round for ${this.#waiting.length} reads, ${this.#rounds.length} under way`);
+    assert(this.canJoin, () => `no round for ${this.#waiting.length} reads, ${this.#rounds.length} in flight`);
     assert(commit >= (this.#rounds.at(-1)?.commit ?? 0), () => `commit fell to ${commit}`);
     this.#newest += 1;
     this.#rounds.push({ number: this.#newest, commit, contexts: this.#waiting });
@@ -122,7 +122,7 @@ export class ReadRounds {
   /** Asserts the invariant of the class. */
   check(): void {
     assert(this.#keys.size <= this.#pendingMax, () => `${this.#keys.size} reads are pending`);
-    assert(this.#rounds.length <= this.#roundsMax, () => `${this.#rounds.length} rounds are under way`);
+    assert(this.#rounds.length <= this.#roundsMax, () => `${this.#rounds.length} rounds are in flight`);
     let previous = 0;
     for (const round of this.#rounds) {
       assert(previous < round.number && round.number <= this.#newest, () => `round ${round.number} after ${previous}`);

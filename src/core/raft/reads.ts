@@ -47,8 +47,8 @@ export function canStartReadRound(core: CoreState): boolean {
 }
 
 /**
- * Leader: puts all waiting reads into a new round. It asks only the peers that confirmed the last one. It asks all if
- * these have not answered yet, or if a heartbeat was due since: another peer may be quicker now.
+ * Leader: starts a round with all waiting reads. Heartbeats go only to the peers that confirmed the last round. They go
+ * to all peers if that round is still in flight or a heartbeat was due since: another peer may be quicker now.
  */
 export function startReadRound(core: CoreState): void {
   if (!canStartReadRound(core)) return;
@@ -72,7 +72,7 @@ export function broadcastHeartbeats(core: CoreState): void {
   confirmReadRounds(core);
 }
 
-/** Leader: answers the reads of every round that a quorum has answered; this member counts for all of them. */
+/** Leader: confirms the reads of every round that a quorum has acknowledged. The leader counts in each quorum. */
 export function confirmReadRounds(core: CoreState): void {
   if (core.rounds.underWay === 0) return;
   const answered = core.quorum.agreed((voter) => {

@@ -94,8 +94,8 @@ function handleAppend(core: CoreState, append: AppendRequest): void {
   takeEntries(core, append.from, append.entries);
   verified(core, last);
   const commit = Math.min(append.commit, last);
-  // An append that only raises the commit index needs no response. A leader that still waits for one asks again after
-  // each heartbeat. This follower answers as soon as such an append raises nothing.
+  // An append that only raises the commit index needs no response. A leader that still waits for one resends the append
+  // after each heartbeat, and gets a response once the append no longer raises the commit index.
   const onlyCommits = append.entries.length === 0 && commit > log.commit && last <= core.acknowledgedIndex;
   log.commitTo(commit);
   if (!onlyCommits) acknowledge(core, last);
@@ -152,7 +152,7 @@ function takeEntries(core: CoreState, leader: string, entries: readonly Entry[])
 
 /** Verifies each entry's prefix hash, so that an entry corrupted in transit is never stored. */
 function verifyHashes(leader: string, before: Prefix | undefined, entries: readonly Entry[]): void {
-  assert(before !== undefined, 'entries follow one that is not held');
+  assert(before !== undefined, 'the entry before the appended ones is missing');
   let hash = before.hash;
   for (const entry of entries) {
     hash = extendPrefixHash(hash, entry.index, entry.term, entry.data);

@@ -186,7 +186,7 @@ function followHigherTerm(core: CoreState, message: Message): boolean {
     // Nobody has campaigned in that term yet.
     if (message.preVote) return true;
   }
-  // A granted pre-vote repeats the term that was asked for.
+  // A granted pre-vote echoes the requested term.
   if (message.kind === 'vote-reply' && message.preVote && message.granted) return true;
   becomeFollower(core, message.term, isOfLeader(message) ? message.from : '');
   return true;

@@ -27,7 +27,7 @@ export function startTransfer(core: CoreState, to: MemberId): TransferResult {
 export function shouldSendTimeoutNow(core: CoreState): boolean {
   const { log, successorTold, transfer } = core;
   if (transfer === undefined || successorTold || core.role !== 'leader') return false;
-  // The commit of a joint state appends another entry, which the others would hold and the successor not.
+  // Committing a joint state appends another entry, which the other members would have and the successor would lack.
   if (isJoint(core.memberships.inForce)) return false;
   const progress = core.progress.get(transfer.to);
   if (progress === undefined) return false;

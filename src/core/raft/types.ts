@@ -208,7 +208,7 @@ export interface Ready {
   readonly committed: readonly Entry[];
   readonly confirmedReads: readonly ConfirmedRead[];
   readonly voidedReads: readonly ReadContext[];
-  /** Peers that need a snapshot; the host streams one and answers with `reportSnapshot`. */
+  /** Peers that need a snapshot. The host streams one, then calls `reportSnapshot`. */
   readonly snapshotsWanted: readonly MemberId[];
   /** The host reads each range from disk, and responds with `reportEntries`. */
   readonly entriesWanted: readonly EntryRequest[];

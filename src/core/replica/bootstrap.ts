@@ -55,7 +55,7 @@ export class Bootstrap {
     if (this.#replaces !== undefined) {
       this.#expected = (await this.#options.storage.awaitedMembers.read())?.match(/\S+/g) ?? [];
     }
-    // First, since a formed member that listens before it knows its members would report that it has none.
+    // Recover first: a bootstrapped member that listens before it knows its membership would report an empty one.
     if (this.identity.phase === 'formed') await this.#recover();
     if (this.#isOver()) return false;
     this.#tellForm();
@@ -138,7 +138,7 @@ export class Bootstrap {
   async #joinRestored(): Promise<boolean> {
     this.#joins = true;
     this.#tellForm();
-    return this.#join(must(this.#options.joinRestored, 'way into a restored cluster'));
+    return this.#join(must(this.#options.joinRestored, 'options for joining a restored cluster'));
   }
 
   async #form(): Promise<boolean> {
@@ -161,7 +161,7 @@ export class Bootstrap {
       random,
       initialMembers: inOrder(initialMembers),
       prepare: (membership) => {
-        // First: once the identity says formed, other members read the membership.
+        // Set this first: other members read the membership as soon as the identity's phase is 'formed'.
         this.membership = membership;
         this.#tellForm();
         return consensus.create(membership);
@@ -182,7 +182,7 @@ export class Bootstrap {
     const { clock, consensus, createState, observer, storage } = this.#options;
     const startMs = clock.monotonicMs();
     this.waitingFor = 'its data directory to be read';
-    // A large state takes longer to load than a stop may take.
+    // Loading a large state may outlast the shutdown timeout, so a stop aborts the load.
     const stopped = new StorageError('refused', 'state', 'the member is stopping');
     const goOn = (): void => {
       if (this.#isOver()) throw stopped;
@@ -228,7 +228,7 @@ export class Bootstrap {
     const { levels, storage } = this.#options;
     const identity = this.#joins ? this.identity : (storage.identity.current ?? this.identity);
     const state = formStateOf(identity, this.membership, levels, this.#replaces);
-    // Others must not take this member for one that waits to form a cluster.
+    // Peers must not mistake a joining member for one that waits to bootstrap a cluster.
     return this.#joins && state.phase === 'empty' ? { ...state, phase: 'joining' } : state;
   }
 }

@@ -44,7 +44,7 @@ export type ReplicaEvent =
   | { readonly kind: 'place-refused'; readonly former: MemberId; readonly problem: string }
   /** The cluster has removed this member, which will end soon. */
   | { readonly kind: 'removed'; readonly by: MemberId }
-  /** The leader's streams have ended and its port refuses. An election begins before the timeout. */
+  /** The leader's streams have ended and its port refuses connections. An election begins before the timeout. */
   | { readonly kind: 'suspected'; readonly leader: MemberId; readonly term: number }
   | { readonly kind: 'stalled'; readonly stallMsMin: number }
   /** This cluster and one restored from it are both running; `member` belongs to the other one. */
@@ -90,7 +90,7 @@ export type ReplicaEvent =
       readonly origin: string;
       readonly reason: string;
       readonly command: string;
-      /** The records that it was to change. */
+      /** The records that the command would have changed. */
       readonly names: string;
     }
   | { readonly kind: 'forward-failed'; readonly to: MemberId; readonly problem: string }

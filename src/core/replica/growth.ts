@@ -2,12 +2,12 @@ import { specOf, statusOf, statusUp, weightIn } from '../state-machine/codecs/vi
 import type { Registry } from '../state-machine/interfaces.ts';
 import { type Command, type InstanceName, mayGrow } from '../state-machine/types.ts';
 
-/** What an instance may add to its spec, such as a reason, when it gives up its calls. */
+/** How much a spec may grow, for example by a reason, when its instance goes out of service. */
 const statusReportBytesMax = 256;
 
 /**
- * Whether a full cluster must reject the command. It accepts those that free data, take calls from an instance or hand
- * a lock on, whichever interface they came through.
+ * Whether a full cluster must reject the command. Commands that free data, take an instance out of service or hand over
+ * a lock are accepted, from any interface.
  */
 export function addsData(command: Command, state: Registry): boolean {
   if (!mayGrow(command)) return false;

@@ -13,7 +13,7 @@ export async function markDrained(
   let afterId = '';
   for (;;) {
     const result = await execute({ kind: 'mark-drained', namespace, service, afterId });
-    assert(result.kind === 'drain-marked', () => `${result.kind} in answer to mark-drained`);
+    assert(result.kind === 'drain-marked', () => `${result.kind} in response to mark-drained`);
     changed += result.changed;
     if (result.lastId === '') return { revision: result.revision, changed };
     afterId = result.lastId;

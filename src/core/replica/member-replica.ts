@@ -181,7 +181,7 @@ export class MemberReplica implements Replica {
     return this.#serving?.freshness.ageMs() ?? unknownAgeMs;
   }
 
-  /** Throws if this member must not even answer stale reads. */
+  /** Throws if this member must not serve even stale reads. */
   assertServing(): void {
     if (this.#phase === 'forming') throw forming(this.#bootstrap.waitingFor);
     if (this.#phase !== 'serving') throw stopping();
@@ -275,7 +275,7 @@ export class MemberReplica implements Replica {
         startId: 1 + this.#options.random.below('start-id', Number.MAX_SAFE_INTEGER),
         clientAddress: this.#options.clientAddress,
         peerAddress: ownAddress,
-        // Others reject a member that has lost entries without knowing it. This member knows, and does not vote.
+        // Peers reject a member that has lost entries unknowingly. This member knows of its loss, and does not vote.
         startIndex: damage === undefined ? lastIndex : Number.MAX_SAFE_INTEGER,
         levels: this.#options.levels,
       },

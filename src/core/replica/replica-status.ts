@@ -25,7 +25,7 @@ export interface StatusSources extends Pick<ReplicaStatus, 'awaitedMembers' | 'b
   readonly uptimeMs: number;
 }
 
-/** A member that already belongs to a cluster is not forming: it reads its data directory. */
+/** A member that already belongs to a cluster is not bootstrapping: it is reading its data directory. */
 function phaseOf({ phase, identity, recovered }: StatusSources): ReplicaStatus['phase'] {
   const hasPlace = identity === undefined || identity.phase === 'formed';
   // The member has joined, but was stopped before it heard of any other member. So it waits for them again.

@@ -12,7 +12,7 @@ export interface FlushedState {
   /** Entries up to here were acknowledged, so a corrupt one is not just an interrupted write. */
   readonly index: number;
   readonly prefixHash: string;
-  /** The state itself is lost. Index and hash say how far it had come, if that is known. */
+  /** The state itself is lost. The index and hash give its last position, if that is known. */
   readonly isLost: boolean;
   /** The base of an installed snapshot. A log that ends before it restarts there. */
   readonly installed: { readonly base: LogBase; readonly membership: MembershipRecord } | undefined;

@@ -119,8 +119,8 @@ export interface Replica {
   /** How old a stale response may be, ms; `unknownAgeMs` if this member has not heard a leader since its start. */
   ageMs(): number;
   /**
-   * Throws NOT_SERVING or MEMBER_FENCED if this member must not answer, not even stale reads. The other calls check
-   * that themselves.
+   * Throws NOT_SERVING or MEMBER_FENCED if this member must not serve even stale reads. The other calls check that
+   * themselves.
    */
   assertServing(): void;
   /**

@@ -192,7 +192,7 @@ export class History {
     this.#queue.append(record);
   }
 
-  /** A run that follows the loaded records. Keeps its memory, and returns the stored size of its records. */
+  /** Loads a run that follows the loaded records. Keeps its memory, and returns the stored size of its records. */
   loadRun(run: Uint8Array, mayPass: boolean): number {
     let storedBytes = 0;
     let sequence = this.#queue.next;

@@ -13,7 +13,7 @@ export interface TableHistory extends TableReader {
   /** Changes after this revision are available. */
   readonly floor: number;
   readonly size: TableSize;
-  /** Whether an encoded command only frees space or hands locks on. */
+  /** Whether an encoded command only frees space or hands over locks. */
   needsNoSpace(command: Uint8Array): boolean;
   /** Decodes a command for display. Throws InvariantError if it is malformed. */
   readCommand(command: Uint8Array): unknown;
@@ -124,8 +124,8 @@ export interface Registry {
   /** 32 hex digits over the whole state as of `position`. */
   stateHash(): string;
   /**
-   * Applies the entry that follows `position.index`. Empty data changes nothing but the position. Throws
-   * InvariantError where the bytes are not what this version writes (the member halts: design, Versions).
+   * Applies the entry that follows `position.index`. Empty data changes only the position. Throws InvariantError, which
+   * halts the member, if the bytes are not what this version writes.
    */
   apply(entry: AppliedEntry): ApplyOutcome;
 
@@ -147,7 +147,7 @@ export interface Registry {
   /** The key ranges that memory holds in their stored form, ordered by prefix: instances and their history. */
   heldRanges(): readonly HeldRange[];
 
-  /** Changed since the last freeze. At most one frozen set at a time; release it when durable (on failure: crash). */
+  /** The changes since the last freeze. Release them when durable, before the next freeze. A failed flush is fatal. */
   freeze(): FrozenChanges;
   releaseFrozen(): void;
   /** The changes that the store may lack as of `position`. Unlike `freeze`, it changes nothing. */

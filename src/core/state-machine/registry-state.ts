@@ -145,7 +145,7 @@ export class RegistryState implements Registry {
     this.#index = entry.index;
     this.#term = entry.term;
     counters.replicatedTimeMs = replicatedTimeMs;
-    // The level never decreases, even if a leader that has not seen the latest one proposes that.
+    // The level never decreases, even if a leader that has not seen the latest level proposes a lower one.
     if (featureLevel > counters.featureLevel) counters.featureLevel = featureLevel;
     const turn = new ApplyTurn(this.#parts, entry.term, batch?.wallMs ?? 0);
     if (batch === undefined) return turn.outcome;

@@ -70,7 +70,7 @@ export class RequestTable {
   }
 
   remember(requestId: string, identity: Uint8Array, result: CommandResult, timeMs: number): void {
-    assert(!this.isFull && !this.#shard(requestId).has(requestId), 'request remembered twice or beyond the bound');
+    assert(!this.isFull && !this.#shard(requestId).has(requestId), 'request id stored twice or beyond the limit');
     sha256Head(identity, this.#fingerprint);
     const encoded = encodeResult(result);
     writer.reset();

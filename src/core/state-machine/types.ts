@@ -35,7 +35,7 @@ export type CommandBody =
       readonly incarnation: number;
       readonly modifyRevision: number;
     }
-  /** Changes the status in the spec alone. */
+  /** Changes only the status in the spec. */
   | {
       readonly kind: 'set-status';
       readonly name: InstanceName;
@@ -107,7 +107,7 @@ export type InstanceChange =
   /** The instance becomes persistent. */
   | ({ readonly kind: 'put'; readonly spec: Uint8Array } & ExpectedInstance)
   | ({ readonly kind: 'remove' } & ExpectedInstance)
-  /** Only the condition: another item was derived from this instance. */
+  /** Only checks the precondition, because another item was derived from this instance. */
   | ({ readonly kind: 'verify' } & ExpectedInstance)
   | ({ readonly kind: 'put-checked' } & CheckedPut & ExpectedInstance);
 
@@ -413,7 +413,7 @@ export interface ApplyOutcome {
 }
 
 export type SessionChange =
-  /** Streams of lower attachments are over. */
+  /** Streams with a lower attachment number must end. */
   | { readonly kind: 'attached'; readonly sessionId: number; readonly attachment: number }
   | { readonly kind: 'lost'; readonly sessionId: number; readonly lost: LostInstance }
   | { readonly kind: 'ended'; readonly sessionId: number; readonly end: 'closed' | 'expired' | 'revoked' };

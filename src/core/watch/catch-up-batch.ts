@@ -25,7 +25,7 @@ export interface BatchHolder {
   readonly coveredTo: number;
   /** The batch is complete and held. If `catchUp` is undefined, the batch was dropped: ask for another one. */
   batchReady(): void;
-  /** The cache has no room for the batch, or has dropped it after parts of it were sent. */
+  /** The cache has no capacity for the batch, or has dropped it after parts of it were sent. */
   batchLost(message: string): void;
 }
 
@@ -50,7 +50,7 @@ export interface InstanceReader {
    * available.
    */
   begin(): boolean;
-  /** Adds more instances in their present state. Returns how many bytes it has looked at. */
+  /** Adds more instances in their present state. Returns how many bytes it has scanned. */
   read(state: Registry, batch: CatchUpBatch, bytesMax: number): number;
 }
 
@@ -179,8 +179,8 @@ export class CatchUpBatch {
   }
 
   /**
-   * The number of parts for a watch that has the changes up to `after`. A batch of everything has at least one part,
-   * even if it is empty.
+   * The number of parts for a watch that has the changes up to `after`. A snapshot has at least one part, even if it is
+   * empty.
    */
   parts(after: number): number {
     assert(this.#complete, 'parts of a batch that is not complete');
@@ -213,7 +213,7 @@ export class CatchUpBatch {
     return joins && part === puts - 1 ? joined(events, this.#gone.part(0, after, to)) : events;
   }
 
-  /** Whether the last part of present instances also has room for the first part of missing ones. */
+  /** Whether the first part of removed instances fits into the last part of present ones. */
   #isJoined(after: number): boolean {
     if (this.#puts.partsBehind(after) === 0 || this.#gone.partsBehind(after) === 0) return false;
     return this.#puts.lastPartBytes + this.#gone.firstPartBytes(after) <= this.#partBytesMax;

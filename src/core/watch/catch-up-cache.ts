@@ -86,7 +86,7 @@ export class CatchUpCache {
   changes(subject: BatchSubject, holder: BatchHolder, log: ChangeLog): CatchUpBatch | undefined {
     const key = `changes ${subject.key}`;
     const { coveredTo } = holder;
-    assert(log.since <= coveredTo, () => `changes behind ${coveredTo} out of a log since ${log.since}`);
+    assert(log.since <= coveredTo, () => `changes after ${coveredTo}, but the log begins after ${log.since}`);
     const newest = this.#newest.get(key);
     if (newest !== undefined && !this.#isUseful(newest, coveredTo)) this.#outdate(newest);
     const batch = this.#newest.get(key) ?? this.#add(key, subject, new ChangesReader(subject, log, coveredTo));
@@ -126,7 +126,7 @@ export class CatchUpCache {
   /** Called after the changes of a turn. Completes the batches that have read everything. */
   applied(): void {
     for (const batch of this.#making) {
-      // It has waited for the hub to process this turn.
+      // The batch was waiting for the hub to process this turn.
       if (!batch.begun) this.#work.wake();
       this.#finish(batch);
     }
@@ -242,8 +242,7 @@ export class CatchUpCache {
     this.#making.delete(batch);
     if (batch.reader.kind === 'changes' || this.#newest.get(batch.key) !== batch)
       this.#listening.delete(batch.subject, batch);
-    // They hold the batch from now on. Even if it becomes outdated before they are sent it, it shows exactly one
-    // revision.
+    // The waiting watches now hold the batch. Even if it is outdated when it is sent, it shows exactly one revision.
     for (const holder of takeWaiting(batch)) {
       this.#hold(batch, holder);
       holder.batchReady();

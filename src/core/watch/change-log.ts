@@ -4,7 +4,7 @@ import { assert, must } from '../../base/assert.ts';
 export interface LogUser {
   /** Only ChangeLogs sets it. */
   log: ChangeLog | undefined;
-  /** It does not need changes up to this revision: they are sent, or are being sent. It only increases. */
+  /** The watch no longer needs changes up to this revision: they are sent or being sent. Never decreases. */
   readonly neededFrom: number;
 }
 
@@ -82,7 +82,7 @@ export class ChangeLog {
    * @param prefix Only keys with this prefix.
    */
   behind(from: number, prefix: string): { readonly keys: string[]; readonly revisions: number[] } {
-    assert(from >= this.#since, () => `changes behind ${from} of a log since ${this.#since}`);
+    assert(from >= this.#since, () => `changes after ${from}, but the log begins after ${this.#since}`);
     const keys: string[] = [];
     const revisions: number[] = [];
     for (let slot = this.#last; slot !== none; slot = this.#previous[slot] as number) {

@@ -84,7 +84,7 @@ export class ChangeLogs {
     this.#bytes += log.bytes - before;
   }
 
-  /** Drops the largest logs first. Their users are few and far behind, or a snapshot costs them about as much. */
+  /** Drops the largest logs first: few watches use them, or a snapshot costs about as much as the changes. */
   #makeRoom(): void {
     const bySize = [...this.#logs.values()].toSorted((a, b) => b.bytes - a.bytes);
     for (const log of bySize) {

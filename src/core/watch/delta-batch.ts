@@ -21,7 +21,7 @@ export class DeltaBatch {
   readonly #bodies: readonly Uint8Array[];
   /** By the previous revision of the watch, then by its id. Kept only while the live watches get the batch. */
   readonly #responses = new Map<number, Map<Uint64, Responses>>();
-  // Most watches have the same numbers as the one before.
+  // Caches the last lookup: most watches have the same id and `from` revision as the previous one.
   #lastFrom = -1;
   #lastWatchId: Uint64 = -1;
   #last: Responses = [];
@@ -41,7 +41,7 @@ export class DeltaBatch {
     return headBytesMax + must(this.#bodies[part], 'part of a batch').length;
   }
 
-  /** The responses to all watches with these numbers. Do not change them: watches share the buffers. */
+  /** The responses for all watches with this id and `from` revision. Do not change them: watches share the buffers. */
   responses(watchId: Uint64, from: number): Responses {
     if (from === this.#lastFrom && watchId === this.#lastWatchId) return this.#last;
     let byWatchId = this.#responses.get(from);

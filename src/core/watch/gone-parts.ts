@@ -67,10 +67,7 @@ export class GoneParts {
     return must(this.#sizes[this.#firstBehind(after)], 'size of a part');
   }
 
-  /**
-   * The part with this index among those with changes after `after`, without older changes. Its events say revision
-   * `to`.
-   */
+  /** Encodes part `index`, counting only changes after `after`. Its events carry the revision `to`. */
   part(index: number, after: number, to: number): Uint8Array {
     const part = this.#firstBehind(after) + index;
     const out = new WireWriter();

@@ -125,7 +125,10 @@ export class HubWatch implements BatchHolder, DueEntry, LogUser {
   /** Queues the rest of a batch that begins at `from`. Returns its bytes. */
   enqueue(batch: DeltaBatch, from: number, partsSent = 0): number {
     const isFirst = this.#first === this.#queue.length;
-    assert(partsSent < batch.parts && (partsSent === 0 || isFirst), 'batch queued behind its own parts');
+    assert(
+      partsSent < batch.parts && (partsSent === 0 || isFirst),
+      'cannot queue a batch with these parts already sent',
+    );
     if (isFirst) {
       this.#firstFrom = from;
       this.#partsSent = partsSent;
@@ -137,7 +140,7 @@ export class HubWatch implements BatchHolder, DueEntry, LogUser {
 
   /** Queues the last response. */
   enqueueEnding(ended: Uint8Array): void {
-    assert(!this.queued, 'end of a watch behind its batches');
+    assert(!this.queued, 'ENDED batch queued while other batches wait');
     this.#ending = ended;
   }
 

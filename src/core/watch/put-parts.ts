@@ -70,10 +70,10 @@ export class PutParts {
     return this.#parts.length - this.#firstBehind(after);
   }
 
-  /** The part with this index among those, without the changes up to `after`. */
+  /** Returns part `index`, counting only changes after `after`. */
   part(index: number, after: number): Uint8Array {
     const part = this.#parts[this.#firstBehind(after) + index];
-    // A batch of everything has one part even if there are no instances.
+    // A snapshot has one part even if there are no instances.
     if (part === undefined) return noEvents;
     if (part.fixed !== undefined) {
       const { fixed } = part;
@@ -110,7 +110,7 @@ function selected(part: Events, isKept: (revision: number, event: WireReader) =>
   const reader = new WireReader(part.bytes);
   let start = 0;
   for (const revision of part.revisions) {
-    assert(reader.next() && reader.field === eventsField, 'a part holds something else than its events');
+    assert(reader.next() && reader.field === eventsField, 'a part holds data other than its events');
     const event = reader.message();
     const end = reader.offset;
     if (isKept(revision, event)) {

@@ -16,13 +16,13 @@ export interface WatchSpec {
   readonly matcher: ViewMatcher;
   /** Send the changes after this revision; 0: begin with a snapshot. */
   readonly resumeRevision: number;
-  /** The client's data is useless, so the first snapshot is marked as a reset. Default: false. */
+  /** The client must discard its data, so the first snapshot is marked as a reset. Default: false. */
   readonly replaces?: boolean;
   /** End after the snapshot, or once all changes after `resumeRevision` are sent. */
   readonly once: boolean;
   /** Whether the client reports that it follows routes. Default: false. */
   readonly obeysRoutes?: boolean;
-  /** The client calls none of the instances, so it is no caller and delays no drain. Default: false. */
+  /** The client calls none of the instances, so it is not listed as a caller and delays no drain. Default: false. */
   readonly isObserver?: boolean;
   /** 0 = no progress marks. */
   readonly progressIntervalMs: number;
@@ -53,8 +53,8 @@ export interface WatchProgress extends StreamOpener {
  */
 export interface WatchSink {
   /**
-   * Returns false if the response is taken but no more may follow until `WatchStream.drained()`. Never call that from
-   * inside `send`. It does not throw. If the client is gone, it may call `close()`.
+   * Returns false if the response is accepted but no more may follow until `WatchStream.drained()`. Never call that
+   * from inside `send`. It does not throw. If the client is gone, it may call `close()`.
    */
   send(response: Uint8Array): boolean;
 }

@@ -17,8 +17,8 @@ const lookWorkBytes = 256;
 /** The stream of a watch that is not live. */
 export interface CatchUpHost {
   /**
-   * Queues the rest of a batch after its first part. Returns false if there is no room. With `anyway`, only the limit
-   * of this stream counts, not that of all streams together.
+   * Queues the rest of a batch after its first part. Returns false if the backlog is full. With `anyway`, only the
+   * limit of this stream counts, not that of all streams together.
    */
   queueRest(watch: HubWatch, batch: DeltaBatch, from: number, anyway: boolean): boolean;
   /** The watch has all changes up to now. */

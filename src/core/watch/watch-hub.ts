@@ -71,7 +71,7 @@ export class WatchHub {
   readonly #parts: HubParts;
   #served: number;
   #stopReason: string | undefined;
-  /** The state was wrong, and is not replaced yet. */
+  /** The state has diverged or is corrupt, and is not replaced yet. */
   #isVoid = false;
   #cacheFirst = false;
 
@@ -150,7 +150,7 @@ export class WatchHub {
   replaced(revision: number): void {
     if (this.#stopReason !== undefined) return;
     assertEqual(revision, this.#options.state().position.revision, 'revision of the state that was put in place');
-    // A wrong state may have been ahead. Its watches have ended.
+    // A diverged state may have been ahead of its replacement. Its watches have already ended.
     const served = this.#isVoid ? Math.min(this.#served, revision) : this.#served;
     this.#isVoid = false;
     assert(revision >= served, () => `state replaced as of revision ${revision} after ${served}`);
@@ -276,7 +276,7 @@ export class WatchHub {
   /** Continues with postponed work in a new turn. */
   #goOn(): void {
     if (this.#stopReason !== undefined) return;
-    // They alternate, so that neither starves the other.
+    // The cache and the streams take turns going first, so that neither starves the other.
     this.#cacheFirst = !this.#cacheFirst;
     if (this.#cacheFirst) this.#encodeSnapshots();
     for (const stream of this.#later) {

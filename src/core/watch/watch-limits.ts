@@ -24,7 +24,7 @@ export interface WatchHubLimits {
   readonly changesReuseMs: number;
   /** Memory of all snapshots and coalesced changes. */
   readonly snapshotBytesMax: number;
-  /** The part of it that may be kept without readers, for the next watch of the same service. */
+  /** The part of `snapshotBytesMax` that may be kept without readers, for the next watch of the same service. */
   readonly snapshotCacheBytesMax: number;
   /** Under memory pressure, a reader that has stalled for this long loses its snapshot. */
   readonly snapshotStallMs: number;

@@ -2,10 +2,10 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { Clock } from '../../base/clock.ts';
 
-/** How long a caller may take to notice that its connection ends. */
+/** How long a client gets to notice that its connection is closing. */
 const lingerMs = 10_000;
 
-/** How much of a body that nobody needs is read before the response. */
+/** Limits on reading and discarding an unneeded request body before the response. */
 export const discardLimits = { bytesMax: 64 * 1024 * 1024, msMax: 2_000 } as const;
 
 /**

@@ -87,7 +87,7 @@ export class HttpServer {
       requestTimeout: limits.requestTimeoutMs,
       keepAliveTimeout: limits.keepAliveTimeoutMs,
       connectionsCheckingInterval: Math.min(timeoutCheckMs, limits.headersTimeoutMs),
-      // Ends calls that wait for a lock if their machine is gone.
+      // TCP keepalive ends calls that wait for a lock if the client's machine is gone.
       keepAlive: true,
       keepAliveInitialDelay: limits.socketTimeoutMs,
     });
@@ -196,7 +196,7 @@ function rejectionPage({ code, message, retryAfterMs }: RollcallError): Page | u
 function secure(server: Server, { tls, clock, onConnection }: HttpServerOptions, silentMsMax: number): void {
   if (tls === undefined) return;
   const [serve] = server.listeners('connection');
-  assert(serve !== undefined, 'an HTTP server that takes connections');
+  assert(serve !== undefined, 'the HTTP server has no connection listener');
   server.removeAllListeners('connection');
   const hand = (socket: Socket): void => {
     onConnection?.(socket);

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import type { Holding } from '../../base/limits/shared-quota.ts';
 
-/** Tracks the connections that wait for no handler. One whose client is slow to read its response counts as idle. */
+/** Tracks the connections that have no running handler. One whose client reads its response slowly counts as idle. */
 export class IdleConnections {
   readonly #open = new Map<Socket, { readonly holding: Holding; requests: number }>();
   /** The longest idle first. */
@@ -22,7 +22,7 @@ export class IdleConnections {
     else this.#idle.delete(socket);
   }
 
-  /** Frees its part of the quota at once, since `close` is emitted later. */
+  /** Closes the longest idle connection. Releases its quota at once, since `close` is emitted later. */
   closeOldest(): void {
     const [socket] = this.#idle;
     if (socket === undefined) return;

@@ -21,7 +21,7 @@ export function forwardedAddress(peer: string, header: string, trusted: readonly
     if (!isWithin(client ?? peer, trusted)) break;
     const address = addressIn(entry);
     if (isIP(address) === 0) return undefined;
-    // That client runs on the proxy's machine.
+    // A loopback entry means that the client runs on the proxy's machine.
     if (address === '127.0.0.1' || address === '::1') return client ?? peer;
     client = address;
   }

@@ -75,7 +75,7 @@ export interface TlsAcceptorOptions {
  */
 export class TlsAcceptor {
   readonly #server: Server;
-  /** Each connection as accepted, and again after its handshake. */
+  /** Holds both the raw socket of each connection and, after the handshake, its TLS socket. */
   readonly #sockets = new Set<Socket>();
 
   constructor({ source, callers, protocol, onConnection }: TlsAcceptorOptions) {

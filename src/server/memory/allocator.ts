@@ -16,8 +16,9 @@ const [trimThreshold, mmapThreshold, arenaMax] = [-1, -3, -8];
 const mib = 1024 * 1024;
 
 /**
- * Sets glibc's allocator up for a member, unless the environment does. Call it before the thread pool is busy: each of
- * its threads would get an arena that keeps its highest use. Returns undefined on other systems, or without Koffi.
+ * Tunes glibc's allocator for a member, unless environment variables already do. Call it before the thread pool is
+ * busy, or each pool thread gets an arena that stays at its peak size. Returns undefined on other systems, or without
+ * Koffi.
  */
 export function tuneAllocator(environment: NodeJS.ProcessEnv = process.env): Allocator | undefined {
   if (process.platform !== 'linux') return undefined;
@@ -27,7 +28,7 @@ export function tuneAllocator(environment: NodeJS.ProcessEnv = process.env): All
     const isTuned = Object.keys(environment).some((name) => name.startsWith('MALLOC_'));
     if (!isTuned && environment['GLIBC_TUNABLES']?.includes('glibc.malloc.') !== true) {
       mallopt(arenaMax, 2);
-      // Left alone, these two grow to 32 and 64 MiB, which every arena may then keep free.
+      // By default these thresholds grow to 32 and 64 MiB, and every arena may then retain that much free memory.
       mallopt(mmapThreshold, 2 * mib);
       mallopt(trimThreshold, 4 * mib);
     }

@@ -45,7 +45,7 @@ export const threadHeap: Heap = {
   },
 };
 
-/** After a collection, the thread runs this many times as long without one. */
+/** After a collection, the next one waits for this multiple of its duration. */
 const restFactor = 4;
 
 /**
@@ -57,7 +57,7 @@ export class HeapLimiter {
   readonly #garbageBytesMax: number;
   readonly #heap: Heap;
   #liveBytes: number;
-  /** The most that a full collection has left since the last release. */
+  /** The largest heap size after a full collection, since the last release. */
   #peakObjectBytes = 0;
   #collectedMs = -Infinity;
   #pauseMs = 0;

@@ -54,7 +54,7 @@ export class ProcessMemory implements MemoryGauge, FreeMemory {
   readonly #limiter: HeapLimiter;
   #reading: Pick<MemoryGauge, 'budgetBytes' | 'usedBytes'>;
   #trimDueMs = 0;
-  /** Since the last measurement. */
+  /** Bytes claimed by responses since the last measurement. */
   #claimedBytes = 0;
 
   /** @param budgetBytes Undefined turns all limits off. */
@@ -103,12 +103,12 @@ export class ProcessMemory implements MemoryGauge, FreeMemory {
     const isCritical = this.usedBytes >= this.#criticalBytes();
     this.#limiter.check(isCritical ? 'critical' : this.isShort ? 'short' : undefined);
     if (allocator !== undefined) this.#trim(allocator);
-    // An allocator that cannot be trimmed keeps freed memory for reuse. Count no more than the live data explains.
+    // An allocator that cannot be trimmed keeps freed memory for reuse, so cap the reading by the live data.
     const liveBytes = overhead.fixedBytes + overhead.factor * (this.#limiter.liveBytes + this.#garbageBytes);
     this.#reading = this.#read(Math.min(resident(), allocator ? Infinity : Math.round(liveBytes)), heap.objectBytes());
   }
 
-  /** Limits the garbage of a start, during which no tick measures. */
+  /** Limits garbage during startup, when no ticks run to measure memory. */
   async during<T>(start: Promise<T>): Promise<T> {
     if (this.#budgetBytes === Infinity) return start;
     const check = (): void => {
@@ -157,7 +157,7 @@ function residentBytes(): number {
     const [, swappedKib = 0] = /^VmSwap:\s+(\d+)/m.exec(status) ?? [];
     return anonymousKib === undefined ? process.memoryUsage.rss() : (Number(anonymousKib) + Number(swappedKib)) * 1024;
   } catch {
-    // Both need a free file descriptor. The peak does not.
+    // Reading the current size needs a free file descriptor, so fall back to the peak size.
     return process.resourceUsage().maxRSS * 1024;
   }
 }

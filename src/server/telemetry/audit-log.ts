@@ -56,13 +56,13 @@ const lists = ['rules', 'identities', 'secrets'] as const;
 
 interface Repeats {
   readonly event: Partial<AuditEvent>;
-  /** Those not yet written. */
+  /** Repeats that are not written yet. */
   count: number;
 }
 
 interface Line {
   readonly text: string;
-  /** How many events are missing if it is lost. */
+  /** How many events are lost if this line is dropped. */
   readonly events: number;
 }
 

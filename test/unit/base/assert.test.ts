@@ -27,7 +27,7 @@ describe('assertEqual', () => {
     [3, 4, 'term: is 3, expected 4'],
     ['3', 3, 'term: is "3", expected 3'],
     [undefined, 0, 'term: is undefined, expected 0'],
-  ])('names %j and %j', (actual, expected, message) => {
+  ])('includes %j and %j in its message', (actual, expected, message) => {
     expect(() => assertEqual<string | number | bigint | undefined>(actual, expected, 'term')).toThrow(
       new InvariantError(message),
     );

@@ -7,7 +7,7 @@ it.each([
   [31, undefined],
   [29.5, 'expires on 1970-01-30'],
   [0, 'has expired'],
-])('a certificate with %s days to go', (days, problem) => {
+])('gives the expiry warning for a certificate with %s days left', (days, problem) => {
   expect(expiryWarning({ validFromMs: 0, expiresMs: days * dayMs }, 0)?.problem).toBe(problem);
 });
 
@@ -19,7 +19,7 @@ it.each([
   [90, 22, true],
   [365, 31, false],
   [365, 29, true],
-])('a certificate for %s days with %s to go is due: %s', (lifetime, left, isDue) => {
+])('a certificate valid for %s days with %s left is due for renewal: %s', (lifetime, left, isDue) => {
   const validity = { validFromMs: dayMs, expiresMs: (1 + lifetime) * dayMs };
   expect(expiryWarning(validity, validity.expiresMs - left * dayMs) !== undefined).toBe(isDue);
 });

@@ -10,7 +10,7 @@ class Entry implements DueEntry {
   }
 }
 
-it('entries fire on time, never early, and repeat if they stay', () => {
+it('entries fire on time, never early, and repeat if their callback keeps them', () => {
   const clock = new ManualClock();
   const seen: { entry: Entry; atMs: number; dueMs: number }[] = [];
   const wheel = new DueWheel<Entry>(clock, (entry) => {

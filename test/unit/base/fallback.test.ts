@@ -35,7 +35,7 @@ it.each([
   );
 });
 
-it('the count drops at once and recovers gradually', () => {
+it('the effective instance count drops at once and recovers gradually', () => {
   const recovery = new Recovery();
   expect([recovery.count(12, 10, 0), recovery.count(0, 10, 1)]).toEqual([10, 0]);
   const steps = [0, 0.5, 1].map((part) => recovery.count(12, 10, 100_000 + part * recoveryMs));

@@ -11,7 +11,7 @@ function recorded(): { clock: ManualClock; fired: string[]; note: (label: string
 }
 
 describe('ManualClock', () => {
-  it('stands still until it is advanced', () => {
+  it('does not move until it is advanced', () => {
     const clock = new ManualClock(5_000);
     expect([clock.monotonicMs(), clock.wallMs()]).toEqual([0, 5_000]);
     clock.advance(2.5);

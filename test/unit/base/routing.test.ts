@@ -93,14 +93,14 @@ describe('missing instances', () => {
     expect(called(canary, { ...passing, route: { percent: 99, named: false } })).toEqual(['i1', 'i2']);
   });
 
-  it('yield to a registration of their address, unless it has been starting only since their expiry', () => {
+  it('are hidden by a registration at their address, unless it is newer than their expiry and still starting', () => {
     expect(called(passing, { port: 1, drained: true, incarnation: 11 })).toEqual([]);
     expect(called(passing, { port: 1, status: 1, incarnation: 9 })).toEqual([]);
     expect(called(passing, { port: 1, status: 1, incarnation: 11 })).toEqual(['i1']);
   });
 });
 
-it('lets restored instances yield only to callable ones of their filter and their part of the route', () => {
+it('drops restored instances only for callable new ones that match the same filter and route part', () => {
   const [restored, added] = [{ sinceRestore: 'restored' }, { sinceRestore: 'new' }] as const;
   expect(targets(service(restored, added, {}))).toEqual(['i2', 'i3']);
   expect(targets(service(restored, { sinceRestore: 'returned' }))).toEqual(['i2']);

@@ -24,7 +24,7 @@ it('identifies a user by identity, or else by address', () => {
   expect(quotaKeyOf({ actor: 'anonymous', origin: '::1:5' })).toBe('::1');
 });
 
-it('without free memory, assures a few MiB, and takes those of a small user from the largest', () => {
+it('without free memory, allows a few MiB, and evicts the largest user for a small one', () => {
   const mib = 1024 * 1024;
   const quota = new SharedQuota(256 * mib, { isShort: true, claim: () => false });
   const evicted: string[] = [];

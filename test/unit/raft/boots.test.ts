@@ -14,7 +14,7 @@ describe('boots', () => {
     expect(core.status().peerBoots).toEqual({ b: 3, c: 0 });
   });
 
-  it('accepts requests for its boot or boot 0, and answers an earlier boot with only the current one', () => {
+  it('accepts requests for its boot or boot 0, and responds to an earlier one only with its current boot', () => {
     const core = coreWith([], {}, { boot: 5 });
     const append = appendFrom(1, emptyBase, entriesOf([1]));
     core.step({ ...append, toBoot: 4, fromBoot: 2 });

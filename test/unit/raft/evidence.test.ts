@@ -33,7 +33,7 @@ describe('a suspected leader', () => {
     expect([net.leader?.id, net.member('b').raft.term]).toEqual(['b', 2]);
   });
 
-  it('stays while only one suspects it: the others refuse', () => {
+  it('stays while only one member suspects it: the others reject the pre-vote', () => {
     const net = led();
     net.member('b').raft.suspectLeader();
     net.settle();

@@ -170,7 +170,7 @@ describe('planMembershipChange', () => {
     expect(planMembershipChange(abc, [add('d')])).toMatchObject({ newVoters: [] });
   });
 
-  it(`takes ${membersMax} members and no more`, () => {
+  it(`accepts ${membersMax} members and no more`, () => {
     const names = Array.from({ length: membersMax + 1 }, (_, number) => `m${String(number).padStart(2, '0')}`);
     const full = membershipOf(names.slice(0, 20), { learners: names.slice(20, -1).map((id) => learnerOf(id)) });
     checkMembership(full);

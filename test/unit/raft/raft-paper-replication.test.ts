@@ -103,7 +103,7 @@ describe('section 5.3, log replication', () => {
     { terms: [1, 1], prevIndex: 2, prevTerm: 1, accepted: true },
     { terms: [1, 1], prevIndex: 1, prevTerm: 1, accepted: true },
     { terms: [1, 1], prevIndex: 0, prevTerm: 0, accepted: true },
-  ])('compares entry $prevIndex/$prevTerm with a log of terms $terms: $accepted', (row) => {
+  ])('accepts an append after $prevIndex/$prevTerm on a log of terms $terms: $accepted', (row) => {
     const core = coreWith(row.terms);
     const hash = core.prefixAt(row.prevIndex)?.hash ?? '00000000000000ff';
     core.step(appendFrom(3, { index: row.prevIndex, term: row.prevTerm, hash }, []));
@@ -207,13 +207,16 @@ describe('section 5.4, safety', () => {
     { own: [1, 1], lastIndex: 1, lastTerm: 2, granted: true },
     { own: [1, 2], lastIndex: 5, lastTerm: 1, granted: false },
     { own: [], lastIndex: 0, lastTerm: 0, granted: true },
-  ])('with terms $own grants $lastIndex/$lastTerm: $granted', ({ own, lastIndex, lastTerm, granted }) => {
-    for (const preVote of [true, false]) {
-      const core = coreWith(own);
-      core.step({ kind: 'vote-request', ...fromB, term: 9, preVote, lastIndex, lastTerm });
-      expect(drain(core)).toMatchObject([{ kind: 'vote-reply', preVote, granted }]);
-    }
-  });
+  ])(
+    'with log terms $own, votes for a log that ends at $lastIndex/$lastTerm: $granted',
+    ({ own, lastIndex, lastTerm, granted }) => {
+      for (const preVote of [true, false]) {
+        const core = coreWith(own);
+        core.step({ kind: 'vote-request', ...fromB, term: 9, preVote, lastIndex, lastTerm });
+        expect(drain(core)).toMatchObject([{ kind: 'vote-reply', preVote, granted }]);
+      }
+    },
+  );
 
   // 5.4.1: "prevents a candidate from winning an election unless its log contains all committed entries".
   it('elects nobody who lacks a committed entry', () => {

@@ -187,7 +187,7 @@ describe('a subsequent read round', () => {
     return core;
   }
 
-  it('asks only the peers that confirmed the last one', () => {
+  it('goes only to the peers that confirmed the last one', () => {
     expect(askedBy(afterOneRound())).toEqual(['c']);
     const five = leaderOfFive();
     askedBy(five);
@@ -195,7 +195,7 @@ describe('a subsequent read round', () => {
     expect(askedBy(five)).toEqual(['c', 'e']);
   });
 
-  it('asks all peers while another round is in flight', () => {
+  it('goes to all peers while another round is in flight', () => {
     const core = afterOneRound();
     askedBy(core);
     expect(askedBy(core)).toEqual(['b', 'c']);
@@ -215,7 +215,7 @@ describe('a subsequent read round', () => {
     expect(askedBy(core)).toEqual(['b']);
   });
 
-  it('asks all after a heartbeat, to find the quickest again', () => {
+  it('goes to all peers after a heartbeat, to find the quickest again', () => {
     const core = afterOneRound();
     core.tick();
     core.tick();
@@ -223,7 +223,7 @@ describe('a subsequent read round', () => {
     expect(askedBy(core)).toEqual(['b', 'c']);
   });
 
-  it('asks all after that peer has restarted', () => {
+  it('goes to all peers after the quickest one has restarted', () => {
     const core = afterOneRound();
     core.reportStart('c', 2);
     expect(askedBy(core)).toEqual(['b', 'c']);

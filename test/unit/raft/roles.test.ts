@@ -65,7 +65,7 @@ describe('pre-vote', () => {
 });
 
 describe('a member whose term went ahead', () => {
-  it('comes back: its answer to a heartbeat deposes the leader once, and no committed entry is lost', () => {
+  it('rejoins: its heartbeat response deposes the leader once, and no committed entry is lost', () => {
     const net = new Network();
     net.elect('a');
     // c wins pre-votes and is cut off before anybody hears of its term.

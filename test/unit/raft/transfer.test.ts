@@ -137,7 +137,7 @@ describe('a leadership transfer', () => {
     ['who does not lead', 'b', 'a', 'not-leader'],
     ['to itself', 'a', 'a', 'is-leader'],
     ['to a stranger', 'a', 'z', 'not-voter'],
-  ] as const)('is refused: %s', (_what, from, to, reason) => {
+  ] as const)('is rejected: %s', (_what, from, to, reason) => {
     expect(led().member(from).raft.transferLeadership(to)).toEqual({ accepted: false, reason });
   });
 

@@ -46,7 +46,7 @@ function leader() {
 }
 
 describe.each([{ storedBytes: 1_000 }, { limitedBy: ['a'] }])('a full cluster with %o', (full) => {
-  it('has a reserve for each identity, which returns while the state has hardly grown', () => {
+  it('has a reserve for each identity, which is refilled until the state has grown too much', () => {
     const { accepted, now } = leader();
     const [web, pay] = [{ actor: 'token:web' }, { actor: 'token:pay' }];
     Object.assign(now, full);
@@ -64,7 +64,7 @@ describe.each([{ storedBytes: 1_000 }, { limitedBy: ['a'] }])('a full cluster wi
   });
 });
 
-it('keeps the last request ids for callers that send few', () => {
+it('reserves the rest of the request id table for light users', () => {
   const { accepted, now } = leader();
   const [busy, quiet] = [
     { origin: '10.0.0.1:5', requestId: 'a' },

@@ -22,7 +22,7 @@ it('ending a lease is weighted by its instances, so that an entry cannot end man
   expect(weightOf(driver.state, command({ kind: 'revoke-lease', leaseId: leaseId + 1 }))).toBe(0);
 });
 
-it('a leader refuses to delete many keys with large versions at once, and accepts them one by one', () => {
+it('a leader rejects deleting many keys with large versions at once, and accepts them one by one', () => {
   const driver = new Driver();
   driver.raiseLevel(7);
   const keys = Array.from({ length: 48 }, (_, i) => `k${i}`);

@@ -138,7 +138,7 @@ describe('Failover', () => {
     },
   );
 
-  it('sees a port that begins to refuse only later', async () => {
+  it('detects a port that starts refusing connections only later', async () => {
     bench.probes = ['open', 'silent', 'refused'];
     bench.failover.streamEnded('a');
     await bench.run(200);

@@ -130,7 +130,7 @@ describe('a completely full disk', () => {
     await end(cluster);
   });
 
-  it.each(['before', 'during'])('%s a snapshot delays it until there is space', async (when) => {
+  it.each(['before', 'during'])('delays a snapshot until there is space, if it fills %s the transfer', async (when) => {
     const hasBegun = (id: string): boolean =>
       when === 'before' || cluster.member(id).events.some(({ kind }) => kind === 'snapshot-receiving');
     const cluster = new MemoryCluster({

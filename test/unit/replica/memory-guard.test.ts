@@ -59,7 +59,7 @@ describe('the memory budget', () => {
     expect(cluster.replica(leader).state.counts()).toMatchObject({ instances: 0, leases: 0 });
   });
 
-  it('rejects growth for one full voter, also while that restarts', async () => {
+  it('rejects growth if one voter is full, even while that voter restarts', async () => {
     const { cluster, other, registerAt, events } = await budgeted();
     expect([await registerAt(other, 384), events(other)]).toEqual(['OVERLOADED', ['memory-nearly-full']]);
     cluster.crash(other);

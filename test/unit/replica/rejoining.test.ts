@@ -111,7 +111,7 @@ describe('a member that has lost its directory', () => {
     await cluster.stop();
   });
 
-  it('answers nothing before it has caught up', async () => {
+  it('serves nothing before it has caught up', async () => {
     const cluster = new MemoryCluster({ rejoins: true });
     const leader = await started(cluster);
     const lost = followerOf(cluster, leader);

@@ -132,7 +132,7 @@ describe('a member whose state differs from the majority', () => {
     await cluster.stop();
   });
 
-  it('stays fenced if the fault comes again, and answers nothing after a restart before it has recovered', async () => {
+  it('stays fenced if the fault recurs, and serves nothing after a restart until it has recovered', async () => {
     const { cluster, follower, lie } = await odd();
     await cluster.run(20_000);
     expect(cluster.replica(follower).status().fenced).toBe(true);

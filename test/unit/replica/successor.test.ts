@@ -82,7 +82,7 @@ describe('a member whose cluster was replaced', () => {
   });
 });
 
-it('a member of the new cluster tells the operator if the former one runs, and continues', async () => {
+it('a member of the new cluster warns if the former cluster still runs, and continues', async () => {
   const watching = new Watching(memberOf('a', 'new', 'old'));
   watching.says.set('b', memberOf('b', 'new', 'old'));
   await watching.pass(61);

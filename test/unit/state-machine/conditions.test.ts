@@ -167,7 +167,7 @@ describe('drains', () => {
     expect(conditionOf(view)).toMatchObject({ failure: 4, drain: { selector: { kind: 'id', value: 'a' } } });
   });
 
-  it('leave an instance alone that reports that it is not up', () => {
+  it('add no condition to an instance that reports that it is not up', () => {
     const driver = started('a');
     driver.apply(register(nameOf('down'), { spec: specOf('down', '1.0', 'a', 4) }));
     expect(callable(driver)).toBe('+-');

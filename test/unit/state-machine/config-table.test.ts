@@ -211,7 +211,7 @@ describe('deleted keys', () => {
     expect(must(driver.entries.at(-1), 'an entry').data.length).toBeLessThan(1_000);
   });
 
-  it('are purged in any number to make room for a large one', () => {
+  it('are purged in any number to free space for a large one', () => {
     const driver = new Driver({ eventsPerRevisionMax: 10, deletedKeyBytesMax: 10_000 });
     driver.raiseLevel(7);
     const small = Array.from({ length: 40 }, (_, i) => `small${i}`);
@@ -240,7 +240,7 @@ it('a change too large for one revision is rejected and changes nothing', () => 
   expect(change(driver, { then: operations.slice(0, 3) }).outcomes.map(({ version }) => version)).toEqual([2, 2, 1]);
 });
 
-it('holds a loaded record in memory of its own, and not in a block that it shares with garbage', () => {
+it('copies a loaded record into its own memory, so that it retains no shared buffer', () => {
   const driver = new Driver();
   driver.raiseLevel(9);
   change(driver, { then: [put('名'.repeat(650), 'v'.repeat(200))] });

@@ -25,7 +25,7 @@ beforeEach(() => {
   apply(put('a', 0), put('b', 0));
 });
 
-it('keeps its format', () => {
+it('the change-instances command keeps its format', () => {
   const written = command(bodyOf(put('a', 0), remove('b', 300), verify('c', 2 ** 40)));
   const stored = golden('instance-changes-v9.hex', new Map([['all', encodeCommand(written)]]));
   expect([...stored.values()].map((bytes) => decodeCommand(Uint8Array.from(bytes)))).toEqual([written]);
@@ -68,7 +68,7 @@ it('lets a deregistration update other instances while the registry is full', ()
   expect(bodies.map((body) => mayGrow(command(body)))).toEqual([false, true, true]);
 });
 
-it('sets the condition together with the spec, but not for a former leader', () => {
+it('sets the condition together with the spec, unless the command is from an earlier term', () => {
   const name = nameOf('c');
   const checked = {
     kind: 'put-checked',

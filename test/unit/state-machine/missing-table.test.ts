@@ -55,7 +55,7 @@ function results(term: number, ...updates: MissingUpdate[]): CommandBody {
 
 const ids = ({ state }: Pick<Driver, 'state'>) => Array.from(allMissing(state.table(missingTableName)), ({ id }) => id);
 
-it('keeps its format, and survives a restart', () => {
+it('the table of missing instances keeps its format, and survives a restart', () => {
   const driver = started();
   const body = results(1, { name: nameOf('i1'), incarnation: expire(driver, 1), state: 'passing' });
   driver.apply(body);
@@ -64,7 +64,7 @@ it('keeps its format, and survives a restart', () => {
   expect([loaded.stateHash, ids(loaded)]).toEqual([driver.state.stateHash(), ['i1']]);
 });
 
-it('gets no instance that was revoked, not up, without a port, or under another policy', () => {
+it('does not keep an instance that was revoked, not up, without a port, or under another policy', () => {
   const driver = started();
   driver.apply(registration(1));
   expect(driver.apply({ kind: 'revoke-lease', leaseId: driver.state.nextLeaseId - 1 }).events).toHaveLength(1);
@@ -74,7 +74,7 @@ it('gets no instance that was revoked, not up, without a port, or under another 
   expect(ids(driver)).toEqual([]);
 });
 
-it('is limited by service, count and size', () => {
+it('limits missing instances by service, count and size', () => {
   const driver = started({ missingMax: 3, missingPerServiceMax: 2, missingBytesMax: 2_000 });
   expire(driver, 9, { metadata: { text: 'x'.repeat(2_000) } });
   for (const port of [1, 2, 3]) expire(driver, port);
@@ -120,7 +120,7 @@ it('ignores results of another term or incarnation, and of unknown instances', (
   expect(ids(driver)).toEqual([]);
 });
 
-it('loses an instance 15 minutes after its last passed check, or after an hour, across leader changes', async () => {
+it('drops an instance 15 minutes after its last passed check, or after an hour, across leader changes', async () => {
   const driver = started();
   for (const port of [1, 2, 3]) expire(driver, port);
   const passesUntilMs: Record<string, number> = { i1: 0, i2: 600_000, i3: Infinity };

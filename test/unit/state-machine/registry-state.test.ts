@@ -181,7 +181,7 @@ describe('update', () => {
     expect(driver.state.stateHash()).toBe(hash);
   });
 
-  it('of an older incarnation never brings anything back', () => {
+  it('of an older incarnation never revives the instance', () => {
     const driver = new Driver();
     expectRefused(driver, update('a', 'new', 1), 'UNKNOWN_INSTANCE', 'instance.id');
     driver.apply(register(nameOf('a')));

@@ -48,6 +48,6 @@ it('a session replaces an older incarnation from the backup, and no other', () =
   expect(registerAgain(2_000)).toMatchObject(superseded);
 });
 
-it('is rejected below feature level 10', () => {
+it('a session cannot replace an incarnation from the backup below feature level 10', () => {
   expect(restoredCluster(9)(5)).toMatchObject(superseded);
 });

@@ -196,7 +196,7 @@ describe('a watch', () => {
 });
 
 describe('work that is shared', () => {
-  it('sends the same buffer to all watchers with the same numbers, and encodes events once', () => {
+  it('sends the same buffer to all watchers with the same id and revision, and encodes events once', () => {
     const h = new Harness();
     h.fill('api', 10);
     const sinks = Array.from({ length: 50 }, () => new TestSink());

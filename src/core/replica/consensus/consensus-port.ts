@@ -84,7 +84,7 @@ export interface ConsensusEvents {
   /** `forward` could not reach this peer, so requests to it get no response. */
   onUnsent(peer: MemberId): void;
   onSnapshot(incoming: IncomingSnapshot): Promise<number>;
-  /** For metrics: how late something was, ms. */
+  /** For metrics: how late a tick or heartbeat was, ms. */
   onLate(kind: LateKind, ms: number): void;
   /** An invariant is broken or a write has failed: the member must exit. */
   onFatal(error: unknown): void;
@@ -105,7 +105,7 @@ export interface ConsensusPort {
   listen(): Promise<number>;
   /** Sets this member's response to cluster bootstrap requests. Call it before `listen`, and after each change. */
   setFormState(state: FormState): void;
-  /** Asks the member at this address for its form state. Rejects with RollcallError UNAVAILABLE. */
+  /** Requests the bootstrap state of the member at this address. Rejects with RollcallError UNAVAILABLE. */
   askForm(address: string, own: FormState, timeoutMs: number): Promise<FormState>;
   /** Creates an empty log and hard state for a new cluster. */
   create(membership: MembershipRecord): Promise<void>;

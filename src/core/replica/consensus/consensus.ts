@@ -39,7 +39,7 @@ export interface ConsensusListener {
   onStateReplaced(base: LogBase): void;
   /** The peers may have changed. Called before anything is sent to a new one. */
   onMembership(news: MembershipUpdate): void;
-  /** For metrics: how late something was, ms. */
+  /** For metrics: how late a tick or heartbeat was, ms. */
   onLate(kind: LateKind, ms: number): void;
   /** An invariant is broken or a write has failed: the member must exit. */
   onFatal(error: unknown): void;
@@ -247,10 +247,10 @@ export class Consensus {
   /** A persist step activates the offered snapshot, so another one may be offered. */
   takeOffered(base: LogBase): void {
     const offered = this.#offered;
-    assert(offered !== undefined, 'a snapshot is activated that was not offered');
+    assert(offered !== undefined, 'the snapshot to activate was not offered');
     assert(
       offered.base.index === base.index && offered.base.term === base.term && offered.base.hash === base.hash,
-      () => `offered snapshot is at ${offered.base.index}, the core took one at ${base.index}`,
+      () => `offered snapshot is at ${offered.base.index}, the core accepted one at ${base.index}`,
     );
     this.#offered = undefined;
   }
@@ -325,7 +325,7 @@ export class Consensus {
 
   #handle(ready: Ready, collected: CollectedTurn): void {
     if (ready.persist?.snapshot !== undefined) {
-      assert(this.#offered !== undefined, 'the core took a snapshot that was not offered');
+      assert(this.#offered !== undefined, 'the core accepted a snapshot that was not offered');
       this.#offered.taken = true;
       this.#backlog.applied(ready.persist.snapshot.index);
       // Entries that were committed before the snapshot go first, since the serving side applies in the order of the
@@ -364,7 +364,7 @@ export class Consensus {
     return { inForce, committed, committedIndex, cause: this.#core.membershipCause };
   }
 
-  /** @param commit The commit index of the turn. What a snapshot commits does not count for the log before it. */
+  /** @param commit The turn's commit index. A snapshot's commit index must not be reported for the log before it. */
   #deliver(collected: CollectedTurn, commit: number): void {
     if (collected.empty) return;
     this.#commitTold = commit;

@@ -9,13 +9,13 @@ import type { ProbeResult } from '../../transport/types.ts';
  */
 const rankDelayMs = 15;
 const jitterMsMax = 5;
-/** Delay before the next probe while the streams of the leader are closed but its port does not refuse, ms. */
+/** Delay between probes while the leader's streams are closed but its port does not refuse connections, ms. */
 const probeAgainMs = 40;
-/** Delay if the port refuses but a stream still seems to be open, ms. */
+/** Delay if the port refuses connections but a stream still seems to be open, ms. */
 const otherStreamMs = 5;
 /** After this many probes, the election timeout decides. */
 const probesMax = 12;
-/** Delay before a refused pre-vote is requested again, ms. The other member may not have noticed the failure yet. */
+/** Delay before a rejected pre-vote is requested again, ms. The other member may not have noticed the failure yet. */
 const retryMsMin = 20;
 const retryMsMax = 40;
 /** Votes take time, since each waits for a disk. Only after this delay do they count as split, ms. */

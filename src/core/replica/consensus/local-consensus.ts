@@ -73,7 +73,7 @@ export class LocalConsensus implements ConsensusPort {
   #events: ConsensusEvents | undefined;
   #formState: FormState | undefined;
   #opened: Opened | undefined;
-  /** Only until the start: it holds every entry of the log, which would keep compacted ones in memory. */
+  /** Cleared at the start: it references every log entry, which would keep compacted ones in memory. */
   #found: Found | undefined;
   /** Set by `recover`. */
   #memberId: MemberId = '';
@@ -109,7 +109,7 @@ export class LocalConsensus implements ConsensusPort {
       onRemoved: (by, text) => events.onRemoved(by, text),
       onSnapshot: (incoming) => events.onSnapshot(incoming),
       acknowledged: (peer) => this.#running?.core.acknowledgedBy(peer) ?? 0,
-      onForm: () => must(this.#formState, 'form state of a listening member'),
+      onForm: () => must(this.#formState, 'bootstrap state of a listening member'),
     });
   }
 
@@ -366,7 +366,7 @@ export class LocalConsensus implements ConsensusPort {
   }
 
   get #attached(): ConsensusEvents {
-    return must(this.#events, 'serving side of a consensus side');
+    return must(this.#events, 'event receiver set by attach()');
   }
 
   /** The state covers these entries, so a corrupt frame need not stop the leader. */

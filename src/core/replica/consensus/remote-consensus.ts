@@ -136,7 +136,7 @@ export class RemoteConsensus implements ConsensusPort {
     try {
       return (await this.#link.ask({ kind: 'send-snapshot', to, term, base, source })) as number;
     } finally {
-      // The other thread may have rejected it without reading.
+      // The other thread may have rejected the request without reading the body.
       this.#link.withdraw(source);
     }
   }
@@ -196,7 +196,7 @@ export class RemoteConsensus implements ConsensusPort {
     return tell as ConsensusPort[Method];
   }
 
-  /** Sends a beat at once after a pause, since this member may not campaign before. */
+  /** Sends a beat at once after a stall, since this member may not campaign until the beat arrives. */
   #beat(stalled: boolean): void {
     if (stalled) this.#ticksToBeat = 0;
     if (this.#ticksToBeat-- > 0) return;
@@ -205,14 +205,14 @@ export class RemoteConsensus implements ConsensusPort {
   }
 
   get #attached(): ConsensusEvents {
-    return must(this.#events, 'serving side of a consensus side');
+    return must(this.#events, 'event receiver set by attach()');
   }
 
   #told(tell: ServingNotification, bytes: ArrayBuffer): void {
     const events = this.#attached;
     if ('args' in tell) {
       if (tell.kind === 'onConnected') this.#connected.add(tell.args[0]);
-      // Until the next status: the reason may only be a full queue.
+      // This lasts only until the next status, since the cause may be just a full queue.
       if (tell.kind === 'onUnreachable') this.#connected.delete(tell.args[0]);
       return void invokeCall(events, tell);
     }

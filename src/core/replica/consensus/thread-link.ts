@@ -22,7 +22,7 @@ type Packet<Ask, Tell> =
 
 export interface ThreadLinkOptions<AskIn, TellIn> {
   readonly endpoint: Endpoint;
-  /** `bytes`: the buffer to which the ranges in the tells refer. The receiver owns it. */
+  /** `bytes`: the buffer to which the ranges in the notifications refer. The receiver owns it. */
   readonly onTells: (tells: readonly TellIn[], bytes: ArrayBuffer) => void;
   readonly onAsk: (ask: AskIn) => Promise<unknown>;
   /** A handler threw an error: an invariant is broken. */
@@ -181,7 +181,7 @@ export class ThreadLink<AskOut, TellOut, AskIn, TellIn> {
 
   #taken(id: number): Pending | undefined {
     const pending = this.#pending.get(id);
-    assert(pending !== undefined || this.#closed, () => `answer to a question ${id} that was not asked`);
+    assert(pending !== undefined || this.#closed, () => `response to unknown request ${id}`);
     this.#pending.delete(id);
     return pending;
   }

@@ -12,11 +12,10 @@ export interface TickGateOptions {
 
 /**
  * Gives the serving side its ticks when the consensus side runs on another thread. A tick counts only if both sides
- * were running. So it must arrive after all messages that the consensus side had received before it. At least its
- * length must have passed here since the last one, and the sockets of this turn must be read. Ticks that arrived during
- * a pause of this side count as one.
+ * were running: all earlier messages of the consensus side have arrived, a full tick interval has passed on this
+ * thread, and the sockets of this turn are read. Ticks that arrived during a stall of this side count as one.
  *
- * If either side pauses, the time of leases pauses too. No lease ends while a renewal waits unread on either side.
+ * If either side stalls, lease time stops too. No lease expires while a renewal waits unread on either side.
  */
 export class TickGate {
   readonly #options: TickGateOptions;

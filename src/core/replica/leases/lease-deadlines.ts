@@ -75,7 +75,7 @@ export class LeaseDeadlines {
     this.#lengths.set(slot, Math.ceil(lease.ttlMs / this.#tickMs) + 1);
     this.#states.set(slot, live);
     this.#deadlines.set(slot, nowTick + this.#lengths.get(slot));
-    // The wheel already has the lease, and will move it on. Repeated takeovers of one lease must not fill the wheel.
+    // The wheel already has the lease and will reschedule it. Repeated takeovers must not fill the wheel.
     if (wasLive && this.#listedAt.get(slot) <= this.#deadlines.get(slot)) return;
     this.#list(slot, this.#deadlines.get(slot));
   }
@@ -141,8 +141,8 @@ export class LeaseDeadlines {
 
   #list(slot: number, tick: number): void {
     const reach = this.#processedTick + wheelTicks - 1;
-    // The deadline is beyond the wheel, which returns to the lease before and moves it on. A new leader starts all
-    // leases at once, so this spreads them over many ticks.
+    // A deadline beyond the wheel's range is listed earlier, and rescheduled then. A new leader starts all leases at
+    // once, so these visits are spread over many ticks.
     const listed = tick > reach ? reach - (slot % (wheelTicks / 2)) : Math.max(tick, this.#processedTick + 1);
     this.#listedAt.set(slot, listed);
     this.#wheel[listed % wheelTicks]?.push(slot);

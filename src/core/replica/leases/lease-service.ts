@@ -61,7 +61,7 @@ interface Leadership {
   takenInTo: number;
   /** Due leases whose end this turn or the next will propose. */
   readonly toExpire: DueLease[];
-  /** A turn is scheduled to continue with them. */
+  /** A turn is scheduled to continue with `toExpire`. */
   expiring: boolean;
   readonly waitingForEnd: Map<number, EndWaiter[]>;
   /** Ended leases that still have instances to remove. */
@@ -240,7 +240,7 @@ export class LeaseService implements LeaderTask {
 
   #expireSome(leadership: Leadership): void {
     leadership.expiring = false;
-    // After a stall, the others wait until leadership is confirmed.
+    // After a stall, the remaining expiries wait until leadership is confirmed.
     if (this.#leadership !== leadership || !leadership.confirmed) return;
     for (const { leaseId, epoch } of leadership.toExpire.splice(0, leaseServiceLimits.expiriesPerTurnMax)) {
       this.#expire(leadership, leaseId, epoch);

@@ -53,7 +53,7 @@ export interface AdminOperationsOptions {
   readonly formState: () => FormState;
   /** The configured address of this member for its peers; '' if unknown. */
   readonly ownAddress: string;
-  /** Asks another member. Returns false if nothing was sent. */
+  /** Sends a request to another member. Returns false if nothing was sent. */
   readonly ask: (
     to: MemberId,
     request: ForwardRequest,
@@ -88,9 +88,9 @@ export class AdminOperations implements ClusterAdmin {
   #nowTick = 0;
   /** The number of operations in progress at this leader. */
   #open = 0;
-  /** Until this tick, the leader is not asked again to record this member's address. */
+  /** The earliest tick for another request to record this member's address. */
   #moveTick = 0;
-  /** Until this tick, the leader is not asked again for the former vote of this member. */
+  /** The earliest tick for another request to give this member its former vote. */
   #placeTick = 0;
   /** Why the last request for the former vote was rejected. */
   #placeProblem = '';

@@ -24,7 +24,7 @@ export interface ClusterBootstrapOptions {
   /** Sorted by id, including this member. */
   readonly initialMembers: readonly InitialMember[];
   readonly levels: LevelRange;
-  /** Creates the empty log with this membership before the identity says formed. Called again after a crash. */
+  /** Creates the empty log with this membership, before the phase becomes 'formed'. Called again after a crash. */
   readonly prepare: (membership: MembershipRecord) => Promise<void>;
   /** The identity on disk has changed. Other members must learn of it. */
   readonly onChanged: () => void;
@@ -57,7 +57,7 @@ export async function bootstrapCluster(
   let waiting = '';
   for (;;) {
     if (options.isStopping()) return undefined;
-    const own = must(options.identityFile.current, 'identity of a forming member');
+    const own = must(options.identityFile.current, 'identity of a bootstrapping member');
     const { answers, failures } = await askAll(options, own);
     if (options.rejoins === true && isLost(own, answers, options.initialMembers)) return 'lost';
     if (options.joinsRestored === true && isLeftOut(own, answers)) return 'restored';
@@ -121,7 +121,7 @@ type Step =
   | { readonly kind: 'wait'; readonly waitingFor: string };
 
 type Answers = ReadonlyMap<string, FormState | undefined>;
-/** By member id: why it has not answered. */
+/** Why each member has not responded, by member id. */
 type Failures = ReadonlyMap<string, string>;
 
 function nextStep(options: ClusterBootstrapOptions, own: Identity, answers: Answers, failures: Failures): Step {
@@ -131,7 +131,7 @@ function nextStep(options: ClusterBootstrapOptions, own: Identity, answers: Answ
     const silent = [...failures].map(([id, why]) => `${id} (${why})`).join(', ');
     return { kind: 'wait', waitingFor: `an answer from ${silent}` };
   }
-  const others = [...answers.values()].map((answer) => must(answer, 'answer of a member'));
+  const others = [...answers.values()].map((answer) => must(answer, 'response of a member'));
   const differing = others.filter((answer) => listOf(answer.initialMembers) !== listOf(own.initialMembers));
   if (differing.length > 0) return { kind: 'wait', waitingFor: differingLists(own, differing) };
   const drawn = clusterIdInUse(own, others);

@@ -9,8 +9,8 @@ import type { ConsensusPort } from '../consensus/consensus-port.ts';
 /** How a member joins a running cluster. */
 export interface JoinOptions {
   /**
-   * Asks the cluster to add the member that listens for peers at this address. Repeats that until the cluster has.
-   * Rejects with RollcallError if the cluster refuses.
+   * Requests that the cluster add the member with this peer address, and retries until it is added. Rejects with
+   * RollcallError if the cluster rejects the member.
    */
   readonly ask: (peerAddress: string) => Promise<RecordedMembership>;
 }
@@ -46,7 +46,7 @@ export async function joinCluster(own: Identity, options: JoiningOptions): Promi
     if (own.clusterId !== membership.clusterId) throw otherCluster(own, membership.clusterId);
     return { identity: own, sponsors };
   }
-  // First, since a formed member must have a log.
+  // Create the log before writing the identity, since a member in phase 'formed' must have one.
   await consensus.create(noMembership);
   const identity: Identity = { ...own, clusterId: membership.clusterId, phase: 'formed', initialMembers: [] };
   await identityFile.write(identity);
@@ -80,7 +80,7 @@ export function isIdUsed(error: unknown): boolean {
   return problem === 'directory-differs' || problem === 'removed-before';
 }
 
-/** The member has joined, but was stopped before it heard of any other member. It now needs an address to ask. */
+/** The member has joined, but was stopped before it heard of any other member. It needs an address to contact. */
 export function noKnownPeersError({ memberId, clusterId }: Identity): StorageError {
   const problem = `member ${memberId} has joined cluster ${clusterId} and has not heard of any of its members yet`;
   return new StorageError('refused', 'log', `${problem}. Start it with --join ADDRESS once more.`);

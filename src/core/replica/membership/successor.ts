@@ -32,9 +32,9 @@ export interface SuccessorOptions {
 }
 
 /**
- * Asks the other members whether one of them was restored as a new cluster. Without a leader, a member of the former
- * cluster must then end: together with others that return, it could otherwise elect a leader beside the new one. With
- * a leader it goes on, since the new cluster may be a mistake, and both sides tell the operator.
+ * Polls the other members to detect whether one was restored as a new cluster. If so, a member of the former cluster
+ * that has no leader must exit: with other returning members it could elect a second leader. A member that has a leader
+ * keeps running, since the restore may be a mistake, and both clusters warn the operator.
  *
  * A restored member also reports peers that were restored separately, or that formed a cluster instead of joining.
  */

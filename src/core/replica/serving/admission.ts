@@ -10,7 +10,7 @@ import type { MemoryGuard } from './memory-guard.ts';
 import type { WriteCalls } from './write-calls.ts';
 
 const { requestIdsMax, requestIdTtlMs } = stateMachineLimits;
-/** Callers with their own count of request ids. Further ones count as small. */
+/** Limit on callers whose request ids are counted. Further callers are treated as light users. */
 const countedCallersMax = 10_000;
 
 export interface AdmissionOptions {

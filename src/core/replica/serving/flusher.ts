@@ -34,7 +34,7 @@ export interface FlusherOptions {
 
 /**
  * Writes the changed keys of the state to the store, then drops the log that they cover. The order matters: sync the
- * flush, then the directory of the store, then the compaction mark, then remove segments. Nothing is flushed beyond the
+ * flush, then the directory of the store, then the log checkpoint, then remove segments. Nothing is flushed beyond the
  * durable log of this member.
  */
 export class Flusher {

@@ -9,12 +9,12 @@ import { memoryOf, payloadBytesOf, weightOf } from '../entry-weight.ts';
 export const fullReserveLimits = {
   /** How much the state may grow in memory while the cluster is full. */
   bytesMax: 4 * 1024 * 1024,
-  /** An identity gets this again after each period, until half of the reserve is used. */
+  /** Each identity's allowance per period, until half of the reserve is used. */
   bytesPerIdentityMax: 256 * 1024,
   periodMs: 60_000,
 } as const;
 
-/** What a full cluster still accepts, so that one team does not stop the restarts and failovers of all others. */
+/** A small allowance for growth in a full cluster, so that one team cannot block others' restarts and failovers. */
 export class FullReserve {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #charges = new Map<string, number>();
@@ -56,7 +56,7 @@ export class FullReserve {
   }
 }
 
-/** An estimate that removals lower again. The stored bytes count less, since they include the histories. */
+/** Estimates the state's size so that removals lower it. Stored bytes weigh less, since they include the histories. */
 function sizeOf(state: Registry): number {
   const { instances, leases } = state.counts();
   const keys = state.table(configTableName).size;

@@ -73,7 +73,7 @@ export class HashCheck implements LeaderTask {
     const own = this.#options.stateHashes.at(index);
     const voters = this.#options.voters();
     const known = this.#ofVoters(hashes);
-    // Its own hash comes from this member itself.
+    // For this member, use the local hash instead of the leader's copy.
     if (own !== undefined && voters.includes(this.#options.memberId)) known.set(this.#options.memberId, own);
     const verdict = judgeHashes(known, voters.length);
     if (verdict.kind === 'split') this.#options.onSplit(index, known);

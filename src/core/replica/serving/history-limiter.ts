@@ -9,7 +9,7 @@ import {
 import type { LeaderTask, LeaderTaskContext } from '../leader-task.ts';
 import type { MemoryShortage } from './memory-guard.ts';
 
-/** While a voter is short of memory, the limit halves this often. It doubles after each long interval without that. */
+/** The limit halves this often while a voter is short of memory. Otherwise it doubles every `raiseEveryMs`. */
 const lowerEveryMs = 1_000;
 const raiseEveryMs = 60_000;
 /** How often an idle cluster that is short of memory lets request ids expire, which only an entry can do. */

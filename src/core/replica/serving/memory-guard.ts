@@ -9,7 +9,7 @@ import type { LeaderTask } from '../leader-task.ts';
 const everyMs = 1_000;
 /** A report expires after this many intervals. */
 const reportLasts = 3;
-/** The report of a silent voter lasts this many, so that the state does not outgrow it while it restarts. */
+/** A silent voter's report lasts this many intervals, so that the state cannot outgrow a restarting voter. */
 const silentReportLasts = 60;
 const measureEveryBytes = 2 * 1024 * 1024;
 
@@ -55,7 +55,7 @@ export class MemoryGuard implements LeaderTask {
   readonly #ticksBetween: number;
   readonly #reports = new Map<MemberId, { readonly shortage: MemoryShortage; readonly tick: number }>();
   #tick = 0;
-  /** Of the commands that have arrived since the last measurement. */
+  /** The size of the commands that have arrived since the last measurement. */
   #receivedBytes = 0;
   #hasApplied = false;
   /** The last tick at which the memory was nearly full. Undefined once that is over. */
@@ -113,7 +113,7 @@ export class MemoryGuard implements LeaderTask {
 
   reported(memberId: MemberId, shortage: MemoryShortage): void {
     const known = this.#reports.get(memberId);
-    // `full` ends only by expiry, since garbage makes a member's figure swing.
+    // `full` ends only by expiry, since garbage makes the measured memory fluctuate.
     const isStillFull = known?.shortage === 'full' && this.#tick - known.tick < reportLasts * this.#ticksBetween;
     if (shortage === 'full' || !isStillFull) this.#reports.set(memberId, { shortage, tick: this.#tick });
     this.#decideIfLeading();
@@ -149,7 +149,7 @@ export class MemoryGuard implements LeaderTask {
     if (exceeds(fullBytes, this.#own === 'full')) this.#own = 'full';
     else this.#own = exceeds(shortBytes, false) ? 'short' : undefined;
     const wasNearlyFull = this.#nearlyFullAt !== undefined;
-    // Garbage makes the figure swing, so the warning ends only after a while.
+    // Garbage makes the measured memory fluctuate, so the warning ends only after a while.
     if (exceeds(warnBytes, wasNearlyFull)) this.#nearlyFullAt = this.#tick;
     else if (this.#tick - (this.#nearlyFullAt ?? 0) >= reportLasts * this.#ticksBetween) this.#nearlyFullAt = undefined;
     const isNearlyFull = this.#nearlyFullAt !== undefined;

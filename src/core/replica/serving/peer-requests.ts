@@ -21,7 +21,7 @@ export interface PeerRequestsOptions {
   readonly nowMs: () => number;
   /** Returns the weight of the command. Throws RollcallError if this member must not propose it. */
   readonly admit: (command: Command) => number;
-  /** Commands wait to be proposed. */
+  /** Called when commands are waiting to be proposed. */
   readonly schedule: () => void;
   readonly onFatal: (error: unknown) => void;
   /** A response could not be made. The member continues. */
@@ -31,7 +31,7 @@ export interface PeerRequestsOptions {
 /** The rest of the message is for the errors of the other commands. */
 const resultsBytesMax = forwardLimits.messageBytesMax - 512 * 1024;
 
-/** Answers the requests from the serving sides of other members. */
+/** Handles the requests from the serving sides of other members. */
 export class PeerRequests {
   readonly #options: PeerRequestsOptions;
 
@@ -73,7 +73,7 @@ export class PeerRequests {
     }
   }
 
-  /** Answers once all commands have an outcome. */
+  /** Responds once all commands have an outcome. */
   #execute(commands: readonly ForwardedCommand[], answer: (answer: ForwardResponse) => void): void {
     const outcomes: ExecuteOutcome[] = [];
     const nowMs = this.#options.nowMs();

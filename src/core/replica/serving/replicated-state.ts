@@ -27,7 +27,7 @@ export interface ReplicatedStateOptions extends ServingOptions {
   readonly onEntry: (entry: Entry, outcome: ApplyOutcome) => void;
   /** The state has reached this index and revision, by entries or by a snapshot. */
   readonly onPosition: (index: number, revision: number) => void;
-  /** Last, after each slice of entries. */
+  /** Called after each slice of entries, after the other callbacks. */
   readonly onSliceEnd: () => void;
   /** The member has recovered everything that it had lost. */
   readonly onRestored: () => void;

@@ -294,7 +294,7 @@ export class Serving {
     if (soft.role !== before.role || soft.term !== before.term || soft.leader !== before.leader) {
       this.#options.observer.event({ kind: 'role', role: soft.role, term: soft.term, leader: soft.leader });
       if (soft.role !== 'leader' || soft.term !== before.term) this.#duties.follow();
-      // First, so that returned writes go to the new leader together with the others.
+      // Notify the forwarder first, so that the writes it requeues go to the new leader together with the others.
       this.forwarder.leaderChanged(soft.leader);
       this.#calls.leaderChanged(soft.leader);
       this.orders.roleChanged();
@@ -314,7 +314,7 @@ export class Serving {
     });
   }
 
-  /** Throws if this member must not answer, not even stale reads. */
+  /** Throws if this member must not serve anything, not even stale reads. */
   assertServing(): void {
     if (this.#stopped) throw stopping();
     if (this.#fenced) throw fenced();
@@ -333,7 +333,7 @@ export class Serving {
     const kind = error instanceof StorageError ? error.kind : undefined;
     // A stop or a snapshot has closed the store.
     if (this.#stopped || kind === 'refused' || recovered.directory.store !== recovered.unchecked?.store) return;
-    // The only voter ends. Its next start reads the store, and repairs it from the startup cache or the log.
+    // A sole voter exits. Its next start reads the store, and repairs it from the startup cache or the log.
     if (kind !== 'damaged' || this.orders.voters.every((id) => id === memberId)) this.onFatal(error);
     else {
       const event = { kind: 'state-lost', from: 'leader', problem: (error as StorageError).message } as const;

@@ -16,7 +16,7 @@ export function formatEntryName({ index, hash }: EntryName): string {
   return `${index}:${hash}`;
 }
 
-/** This member cannot apply an entry, and ends there at each start. The others do too if they cannot apply it. */
+/** This member cannot apply an entry, and exits there at each start. Other members may fail at the same entry. */
 export class UnappliedEntryError extends Error {
   override readonly name = 'UnappliedEntryError';
   readonly index: number;

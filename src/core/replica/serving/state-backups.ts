@@ -26,7 +26,7 @@ export interface StateBackupsOptions {
   readonly consensus: Pick<ConsensusPort, 'membershipAt'>;
   readonly directory: StateDirectory;
   readonly state: () => Registry;
-  /** Throws if this member must not answer. */
+  /** Throws if this member must not serve requests. */
   readonly assertServing: () => void;
   /** Resolves once everything acknowledged before the call is applied here. */
   readonly barrier: () => Promise<void>;
@@ -98,7 +98,7 @@ export class StateBackups {
     }
   }
 
-  /** The applied state. The store lacks part of it while the disk is full, or while the own log is not synced. */
+  /** The applied state. The store lacks part of it while the disk is full, or while the local log is not synced. */
   async #applied(): Promise<StateSnapshot> {
     const { applied, assertServing, directory, flush, state } = this.#options;
     await flush();

@@ -34,8 +34,8 @@ export interface StateRestoreOptions {
 
 /**
  * Restores a member that has lost its state or log, or whose state differs from that of the majority. Until then it
- * neither leads nor answers; if the end of its log is lost, it does not vote either. A complete log is enough to
- * rebuild the state. Otherwise the leader sends its own.
+ * neither leads nor serves; if the end of its log is lost, it does not vote either. A complete log is enough to rebuild
+ * the state. Otherwise the leader sends its own.
  */
 export class StateRestore {
   readonly #options: StateRestoreOptions;
@@ -82,7 +82,7 @@ export class StateRestore {
     return differs ? 'the state of the leader, since its own differs' : 'its state, which the disk has lost';
   }
 
-  /** While true, answers would come from an empty or old state. */
+  /** While true, responses would come from an empty or old state. */
   get isOpen(): boolean {
     return this.#isOpen;
   }
@@ -93,8 +93,8 @@ export class StateRestore {
   }
 
   /**
-   * The state in memory and on disk differs from that of the majority, so this member asks the leader for its state.
-   * After a second time it stays fenced, since the fault would return.
+   * Requests the leader's state, because the local state in memory and on disk differs from the majority's. A member
+   * that is fenced a second time stays fenced, since the fault would return.
    */
   fenced(appliedIndex: number, problem: string): void {
     const { consensus, onFatal, storage } = this.#options;
@@ -114,7 +114,7 @@ export class StateRestore {
     this.#want(index);
   }
 
-  /** The stored state is corrupt, so this member asks the leader for its state. A restart would find that again. */
+  /** Requests the leader's state, because the stored one is corrupt. A restart would detect the corruption again. */
   damaged(appliedIndex: number): void {
     this.#want(Math.max(appliedIndex, this.#appliedTo));
   }

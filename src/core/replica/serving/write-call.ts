@@ -1,9 +1,9 @@
 import type { WriteOutcome } from '../types.ts';
 
 /**
- * `client`: a caller of this member. `peer`: forwarded by a member that takes this one for the leader; never forwarded
- * again. `own`: from the leader itself, such as the end of a lease. It has no deadline, since the leader must know
- * whether it may still be applied. The leader limits their number itself.
+ * `client`: a caller of this member. `peer`: forwarded by a member that believes this one is the leader; never
+ * forwarded again. `own`: from the leader itself, such as the end of a lease. It has no deadline, since the leader must
+ * know whether it may still be applied. The leader limits their number itself.
  */
 export type CallSource = 'client' | 'peer' | 'own';
 
@@ -31,7 +31,7 @@ export interface Call {
   readonly forwardBytes: number;
   /** The forwarding window was full at the last attempt. */
   isDeferred: boolean;
-  /** The call may be in the log. Only its entry or the deadline decides now. */
+  /** The call may be in the log, so only its entry or the deadline can settle it. */
   proposed: boolean;
   /** A lost leader may have proposed the call. So a later rejection does not prove that it has no effect. */
   isInDoubt: boolean;

@@ -75,8 +75,8 @@ export class WriteCalls {
   /** Accepted proposals by their index in the log. */
   readonly #byIndex = new Map<number, Accepted>();
   /**
-   * Accepted proposals from the time when this member led. Their entries still decide about them, if they ever arrive.
-   * They do not count as open proposals.
+   * Accepted proposals from an earlier leadership of this member. They are settled if their index is ever applied, and
+   * do not count as in flight.
    */
   #orphans = new Map<number, Accepted>();
   #lastStampMs: number | undefined;
@@ -166,7 +166,7 @@ export class WriteCalls {
     this.#byIndex.clear();
   }
 
-  /** Proposes or forwards waiting calls. Called once a turn, and when the leader or the room for proposals changes. */
+  /** Proposes or forwards waiting calls. Called once a turn, and when the leader or the free capacity changes. */
   dispatch(): void {
     if (this.#waiting.length === 0) return;
     if (this.#leader === this.#options.memberId) this.#proposeWaiting();
@@ -329,7 +329,7 @@ export class WriteCalls {
     for (const call of deferred) this.#waiting.push(call);
   }
 
-  /** Takes the large calls that do not fit into the window. Once they are committed, it is too late to slow them. */
+  /** Dequeues the large calls that do not fit into the forwarding window. They must be throttled before they commit. */
   #takeDeferred(): Call[] {
     let bytes = this.#windowBytes;
     for (const call of this.#waiting) {
@@ -368,10 +368,7 @@ export class WriteCalls {
     }
   }
 
-  /**
-   * Takes either repeatable calls or others. If a response is lost, the repeatable ones do not have to wait for the
-   * rest.
-   */
+  /** Dequeues only idempotent calls or only others, so that after a lost response the idempotent ones need not wait. */
   #takeOfOneSort(): Call[] {
     const calls = this.#takeBatch();
     const repeatable = calls.filter(mayRepeat);
@@ -402,7 +399,7 @@ export class WriteCalls {
       this.#again([call]);
       return;
     }
-    // The call may be applied. The next leader knows, or the same one once it has the entry.
+    // The call may have been applied. The next leader will know, or this one once it has applied the entry.
     if (outcome.error.reason === 'OUTCOME_UNKNOWN') this.#lost(call);
     else this.#settle(call, { ok: false, error: outcome.error });
   }

@@ -28,7 +28,7 @@ interface Parts {
   readonly policies: TableReader;
 }
 
-/** The effects of one entry's instance changes on the missing instances. Each shares the revision of its cause. */
+/** Updates the missing instances for one entry. Each update shares the revision of the change that caused it. */
 export class MissingChanges {
   readonly #parts: Parts;
   readonly #entry: TableEntry;
@@ -41,7 +41,7 @@ export class MissingChanges {
     this.#addressMatchesLeft = parts.bounds.eventsPerRevisionMax;
   }
 
-  /** A check that only got no response does not exclude the instance: a partition can fail it before the lease ends. */
+  /** Keeps an instance even if its check got no response: a partition can fail the check before the lease ends. */
   expired(name: InstanceName, view: Uint8Array): void {
     const { bounds, missing, policies } = this.#parts;
     if (!this.#entry.allows('missing-instances') || failOpenOf(policies, name).mode !== 'full') return;
@@ -70,7 +70,7 @@ export class MissingChanges {
     for (const other of older) this.#drop(other);
   }
 
-  /** An instance that is not registered was deregistered. @param incarnation 0: any. */
+  /** Handles the deregistration of an instance that is not registered. @param incarnation 0: any. */
   deregistered(name: InstanceName, incarnation: number): void {
     const found = findMissing(this.#parts.missing, name);
     if (found === undefined || (incarnation !== 0 && incarnation !== found.incarnation)) return;

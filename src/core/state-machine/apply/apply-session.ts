@@ -77,7 +77,7 @@ function applyWriteSession(turn: ApplyTurn, body: Write): CommandResult {
 /** Returns the stored result for a retry. Rejects a write with a different number of operations. */
 function repeated(turn: ApplyTurn, { operations }: Write, record: SessionRecord): CommandResult {
   const result = decodeResult(record.result);
-  assert(result.kind === 'session-written', 'result of another kind kept for a session');
+  assert(result.kind === 'session-written', 'the stored result of a session is of the wrong kind');
   if (result.outcomes.length === operations.length) return result;
   return turn.refuse('REQUEST_ID_REUSED', 'write.sequence', 'write-differs', result.outcomes.length);
 }
@@ -170,7 +170,7 @@ function deregister(
   const current = metaOf(view);
   if (!isHeld(sessionId, current, incarnation)) return refused('SUPERSEDED', current);
   turn.obtainRevision();
-  assert(!turn.removeInstance(name, 'deregistered', reason), 'lease of a session gone with an instance');
+  assert(!turn.removeInstance(name, 'deregistered', reason), 'removing an instance deleted the lease of its session');
   return { status: 'deregistered', incarnation: 0, reason: '' };
 }
 

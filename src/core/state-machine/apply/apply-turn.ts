@@ -133,7 +133,7 @@ export class ApplyTurn {
   /** Ends the present command with its result. */
   finishCommand(result: CommandResult): void {
     assert(this.#eventsOpen !== 0, 'a revision without a change');
-    assert(result.revision === this.revision || this.#eventsOpen < 0, 'result of another revision');
+    assert(result.revision === this.revision || this.#eventsOpen < 0, 'the result does not have the current revision');
     this.#history.trim(this.#eventsOpen < 0 ? 0 : this.#eventsOpen);
     this.#eventsOpen = -1;
     this.#results.push(result);
@@ -242,7 +242,7 @@ export class ApplyTurn {
     this.#leaseChanges.push({ kind: 'live', leaseId, epoch, ttlMs: info.ttlMs });
   }
 
-  /** Tells the leader that the lease has no deadline any more. */
+  /** Notifies the leader that the lease no longer has a deadline. */
   leaseEnded(leaseId: number, remaining: number): void {
     this.#leaseChanges.push({ kind: 'ended', leaseId, remaining });
   }
@@ -267,7 +267,7 @@ export class ApplyTurn {
 
   /** Builds a rejection. See RejectionFacts for `found` and `item`. */
   refuse(reason: RejectionReason, field: string, problem: RejectionProblem, found = 0, item = 0): CommandRejection {
-    assert(this.#eventsOpen < 0, 'refused after a change');
+    assert(this.#eventsOpen < 0, 'command rejected after it changed the state');
     const head = { kind: 'refused', revision: this.revision, reason, field } as const;
     const facts = { problem, found, item };
     if (this.allows('refusal-facts')) return { ...head, ...facts };

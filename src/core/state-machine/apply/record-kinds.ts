@@ -55,7 +55,7 @@ export function recordLoaders(
     history: ({ revision, index }, value) => bulk.history(revision, index, value),
     session: ({ sessionId }, value) => sessions.load(sessionId, value, counters.revision),
     lost: ({ sessionId, name }, value) => {
-      assert(!holds(sessionId, name), 'session lost what it holds');
+      assert(!holds(sessionId, name), 'a session holds an instance that is recorded as lost');
       sessions.loadLost(sessionId, name, value, counters.revision);
     },
     'table-record': ({ table, scope, id }, value) => tables.of(table).loadRecord(scope, id, value, counters.revision),

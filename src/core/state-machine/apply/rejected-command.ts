@@ -9,17 +9,17 @@ import type { CommandBody, InstanceName } from '../types.ts';
 /** @param item Index in the batch. */
 export function instanceIn(body: CommandBody, item: number): InstanceName {
   const named = 'items' in body ? body.items[item] : body;
-  assert(named !== undefined && 'name' in named, () => `${body.kind} refused for its instance ${item}`);
+  assert(named !== undefined && 'name' in named, () => `rejected ${body.kind} command has no instance ${item}`);
   return named.name;
 }
 
 export function leaseIn(body: CommandBody): number {
   const named = 'lifetime' in body ? body.lifetime : body;
-  assert('leaseId' in named, () => `${body.kind} refused for its lease`);
+  assert('leaseId' in named, () => `rejected ${body.kind} command has no lease`);
   return named.leaseId;
 }
 
 export function sessionIn(body: CommandBody): number {
-  assert('sessionId' in body, () => `${body.kind} refused for its session`);
+  assert('sessionId' in body, () => `rejected ${body.kind} command has no session`);
   return body.sessionId;
 }

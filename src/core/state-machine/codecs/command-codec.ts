@@ -130,7 +130,7 @@ function decodeWithIdentity(bytes: Uint8Array): DecodedCommand {
     const identity = bytes.subarray(reader.offset);
     const actor = actorShape.read(reader);
     const kind = readChoice(reader, kinds, 'command kind');
-    assert(isChosen === (kind === 'register-chosen'), () => `command: ${kind} with the format of another`);
+    assert(isChosen === (kind === 'register-chosen'), () => `command: wrong format for ${kind}`);
     const body = { kind, ...chosen, ...shapeOf(kind).read(reader) } as CommandBody;
     if (allowedAt === undefined) return { command: { actor, origin, reason, requestId, body }, identity };
     return { command: { allowedAt, actor, origin, reason, requestId, body }, identity };

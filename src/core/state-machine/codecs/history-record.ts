@@ -101,7 +101,7 @@ export class ChangeChecker {
       skipText(reader, record);
     }
     if (kind === 'delete' || readFlag(reader)) {
-      assert(this.#checkView(reader, record) < revision, 'history: before from the future');
+      assert(this.#checkView(reader, record) < revision, 'history: previous view from the future');
     }
     if (kind === 'put') {
       assert(this.#checkView(reader, record) === revision, 'history: view of another revision');

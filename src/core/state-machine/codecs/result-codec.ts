@@ -167,7 +167,7 @@ export function encodeResult(result: CommandResult): Uint8Array {
 }
 
 function writeOutcome({ status, incarnation, reason }: SessionOutcome, revision: number): void {
-  assert((status === 'refused') === (reason !== ''), 'result: a reason for what was not refused');
+  assert((status === 'refused') === (reason !== ''), 'result: rejected operations, and no others, must have a reason');
   writer.byte(sessionStatuses.indexOf(status));
   if (reason !== '') writer.byte(reasons.indexOf(reason));
   writeIncarnation(incarnation, revision);

@@ -1,6 +1,6 @@
 /**
- * Bytes that are held for long, at a cost that is the same after a write, a read and a load. A short typed array takes
- * several times its content, and grows when it is first read, so short values are Latin-1 strings.
+ * A form for long-lived bytes that takes the same memory after a write, a read or a load. Short values are Latin-1
+ * strings, because a short typed array takes several times its content and grows when it is first read.
  */
 export type CompactBytes = string | Uint8Array;
 

@@ -169,7 +169,7 @@ export class ServiceArena {
     this.#placeId = '';
   }
 
-  /** The id's slot, -1 where it is not there. */
+  /** The id's slot, or -1 if the id is absent. */
   #find(id: string): number {
     if (id === this.#soughtId && id !== '') return this.#soughtSlot;
     const hash = textHash(id);

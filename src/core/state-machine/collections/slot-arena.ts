@@ -83,7 +83,7 @@ export class SlotArena {
     this.#emptySparse();
   }
 
-  /** For a load: copies a run in, whose numbers are the unused slots from `first` on. Returns the slot after them. */
+  /** For a load: copies in a run whose entries fill the unused slots from `first` on. Returns the next free slot. */
   putRun(first: number, run: Uint8Array): number {
     let tail = this.#chunks[this.#tail];
     if (tail === undefined || tail.bytes.length - tail.used < run.length) tail = this.#addChunk(run.length);

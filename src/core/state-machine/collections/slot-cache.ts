@@ -58,7 +58,7 @@ export class SlotCache {
 export function textHash(text: string): number {
   let hash = text.length;
   for (let i = 0; i < text.length; i += 1) {
-    // Below 2^52, hence exact; the lowest 32 bits go on.
+    // The product is below 2^52, so it is exact. Only its lowest 32 bits are kept.
     hash = ((hash ^ text.charCodeAt(i)) * 1_000_003) >>> 0;
   }
   return folded(hash);

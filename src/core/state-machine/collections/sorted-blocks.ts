@@ -162,7 +162,7 @@ export class SortedBlocks {
       block.count = count;
       this.#blocks.splice(this.#block + 1, 1);
     } else if (block.items.length > blockItemsMin && block.count * 4 <= block.items.length) {
-      // Half full again: it neither grows nor shrinks at the next change.
+      // Leave the block half full, so that the next change neither grows nor shrinks it.
       block.items = block.items.slice(0, block.items.length / 2);
     }
   }

@@ -174,7 +174,7 @@ export class LeaseTable {
     return epoch;
   }
 
-  /** Marks a live lease as ended; nothing can be attached to it, and it goes with its last instance. */
+  /** Marks a live lease as ended. Nothing can be attached to it, and it is deleted with its last instance. */
   end(leaseId: number, end: LeaseEnd, reason: string): void {
     const slot = this.#slotOf(leaseId);
     assert(this.#phases.get(slot) === live, 'lease ends twice');

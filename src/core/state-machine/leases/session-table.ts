@@ -160,7 +160,10 @@ export class SessionTable {
     assert(slot !== undefined && !this.#leases.isImplicit(sessionId), () => `session ${sessionId} without its lease`);
     const { attachment, lastSequence, result } = decodeSession(bytes);
     assert(attachment > 0, () => `session ${sessionId} without an attachment`);
-    assert((lastSequence === 0) === (result.length === 0), () => `session ${sessionId}: result of no write`);
+    assert(
+      (lastSequence === 0) === (result.length === 0),
+      () => `session ${sessionId}: must have a result exactly if it has written`,
+    );
     if (lastSequence > 0) {
       const written = decodeResult(result);
       assert(
@@ -181,7 +184,7 @@ export class SessionTable {
     });
     assert(incarnation <= revisionMax, 'instance lost in the future');
     const lost = this.#lost.get(sessionId) ?? new Map<string, number>();
-    assert(lost.size < this.#bounds.lostPerSessionMax, 'more lost than a session remembers');
+    assert(lost.size < this.#bounds.lostPerSessionMax, 'a session has more lost instances than the limit');
     lost.set(instanceText(name), incarnation);
     this.#lost.set(sessionId, lost);
   }

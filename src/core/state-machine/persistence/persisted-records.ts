@@ -18,7 +18,7 @@ export class PersistedRecords {
    * @param after The new value, undefined where it is removed. Kept: its bytes must never change again.
    */
   changed(key: string, before: Uint8Array | undefined, after: Uint8Array | undefined): void {
-    assert(before !== undefined || after !== undefined, 'change from nothing to nothing');
+    assert(before !== undefined || after !== undefined, 'a change has neither an old nor a new value');
     if (before !== undefined) this.#remove(key, before);
     if (after !== undefined) this.#add(key, after);
     this.dirty.set(key, after);

@@ -18,7 +18,7 @@ export class RunJoiner {
   #last: ParsedKey | undefined;
   #place = 0;
 
-  /** @param packer Must empty itself. */
+  /** @param packer Must flush itself when it is full. */
   constructor(packer: RecordPacker) {
     this.#packer = packer;
     this.#run = new RunWriter(packer);

@@ -131,7 +131,7 @@ export const wideNumber: Shape<Uint64> = {
   },
 };
 const secrecyWord = word(['plain', 'secret', 'keep'], 'secrecy');
-/** The first two values are those of a flag. */
+/** 'plain' and 'secret' have the same encoding as a boolean flag. */
 const secrecy: Shape<Secrecy> = {
   write: (writer, value) => (value === 'keep' ? secrecyWord.write(writer, value) : flag.write(writer, value)),
   read: (reader) => {
@@ -384,7 +384,7 @@ function contentOf(
     return { ...operation, flags, hold, isSecret: isSecret(operation.isSecret), isDeleted: false };
   }
   if (operation.kind === 'put-exact') {
-    // Only the record of a key with a hold has room for large flags.
+    // Only a record with lock state can store 64-bit flags.
     const needed = typeof operation.flags === 'bigint' ? { leaseId: 0, lockIndex: 0 } : undefined;
     return { ...operation, hold: hold ?? needed, isSecret: isSecret(operation.isSecret), isDeleted: false };
   }

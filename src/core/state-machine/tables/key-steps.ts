@@ -65,7 +65,7 @@ export interface StepsCommand {
   readonly namespace: string;
   /** No free key can be acquired before this replicated time. */
   readonly locksFromMs: number;
-  /** Lower revisions count as this one, as a restored cluster reports them. */
+  /** Lower revisions are treated as this one, which a restored cluster reports in their place. */
   readonly revisionMin: number;
   readonly steps: readonly KeyStep[];
 }
@@ -181,7 +181,7 @@ export function onlyDeletes({ steps }: StepsCommand): boolean {
 /** The value of a lock names its holder, so it may grow to this size in a full cluster. */
 const lockBytesMax = 512;
 
-/** Whether every write acquires, releases or updates an existing lock, which has no former versions, and adds little. */
+/** Whether every write only acquires, releases or updates an existing lock, which has no history and grows little. */
 export function passesLocks(table: TableReader, { namespace, steps }: StepsCommand): boolean {
   return steps.every((step) => {
     if (!('value' in step)) return true;

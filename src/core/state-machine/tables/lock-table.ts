@@ -237,7 +237,7 @@ function release(turn: TableTurn, { leaseId, term }: Extract<LockCommand, { kind
   return { outcome: ids.length > 0 ? 'released' : 'absent', fence: 0 };
 }
 
-/** Takes a lease out of the queue of a lock; if it held the lock, the next waiter whose lease lives gets it. */
+/** Removes a lease's claim on a lock. If it held the lock, the next waiter with a live lease gets it. */
 function giveUp(turn: TableTurn, leaseId: number, id: string): void {
   const share = turn.get(leaseScope(leaseId), id);
   assert(share !== undefined, 'lease neither holds nor awaits the lock');

@@ -79,12 +79,12 @@ export function encodeMissingCommand(command: MissingCommand): Uint8Array {
   return encoded(commandShape, command);
 }
 
-/** Counts those of one service, or all. */
+/** Counts the missing instances of one service, or of all. */
 export function countMissing(table: TableReader, service?: ServiceName): number {
   return table.count(service === undefined ? views : scopeOf(service));
 }
 
-/** Yields the last views of those in a namespace. */
+/** Yields the last views of a namespace's missing instances. */
 export function* missingViewsIn(table: TableReader, namespace: string): Generator<Uint8Array> {
   for (const { value } of recordsWith(table, views, `${namespace}/`)) yield value;
 }
@@ -94,7 +94,7 @@ export function findMissing(table: TableReader, name: InstanceName): MissingInst
   return record && { name, expiryRevision: record.createRevision, ...statusIn(record.value) };
 }
 
-/** Yields those of one service, in byte order of ids. */
+/** Yields the missing instances of one service, in byte order of ids. */
 export function* missingOf(table: TableReader, { namespace, service }: ServiceName): Generator<MissingInstance> {
   for (const { createRevision, id, value } of table.records(scopeOf({ namespace, service }))) {
     yield { name: { namespace, service, id }, expiryRevision: createRevision, ...statusIn(value) };
@@ -122,7 +122,7 @@ export function servicesWithMissing(table: TableReader, countMax: number): Servi
   return services;
 }
 
-/** Yields those whose first address and port is an endpoint of this spec. */
+/** Yields the missing instances whose first address and port is an endpoint of this spec. */
 export function* missingAtAddressOf(table: TableReader, spec: Uint8Array): Generator<InstanceName> {
   for (const prefix of new Set(addressPrefixes(spec))) {
     for (const { id } of recordsWith(table, addresses, prefix)) yield nameIn(id.slice(prefix.length));
@@ -134,7 +134,7 @@ export function missingChangedAt(table: TableHistory, service: ServiceName): num
   return table.changedAt(scopeOf(service)) || table.floor;
 }
 
-/** Those that were added, changed or dropped after a revision. Undefined: the history is too short. */
+/** The missing instances added, changed or dropped after a revision. Undefined: the history is too short. */
 export function missingChangedSince(table: TableHistory, revision: number): InstanceName[] | undefined {
   if (table.lastChangedAt <= revision) return [];
   if (revision < table.floor) return undefined;

@@ -203,7 +203,7 @@ export class StoredTable implements TableReader {
   }
 
   *changes(scope: string | undefined, from: number, to: number): Generator<TableChange, void, undefined> {
-    assert(from >= this.floor, () => `changes behind ${from}, known are those behind ${this.floor}`);
+    assert(from >= this.floor, () => `changes after ${from} requested, but the history begins after ${this.floor}`);
     for (let at = this.#firstBehind(from); at < this.#changes.next; at += 1) {
       const { before, after, hadValue, hasValue, ...change } = decoded(changeShape, this.#changes.get(at));
       if (change.revision > to) return;

@@ -25,7 +25,7 @@ export interface Table<Command, Result> {
   readonly isNumbered?: (scope: string) => boolean;
   /** Whether a command only frees space, and so is accepted however large the state is. Default: false. */
   onlyRemoves?(command: Command): boolean;
-  /** Whether a command only hands locks on, and so is accepted likewise. Default: false. */
+  /** Whether a command only hands over locks, and so is accepted however large the state is. Default: false. */
   passesLocks?(table: TableReader, command: Command): boolean;
   /** Maximum bytes of records that a command may move besides its own. Default: negligible. */
   movedBytes?(table: TableReader, command: Command): number;

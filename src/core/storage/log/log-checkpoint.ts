@@ -44,7 +44,7 @@ const fields = ['format', 'base', 'membership', 'firstSegment', 'firstSequence',
 export async function writeLogCheckpoint(disk: Disk, mark: LogCheckpoint): Promise<void> {
   const content = encodeLogCheckpoint(mark);
   // Verify the encoding first: an unreadable checkpoint would make the log impossible to open.
-  must(markOf(decodeCheckedJson(logCheckpointPath, content, advice)), 'compaction mark, read back');
+  must(markOf(decodeCheckedJson(logCheckpointPath, content, advice)), 'log checkpoint, read back');
   await replaceFile(disk, logCheckpointCopyPath, content);
   await replaceFile(disk, logCheckpointPath, content);
 }
@@ -94,7 +94,7 @@ export async function readCheckpoint(disk: Disk): Promise<LogCheckpoint | undefi
 export function decodeLogCheckpoint(content: Buffer): LogCheckpoint {
   const mark = markOf(decodeCheckedJson(logCheckpointPath, content, advice));
   if (mark === undefined)
-    throw new StorageError('damaged', logCheckpointPath, `holds no compaction mark of format 1. ${advice}`);
+    throw new StorageError('damaged', logCheckpointPath, `holds no log checkpoint of format 1. ${advice}`);
   return mark;
 }
 

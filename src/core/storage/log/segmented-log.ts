@@ -82,7 +82,7 @@ export class SegmentedLog implements EntryLog {
   #inFlight: Batch | undefined;
   #restart: Restart | undefined;
   #restarting = false;
-  /** Raised by each restart, so that a compaction asked for before one does nothing after it. */
+  /** Incremented by each restart, which cancels compactions requested before it. */
   #generation = 0;
   #sealed: boolean;
   #sealDue = false;
@@ -216,7 +216,7 @@ export class SegmentedLog implements EntryLog {
   async restart(base: LogBase, membership: MembershipRecord): Promise<void> {
     this.#check();
     // A base below what is committed here would drop entries that this member acknowledged.
-    assert(base.index >= this.#commit, () => `restart behind ${base.index}, committed up to ${this.#commit}`);
+    assert(base.index >= this.#commit, () => `restart after ${base.index}, committed up to ${this.#commit}`);
     this.#generation += 1;
     this.#index.restart(base);
     this.#commit = base.index;

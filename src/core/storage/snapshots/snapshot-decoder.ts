@@ -66,7 +66,7 @@ export class SnapshotDecoder {
    * @throws SnapshotStreamError
    */
   push(chunk: Uint8Array): readonly StateChange[] {
-    assert(this.#state !== 'broken', 'a broken snapshot is not decoded on');
+    assert(this.#state !== 'broken', 'the snapshot decoder was used after an error');
     if (chunk.length > chunkBytesMax)
       this.#fail(`chunk of ${chunk.length} bytes, at most ${chunkBytesMax} are allowed`);
     if (chunk.length === 0) return [];

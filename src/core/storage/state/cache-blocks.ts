@@ -78,7 +78,7 @@ export class BlockPacker implements RecordPacker {
     return block;
   }
 
-  /** Makes room for a record. Returns where its key belongs. */
+  /** Reserves space for a record. Returns the offset of its key. */
   #reserve(keyBytes: number, valueBytes: number): number {
     const keyAt = this.#end + recordHeadBytes;
     this.#end = keyAt + keyBytes + valueBytes;

@@ -126,7 +126,7 @@ async function attempt<T>(path: string, action: string, work: () => Promise<T>):
   try {
     return await awaitPool(work());
   } catch (error) {
-    assert(error instanceof Error, 'the file system threw something that is no error');
+    assert(error instanceof Error, 'the file system threw a value that is not an Error');
     throw new StorageError('io', path, `could not ${action}: ${error.message}`, { cause: error });
   }
 }

@@ -163,7 +163,7 @@ export class LevelStateStore implements StateStore {
   }
 
   closeWithFlat(held: readonly HeldRange[], isLate: () => boolean): Promise<void> {
-    assert(this.#flushing === undefined, 'flat file of a state store during a flush');
+    assert(this.#flushing === undefined, 'startup cache written during a flush');
     const batches = this.#stop.guardEach(this.#readAround(held));
     return writeStartupCache(this.#path, { mark: this.#mark, batches, close: () => this.close(), isLate });
   }

@@ -91,7 +91,7 @@ export async function findStartupCache(
     };
     return (mark) => (head.equals(headOf(checksum, mark, files)) ? flat : undefined);
   } catch {
-    // LevelDB has everything, and reports what is wrong with its own files.
+    // Ignore the cache: LevelDB has all the data, and reports problems with its own files.
     return () => undefined;
   }
 }
@@ -146,7 +146,7 @@ async function readBlocks(
   const first = await readNext(file, buffer.subarray(0, headBytes + blockHeadBytes));
   for (let block = await readAfter(first.subarray(headBytes)); block !== undefined; ) {
     const reading = readAfter(block.nextHead);
-    // It may fail during `afterBlock`, before it is awaited.
+    // The read may fail during `afterBlock`, before it is awaited.
     reading.catch(() => undefined);
     try {
       unpackRecords(block.records, add);

@@ -17,22 +17,25 @@ const fields = ['index', 'term', 'prefixHash', 'revision', 'stateHash'] as const
 /** Throws InvariantError unless every field is in its range; called before a checkpoint is written or sent. */
 export function assertStateCheckpoint(mark: StateCheckpoint): void {
   for (const name of ['index', 'term', 'revision'] as const) {
-    assertSafeInteger(mark[name], `state mark: ${name}`);
-    assert(mark[name] >= 0, () => `state mark: ${name} is ${mark[name]}`);
+    assertSafeInteger(mark[name], `state checkpoint: ${name}`);
+    assert(mark[name] >= 0, () => `state checkpoint: ${name} is ${mark[name]}`);
   }
-  assert(isHex(mark.prefixHash, 16), () => `state mark: prefix hash is ${JSON.stringify(mark.prefixHash)}`);
-  assert(isHex(mark.stateHash, 32), () => `state mark: state hash is ${JSON.stringify(mark.stateHash)}`);
+  assert(isHex(mark.prefixHash, 16), () => `state checkpoint: prefix hash is ${JSON.stringify(mark.prefixHash)}`);
+  assert(isHex(mark.stateHash, 32), () => `state checkpoint: state hash is ${JSON.stringify(mark.stateHash)}`);
 }
 
 /** Asserts that index, term and revision never decrease between checkpoints. */
 export function assertFollows(next: StateCheckpoint, previous: StateCheckpoint): void {
   assertStateCheckpoint(next);
   for (const name of ['index', 'term', 'revision'] as const) {
-    assert(next[name] >= previous[name], () => `state mark: ${name} falls from ${previous[name]} to ${next[name]}`);
+    assert(
+      next[name] >= previous[name],
+      () => `state checkpoint: ${name} falls from ${previous[name]} to ${next[name]}`,
+    );
   }
   assert(
     next.index > previous.index || sameCheckpoint(next, previous),
-    () => `two state marks at index ${next.index}: ${JSON.stringify(previous)} and ${JSON.stringify(next)}`,
+    () => `two checkpoints at index ${next.index}: ${JSON.stringify(previous)} and ${JSON.stringify(next)}`,
   );
 }
 

@@ -211,7 +211,7 @@ class PointedStateDirectory implements StateDirectory {
   async #removeLeftovers(): Promise<void> {
     const { disk, engine } = this.#options;
     const names = await disk.list(this.#folder);
-    assert(names.includes(pointerName), 'a state directory whose pointer is not there after it was written');
+    assert(names.includes(pointerName), 'the state pointer is missing after it was written');
     for (const name of names) {
       const number = stateNumber(name);
       if (name === pointerTemporaryName) await disk.remove(`${this.#folder}/${name}`);
@@ -253,7 +253,7 @@ class StagedDirectory implements StagedState {
 
   add(changes: readonly StateChange[]): Promise<void> {
     return this.#options.stop.guard(() => {
-      assert(this.#sealed === undefined && !this.#discarded, 'a pair added to a staged state that is done with');
+      assert(this.#sealed === undefined && !this.#discarded, 'write to a sealed or discarded staged state');
       return this.#options.state.add(changes);
     });
   }
@@ -267,7 +267,7 @@ class StagedDirectory implements StagedState {
 
   /** Like `seal`, for a state that does not come from a snapshot. */
   async sealAs(mark: StateCheckpoint): Promise<void> {
-    assert(this.#sealed === undefined && !this.#discarded, 'a staged state sealed that is done with');
+    assert(this.#sealed === undefined && !this.#discarded, 'the staged state is already sealed or discarded');
     await this.#options.state.seal(mark);
     await this.#options.sealDirectory();
   }

@@ -27,8 +27,8 @@ export const checkpointKey: Buffer = Buffer.from(`${reservedPrefix}mark`);
 export const firstStateKey: Buffer = Buffer.from([1]);
 
 /**
- * The bytes of a caller's key. Asserts that the key is not empty, not reserved, within its bound, and that it can be
- * read back (no lone surrogate).
+ * The bytes of a caller's key. Asserts that the key is not empty, not reserved, within its size limit, and that it can
+ * be read back (no lone surrogate).
  */
 export function encodeStateKey(key: string): Buffer {
   assert(key !== '' && !key.startsWith(reservedPrefix), () => `state key ${shown(key)} is empty or reserved`);

@@ -53,7 +53,7 @@ describe('the lease checker', () => {
     expectClean(story);
   });
 
-  it('detects an early expiry after a registration, by the fastest clock', () => {
+  it('detects an expiry that comes earlier after a registration than clock drift allows', () => {
     const early = leased();
     early.wait(leastMs - 101);
     early.apply(expire());
