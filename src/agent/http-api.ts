@@ -136,14 +136,14 @@ function textPage(status: number, body: string): Page {
 
 function pageOf({ body, headers: all, rest, status }: MemberResponse): Page {
   const returned = Object.entries(all).filter(([name]) => returnedHeaders.test(name));
-  // Scripts search for `X-Consul-Index` in this case.
+  // Some scripts match header names such as `X-Consul-Index` case-sensitively.
   const capitalized = (name: string): string => name.replace(/\b[a-z]/g, (letter) => letter.toUpperCase());
   const headers = Object.fromEntries(returned.map(([name, value]) => [capitalized(name), String(value)]));
   const page = { status, contentType: all['content-type'] ?? textType, headers, body };
   return rest === undefined ? page : { ...page, body: streamed(body, rest), onClosed: () => rest.destroy() };
 }
 
-/** Only JSON is this large. */
+/** Only JSON responses are large enough to be streamed. */
 async function* streamed(start: Buffer, rest: AsyncIterable<Buffer>): AsyncGenerator<string, void, undefined> {
   const decoder = new TextDecoder();
   yield decoder.decode(start, { stream: true });

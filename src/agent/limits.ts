@@ -1,5 +1,5 @@
 export const agentLimits = {
-  /** Requests in flight, which tokens share. */
+  /** The limit on requests in flight, shared by all tokens. */
   requestsMax: 2_000,
   /** Above `requestsMax`, since a request's token is known only after its connection is accepted. */
   connectionsMax: 2_500,
@@ -11,7 +11,7 @@ export const agentLimits = {
   bufferedBytesMax: 4 * 1024 * 1024,
   /** For HTTP and DNS each. */
   cacheBytesMax: 8 * 1024 * 1024,
-  /** Of the services and of the checks of a node, for teams that have fewer than this. */
+  /** Service slots and check slots that a node reserves for teams with fewer entries than this. */
   reservedEntries: 100,
   /** Tokens whose permissions the agent remembers. */
   knownTokensMax: 2_500,

@@ -57,7 +57,7 @@ export class LocalAgent {
     const permissions = new KnownPermissions(members, clock, saved?.permissions ?? [], (token) =>
       forwarder.forget(token),
     );
-    // Only the definitions say what the members have allowed, if the state has no permissions yet.
+    // If the saved state has no permissions yet, infer them from the definitions that the members accepted.
     const accepted = [
       ...(saved?.services.filter(({ digest }) => digest !== undefined) ?? []),
       ...(saved?.checks.filter(({ isAccepted }) => isAccepted) ?? []),

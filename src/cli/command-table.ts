@@ -91,7 +91,7 @@ export function bundleFor(args: readonly string[]): Bundle {
   return args.includes(bundle.memberWith) ? 'member' : 'main';
 }
 
-/** Whether nothing but the command itself is lost if the kernel kills it, and no user's program descends from it. */
+/** Whether the command is safe for the kernel to kill: it is not long-running, and starts no user program. */
 export function isShortLived(args: readonly string[]): boolean {
   const row = commandIn(args);
   return row !== undefined && !args.includes('--') && row.isLasting?.(args) !== true;

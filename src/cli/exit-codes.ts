@@ -135,7 +135,7 @@ const optionOf: ReadonlyMap<string, string> = new Map([
   ['ttl_ms', '--ttl'],
 ]);
 
-/** The advice if no member answers. */
+/** The advice if no member responds. */
 export const startHint =
   'a member that was just started needs a moment; otherwise name running members with --server host:port,host:port, ' +
   'or start one to try: `rollcall dev`';

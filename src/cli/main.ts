@@ -31,7 +31,7 @@ function readerGone(): AbortSignal {
 }
 
 async function outputFailure(): Promise<Error | undefined> {
-  // A failed write is reported after the end of the command that made it.
+  // A write error arrives asynchronously, after the command has finished.
   await nextTurn();
   return failure;
 }

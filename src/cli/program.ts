@@ -201,7 +201,7 @@ interface Circumstances {
 /** Prints the failure of a command and returns its exit code. */
 function tell(error: unknown, io: CliIo, circumstances: Circumstances): number {
   const { format } = circumstances;
-  // Commander has printed it.
+  // Commander has already printed the output.
   if (error instanceof CommanderError && error.exitCode === 0) return exitCodes.ok;
   if (error instanceof CommanderError && error.code === 'commander.help' && format === 'table') return exitCodes.usage;
   const output = new Output({ ...streamsOf(io), format });

@@ -50,7 +50,7 @@ export function formatDuration(ms: number): string {
   return rest > 0 || text === '' ? `${text}${rest / 1_000}s` : text;
 }
 
-/** @throws ClientError if --ttl is out of these bounds. */
+/** @throws ClientError if --ttl is outside these limits. */
 export function checkTtl(ttlMs: number, msMin: number, msMax: number): void {
   if (ttlMs >= msMin && ttlMs <= msMax) return;
   const [given, min, max] = [ttlMs, msMin, msMax].map(formatDuration);

@@ -20,10 +20,7 @@ interface CacheOptions {
   readonly warn: (message: string) => void;
 }
 
-/**
- * The last answer to one query.
- * @internal
- */
+/** The cached result of one query. @internal */
 export interface CacheFile<Value> {
   /** Undefined if there is no usable file. `ageMs` is the time since it was saved. */
   read(): { readonly value: Value; readonly ageMs: number } | undefined;
@@ -37,7 +34,7 @@ interface Content<Value> {
 }
 
 /**
- * A directory of last answers, for a start without any member. Processes may share it.
+ * A directory of cached results, so that a program can start while no member responds. Processes may share it.
  * @internal
  */
 export class CacheFiles {
@@ -54,14 +51,14 @@ export class CacheFiles {
     this.#directory = resolve(options.directory);
   }
 
-  /** @param query Everything that the answer depends on. */
+  /** @param query Everything that the result depends on. */
   file<Value>(kind: 'instances' | 'settings', query: object): CacheFile<Value> {
     const name = digest([format, this.#options.servers.toSorted(), query]).slice(0, 32);
     const path = join(this.#directory, `${kind}-${name}.json`);
     return { read: () => this.#read(path), write: (value) => this.#queue(path, value) };
   }
 
-  /** Writes pending answers without further delay. */
+  /** Writes pending results without further delay. */
   close(): void {
     this.#closed.abort();
   }

@@ -54,9 +54,9 @@ export class ClientError extends Error {
   readonly reason: ClientReason;
   /** Path of the invalid field as in the proto files, e.g. `instance.endpoints[2].port`. */
   readonly field: string | undefined;
-  /** How long the member asked to wait before the next attempt. */
+  /** The retry delay that the member requested. */
   readonly retryAfterMs: number | undefined;
-  /** `host:port` of the member that was asked last, if any. */
+  /** `host:port` of the member that was tried last, if any. */
   readonly address: string | undefined;
   /** For writes: the change may have been applied although it was not acknowledged. */
   readonly mayHaveApplied: boolean;
@@ -107,7 +107,7 @@ export class ClientError extends Error {
   }
 
   static badAnswer(address: string, problem: string, cause?: unknown, mayHaveApplied = false): ClientError {
-    // UNAVAILABLE: another member, or a new stream, may do better.
+    // UNAVAILABLE: another member, or a new stream, may succeed.
     return new ClientError('UNAVAILABLE', 'BAD_ANSWER', `${address} sent an invalid response: ${problem}`, {
       address,
       cause,

@@ -25,12 +25,12 @@ export interface ClientOptions {
   /** This program's instance id. It decides which gradual releases reach its views, and its subset under a `limit`. */
   readonly id?: string | undefined;
   /**
-   * How long `config.view` and `resolver.ready` wait for their first answer, ms. Default: 10,000 with
+   * How long `config.view` and `resolver.ready` wait for their first response, ms. Default: 10,000 with
    * `fromEnvironment`, otherwise no limit.
    */
   readonly startTimeoutMs?: number | undefined;
   /**
-   * A directory for the last answers of resolvers and views, so that the program can start while no member responds.
+   * A directory for the last results of resolvers and views, so that the program can start while no member responds.
    * Secret settings are left out. Default: none.
    */
   readonly cacheDirectory?: string | undefined;

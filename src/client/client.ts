@@ -102,8 +102,8 @@ export class RollcallClient {
   #closed = false;
 
   /**
-   * Creates a client that knows where it runs: ROLLCALL_NAMESPACE, ROLLCALL_ZONE, ROLLCALL_ID and ROLLCALL_CACHE are
-   * the defaults of its options. Every client takes servers and credentials from the environment.
+   * Creates a client configured by its environment: ROLLCALL_NAMESPACE, ROLLCALL_ZONE, ROLLCALL_ID and ROLLCALL_CACHE
+   * are the defaults of its options. Every client takes servers and credentials from the environment.
    *
    * @throws ClientError INVALID_FIELD for an invalid option or variable.
    */
@@ -401,8 +401,8 @@ export class RollcallClient {
   }
 
   /**
-   * Chooses an instance of a service for each call, without asking a member. Keep it as long as the program calls the
-   * service. A client has at most 1,000.
+   * Chooses an instance of a service for each call, without contacting a member. Keep it as long as the program calls
+   * the service. A client has at most 1,000.
    */
   resolver(service: string, options: ResolverOptions = {}): ServiceResolver {
     return new ServiceResolver(service, this.#defaults.instance(options), this.#resolving);

@@ -8,7 +8,7 @@ export const clientLimits = {
   callTimeoutMs: 10_000,
   callTimeoutMsMax: 600_000,
   /**
-   * One attempt, so that the call has time for others; settable. A live member answers within two election timeouts
+   * One attempt, so that the call has time for others; settable. A live member responds within two election timeouts
    * (2 s).
    */
   attemptTimeoutMs: 3_000,
@@ -33,7 +33,7 @@ export const clientLimits = {
   receiveBytesMax: 8 * mib,
   /** The HTTP/2 receive window. The default of 64 KiB allows only 0.8 MB/s at a round trip of 80 ms. */
   receiveWindowBytes: 4 * mib,
-  /** The wait for the first answer of a view or resolver; settable. */
+  /** The wait for the first response of a view or resolver; settable. */
   startTimeoutMs: 10_000,
   /** Pages per result. */
   pagesMax: 10_000,
@@ -71,19 +71,19 @@ export const clientLimits = {
    * (2 s) within which a member responds. Doubles after each round without any message.
    */
   watchFirstWordMs: 3_000,
-  /** A member whose progress batches are older than this has lost its leader: another one is asked. */
+  /** A member whose progress batches are older than this has lost its leader: the client fails over. */
   watchAgeMsMax: 15_000,
 
   /** A follow stream moves to the next member after three missed heartbeats, or as long without a leader. */
   followSilenceMs: 6_000,
   followAgeMsMax: 6_000,
-  /** After a member has rejected a follow, the others get this long for their answers before the stream moves. */
+  /** After a member has rejected a follow, the others have this long to get their responses before the stream moves. */
   followMoveAfterMs: 250,
   /** How often a client checks whether its member has been upgraded to `Follow`. */
   followProbeMs: 60_000,
   /** How often a client that has left its preferred members probes one of them. */
   preferredProbeMs: 30_000,
-  /** A resolver or view without a first answer accepts a stale one after this, and then reads its cache file. */
+  /** A resolver or view without a first response accepts a stale one after this, and then reads its cache file. */
   staleAfterMs: 2_000,
   cacheAfterMs: 3_000,
   /** Cache files that one client writes, and the minimum interval between two writes of one. */
@@ -136,8 +136,8 @@ export const clientLimits = {
    */
   sessionWriteAnswerMs: 3_000,
   /**
-   * While a member is about to stop, how long another one may take to open the next stream of a session, if a third one
-   * could be asked. The stopping member serves for one more second.
+   * The timeout for moving a session off a stopping member, if yet another member can be tried. The stopping member
+   * serves for one more second.
    */
   sessionMoveAnswerMs: 300,
   /** Sessions of one client that return to their first member at the same time. */
@@ -147,7 +147,7 @@ export const clientLimits = {
   sessionHomeMsMax: 300_000,
   /** The timeout before a half-close is retried on another member. */
   sessionCloseAnswerMs: 5_000,
-  /** How long a member may take to end a stream that was left; then it is cancelled. */
+  /** How long a member may take to end an abandoned stream before the client cancels it. */
   sessionLeaveMs: 1_000,
   /** Sessions that lost a member together reopen their streams spread over this time. */
   sessionReopenSpreadMs: 50,

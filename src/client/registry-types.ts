@@ -120,7 +120,7 @@ export type Consistency = 'linearizable' | 'stale';
 /** A response's freshness, and the member that sent it. */
 export interface Header {
   readonly revision: number;
-  /** Id of the member that answered. */
+  /** Id of the member that responded. */
   readonly member: string;
   /** The cluster that the revision belongs to. A new cluster at the same addresses has another id. */
   readonly clusterId: string;
@@ -399,7 +399,7 @@ export interface WatchOptions extends CallOptions {
   readonly since?: number | undefined;
   /**
    * The cluster that `since` belongs to: `header.clusterId` of the same batch, or `Watch.clusterId` with
-   * `Watch.revision`. If another cluster answers, the watch starts with a reset. Default: not checked, and a revision
+   * `Watch.revision`. If another cluster responds, the watch starts with a reset. Default: not checked, and a revision
    * of another cluster is treated as one of this cluster.
    */
   readonly clusterId?: string | undefined;

@@ -4,7 +4,7 @@ import { ClientError } from './client-error.ts';
 import { clientLimits } from './limits.ts';
 
 /**
- * Limits the wait for a first answer. Without `startTimeoutMs` it only warns, since programs may rely on the wait.
+ * Limits the wait for a first response. Without `startTimeoutMs` it only warns, since programs may rely on the wait.
  * @internal
  */
 export function startTimer(

@@ -46,7 +46,7 @@ export function shareText(share: number): string {
   return `${Math.round(share * 1_000) / 10}%`;
 }
 
-/** `v2=10`, as the command takes them. */
+/** `v2=10`, as the command accepts them. */
 export function shareWords({ shares }: Route): string[] {
   return shares.map(({ percent, version }) => `${version}=${percent}`);
 }

@@ -96,7 +96,7 @@ export function reachOf(headers: IncomingHttpHeaders): { readonly reach: 'own' |
   return { reach: headers[fromGatewayHeader] === undefined ? 'gateways' : 'own' };
 }
 
-/** The call has come from this gateway before. */
+/** Whether the call has already passed through this gateway. */
 export function isLoop({ via }: IncomingHttpHeaders, pseudonym: string): boolean {
   return via !== undefined && via.split(',').some((each) => each.trim().split(/\s+/)[1] === pseudonym);
 }

@@ -19,7 +19,7 @@ export class Problem extends Error {
   }
 }
 
-/** An instance could not be reached, or has not answered. Only callers with a token get the message. */
+/** An instance could not be reached, or has not responded. Only callers with a token get the message. */
 export class InstanceProblem extends Problem {
   /** For the trace. */
   readonly code: string;

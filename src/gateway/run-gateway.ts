@@ -23,7 +23,7 @@ export async function runGateway(config: GatewayConfig, signal: AbortSignal): Pr
     clock,
     random: new SystemRandom(),
     onCall: (report) => accessLog.add(report),
-    onFault: (error) => log.logger.error({ err: error }, 'a call could not be answered'),
+    onFault: (error) => log.logger.error({ err: error }, 'could not respond to a call'),
     onWarning: (message, error) => log.logger.warn({ err: error }, message),
     onRefused: (error) =>
       log.logger.error(

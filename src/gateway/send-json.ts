@@ -2,7 +2,7 @@ import { type ServerResponse, STATUS_CODES } from 'node:http';
 import { writeExactly } from './grpc/exact-json.ts';
 import type { Problem } from './problem.ts';
 
-/** @param json May hold numbers of `parseExactly`. */
+/** @param json May hold numbers preserved by `parseExactly`. */
 export function jsonBody(json: unknown): Buffer {
   return Buffer.from(`${writeExactly(json)}\n`);
 }

@@ -40,7 +40,7 @@ export function targetOf(url: string, named?: string | readonly string[]): Plain
 }
 
 function serviceAt(service: string, rest: string, prefix: string): ServiceTarget {
-  if (service === '') throw new Problem(404, 'the path names no service; ask for /SERVICE/path');
+  if (service === '') throw new Problem(404, 'the path names no service; request /SERVICE/path');
   return { service, path: rest.startsWith('/') ? rest : `/${rest}`, prefix };
 }
 

@@ -30,11 +30,11 @@ export interface Unusable {
   readonly original?: string;
   /** '': nothing is wrong, so the status does not list it. */
   readonly reason: string;
-  /** It may still exist, so its copy only counts as missing. With the id `*`, the whole service keeps its copies. */
+  /** The original may still exist, so its copy only counts as missing. The id `*` keeps all copies of the service. */
   readonly isUnreadable?: boolean;
 }
 
-/** For a target without statuses: an instance that must not be called has no copy. @param id That of the copy. */
+/** For a target without statuses: an instance that must not be called has no copy. @param id The copy's id. */
 export function omitted(id: string): Unusable {
   return { id, reason: '' };
 }
@@ -60,7 +60,7 @@ export interface SourceUpdate {
 export const emptyUpdate: SourceUpdate = { kind: 'events', services: new Map() };
 
 export interface Source {
-  /** It cannot lose a change for good, so it is not opened again periodically. */
+  /** Set if the source never loses a change, so it need not be reopened periodically. */
   readonly staysOpen?: boolean;
   /**
    * Yields a complete list, then each change, until the signal is aborted. Throws if the source fails, times out, or

@@ -9,7 +9,7 @@ const manyShare = 0.1;
 interface Held {
   readonly reason: HoldReason;
   readonly untilMs: number;
-  /** The source has probably lost its data, so other instances are no sign of a deployment. */
+  /** The source has probably lost its data, so the delay holds even if it lists other instances of the service. */
   readonly isFirm: boolean;
 }
 

@@ -30,7 +30,7 @@ export interface Orphans {
 
 /** One service of the target. */
 interface Mirrored {
-  /** By the name in the source: two names may become one. */
+  /** Keyed by source name, since two source names may map to one target name. */
   readonly found: Map<string, readonly SourceRecord[]>;
   wanted: Map<string, Copy>;
   unusable: readonly Unusable[];
@@ -184,7 +184,7 @@ export class Differences {
       const service = this.#service(name);
       const { created, found, present, refused, removed, stuck, wanted } = service;
       service.created = 0;
-      // If the target rejects the change that ends the calls, a removal ends them.
+      // If the target rejects the update that makes a copy uncallable, remove the copy instead.
       const isOutdated = ({ id, isCallable }: Copy): boolean =>
         isCallable && refused.get(id)?.copy.isCallable === false;
       const isKnown = !service.unusable.some(({ id, isUnreadable }) => isUnreadable && id === '*');

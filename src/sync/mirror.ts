@@ -23,7 +23,7 @@ export interface MirrorOptions extends SyncDirection {
   readonly waitMs: number;
   /** How long the target's callers may still use a withdrawn copy. */
   readonly drainDelayMs: number;
-  /** Those of the configuration and the connection. */
+  /** Warnings about the configuration and the connection. */
   readonly warnings: () => readonly string[];
   readonly owner: Owner;
   /** The status written by the previous process. */
@@ -32,7 +32,7 @@ export interface MirrorOptions extends SyncDirection {
 }
 
 export const mirrorTimes = {
-  /** Somebody may have changed or removed copies. */
+  /** The target is reread this often, since other clients may change or remove copies. */
   rereadTargetMs: 60_000,
   tickMs: 1_000,
 } as const;
@@ -56,9 +56,9 @@ export class Mirror {
   #targetWatch = new AbortController();
   /** By the monotonic clock. */
   readonly #dueMs = { read: 0, renewal: 0, retry: 0 };
-  /** The newest update that is not completely in the target. */
+  /** Acknowledges the newest update that is not yet fully applied to the target. */
   #acknowledge: (() => void) | undefined;
-  /** Updates that are in the target, by the time when its callers know them. */
+  /** Acknowledgements of applied updates, keyed by the time at which the target's callers will have seen them. */
   readonly #delayed = new Map<number, () => void>();
   #withdrawn = { count: 0, knownMs: 0 };
   #sourceWarnings: readonly string[] = [];
@@ -143,7 +143,10 @@ export class Mirror {
     this.#updatedMs = this.#options.clock.wallMs();
   }
 
-  /** Without a current list, it only keeps the copies alive. It writes first, so that callers always have an instance. */
+  /**
+   * Writes before it removes, so that callers always have an instance. Without a current source list, it only keeps the
+   * copies alive.
+   */
   async #round(signal: AbortSignal): Promise<void> {
     const { clock, target } = this.#options;
     const updatedMs = this.#reader.problem === '' ? this.#updatedMs : undefined;

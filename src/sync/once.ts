@@ -77,7 +77,7 @@ export function removeCopies(options: OnceOptions): Promise<Readonly<Record<Dire
   });
 }
 
-/** The removal of a mere import must work after the other registry was shut down, or without permission to write. */
+/** Removing an import-only sync must work even if the other registry is shut down or read-only. */
 async function mayHaveExported({ client, config, signal }: OnceOptions): Promise<boolean> {
   // `rollcall export --service` needs no setting for these two kinds, and leaves no status.
   if (['consul', 'kubernetes'].includes(config.kind) || config.export.length > 0 || config.format !== '') return true;

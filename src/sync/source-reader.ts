@@ -3,7 +3,7 @@ import { untilCalled } from '../base/until-called.ts';
 import { pause } from '../client/connection/backoff.ts';
 import { type Source, type SourceUpdate, SyncError } from './connector.ts';
 
-/** An event may have been lost. */
+/** The source is relisted this often, in case an event was lost. */
 export const relistSourceMs = 600_000;
 export const retryMsMax = 4_000;
 

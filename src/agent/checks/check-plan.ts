@@ -27,7 +27,7 @@ export interface CheckPlan {
   readonly invalid: { readonly field: string; readonly message: string } | undefined;
 }
 
-/** By the field that selects each. */
+/** Keyed by the definition field that selects the probe. */
 const probes = {
   Args: scriptProbe,
   ScriptArgs: scriptProbe,

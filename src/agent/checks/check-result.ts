@@ -10,7 +10,7 @@ export interface CheckResult {
 /** Runs a check once. A rejection means critical. The signal is aborted after every run, and frees its resources. */
 export type Probe = (signal: AbortSignal) => Promise<CheckResult>;
 
-/** A probe cannot be sent as it is defined. */
+/** The target in a check's definition cannot be probed. */
 export class InvalidTarget extends BadRequest {}
 
 export function statusOf(text: string): Status {

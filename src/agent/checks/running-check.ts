@@ -25,7 +25,7 @@ export class RunningCheck {
     this.#onChange = onChange;
   }
 
-  /** Undefined if it was started without a result, and has had none since. */
+  /** Undefined until the check has its first result. */
   get result(): CheckResult | undefined {
     return this.#result;
   }

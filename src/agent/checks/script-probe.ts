@@ -8,7 +8,7 @@ import type { Probe } from './check-result.ts';
 export function scriptProbe(fields: Fields): Probe {
   const [command = '', ...args] = fields.texts(fields.has('Args') ? 'Args' : 'ScriptArgs');
   return async (signal) => {
-    // Its own process group lets a timeout end its children too.
+    // The script gets its own process group, so that a timeout also kills its children.
     const child = spawn(command, args, { stdio: ['ignore', 'pipe', 'pipe'], detached: true });
     const closed = once(child, 'close', { signal }) as Promise<[code: number | null]>;
     // A process that could not be started may have no streams.

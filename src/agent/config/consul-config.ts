@@ -18,7 +18,7 @@ import { type ConfigFile, fileError } from './config-files.ts';
 import { checkedNetwork, HttpRestrictions } from './http-restrictions.ts';
 import { knownKeysOf } from './known-keys.ts';
 
-/** What the agent takes from Consul's configuration. Texts are empty if they are not set. */
+/** The Consul settings that the agent uses. Unset strings are empty. */
 export interface ConsulConfig extends Definitions {
   readonly meta: Readonly<Record<string, string>>;
   readonly defaultToken: string;
@@ -151,7 +151,7 @@ function definitionsIn(body: Body, token: string, runsScripts: boolean): readonl
   ];
 }
 
-/** Empty if the members must decide, by the check's token. */
+/** Returns '' if the members must infer the service from the check's token. */
 function serviceOf({ service, serviceId, token }: CheckDefinition, services: readonly ServiceDefinition[]): string {
   const candidates = services.filter(({ id }) => id === serviceId);
   const own = candidates.find((each) => each.service === service) ?? candidates.find((each) => each.token === token);

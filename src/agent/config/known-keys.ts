@@ -1,7 +1,7 @@
 import { BadRequest } from '../../frontends/consul/parameters.ts';
 import { type Body, foldedKey, isObject } from '../node/definitions.ts';
 
-/** A plain value, a map with keys of the user, an object, or a list of objects. */
+/** A plain value, a map with user-defined keys, an object, or a list of objects. */
 type Shape = 'value' | 'map' | Keys | readonly [Keys];
 export interface Keys {
   readonly [key: string]: Shape;
@@ -16,7 +16,7 @@ const check: Keys = {
   ...values('success_before_passing failures_before_warning failures_before_critical alias_node alias_service'),
   ...values('http method body disable_redirects tls_server_name tls_skip_verify args script_args'),
   ...values('tcp tcp_use_tls udp grpc grpc_use_tls h2ping h2ping_use_tls'),
-  // These are rejected later: without them, the check would test something else.
+  // These keys are kept, and rejected later: ignoring them would change what the check tests.
   ...values('docker_container_id os_service script'),
   header: 'map',
 };

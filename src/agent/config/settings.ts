@@ -66,7 +66,10 @@ export async function readSettings(flags: AgentFlags, log: AgentLog, imported?: 
   return { credentials, importedTokens, ...config };
 }
 
-/** The files win, since they are how a token is replaced. A later import would change an agent that works. */
+/**
+ * Tokens in the files take precedence, so that they can be rotated. Importing after the first start could break a
+ * working agent.
+ */
 async function tokensToImport(config: ConsulConfig, imported: Tokens | undefined, log: AgentLog): Promise<Tokens> {
   const { dataDirectory } = config.startup;
   const persisted = config.persistsTokens && dataDirectory !== '' ? await readConsulTokens(dataDirectory, log) : {};
@@ -157,6 +160,7 @@ async function addressTowards(members: readonly URL[]): Promise<string> {
   );
   const addresses = found.flatMap((each) => (each.status === 'fulfilled' ? each.value : []));
   const address = addresses.find((each) => !isLoopback(each)) ?? addresses[0];
-  if (address === undefined) throw fileError('--members', 'no member has a route; correct them, or give --advertise');
+  if (address === undefined)
+    throw fileError('--members', 'there is no route to any member; correct the addresses, or give --advertise');
   return address;
 }

@@ -12,7 +12,7 @@ import type { MemberResponse } from './transport.ts';
 const waitMs = { uncached: 4_500, cached: 1_000, down: 100 };
 const codeNames = Object.keys(responseCodes) as readonly ResponseCode[];
 
-/** Answers DNS queries through the members' HTTP port, which has TLS and failover. */
+/** Resolves DNS queries through the members' HTTP port, which has TLS and failover. */
 export class DnsForwarder {
   readonly #members: MemberPool;
   readonly #cache: ResponseCache;
@@ -57,7 +57,7 @@ export class DnsForwarder {
   }
 }
 
-/** Queries have no token, so services share the cache. Names without records are countless, and count as one. */
+/** Queries have no token, so the cache is divided by service. All names without records share one quota. */
 function cacheUserOf(key: string, { body }: MemberResponse): string {
   const [labels] = JSON.parse(key) as [readonly string[]];
   const hasRecords = body.length >= headerBytes && body.readUInt16BE(6) > 0;

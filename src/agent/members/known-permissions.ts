@@ -12,24 +12,26 @@ export interface TokenPermissions {
   readonly read: readonly string[];
   readonly register: readonly string[];
   readonly expiresMs?: number | undefined;
-  /** Of the rules that a member has listed these from. Undefined: they are only inferred from accepted writes. */
+  /**
+   * The revision of the access rules behind these permissions. Undefined if they were inferred from accepted writes.
+   */
   readonly revision?: number | undefined;
   readonly isInvalid?: boolean;
 }
 
 const path = `agent/${agentPaths.permissions}`;
-/** Covers what the revision cannot, such as a change in how the members verify a JWT. */
+/** A periodic refresh catches changes that leave the revision alone, such as new JWT settings on the members. */
 const refreshEveryMs = 300_000;
 
 interface Entry {
   readonly permissions: TokenPermissions;
   /** Known once the token has been used since the start. */
   readonly token: string | undefined;
-  /** When a member has listed the permissions, in monotonic time. */
+  /** When a member last listed the permissions, in monotonic time. */
   readonly listedMs: number;
 }
 
-/** What the members have last allowed each token. The agent goes by it only while they cannot decide. */
+/** Caches the permissions of each token. The agent relies on them only while the members are unavailable. */
 export class KnownPermissions {
   readonly #members: MemberPool;
   readonly #clock: Clock;
@@ -58,7 +60,7 @@ export class KnownPermissions {
   }
 
   saved(): readonly TokenPermissions[] {
-    // A stable order lets an unchanged state go unwritten.
+    // A stable order avoids rewriting the state file when nothing has changed.
     return Array.from(this.#entries.values(), ({ permissions }) => permissions).sort((a, b) =>
       a.hash < b.hash ? -1 : 1,
     );
@@ -111,7 +113,7 @@ export class KnownPermissions {
   }
 
   /**
-   * Catches up with the rules, so that a revocation counts also for a token that is not used before an outage.
+   * Refreshes outdated permissions, so that a revocation also holds for a token that is idle until an outage.
    *
    * @param expected Tokens that programs will probably use.
    */

@@ -24,7 +24,7 @@ interface Call {
   readonly member: URL;
   readonly startMs: number;
   readonly abort: AbortController;
-  /** When it fails, whatever its member does. */
+  /** The time at which the request fails, regardless of the member's state. */
   readonly deadlineMs: () => number;
   mayRepeat: boolean;
 }
@@ -171,7 +171,7 @@ export class MemberPool {
     this.#probe ??= this.#clock.setTimer(preferredProbeMs, () => void this.#probePreferred(position));
   }
 
-  /** Waiting queries stay at their member. Their successors go to the preferred one. */
+  /** Blocking queries in flight stay on their member. Only new requests go to the preferred one. */
   async #probePreferred(position: number): Promise<void> {
     const response = await this.#requestStatus(must(this.#members[position], 'a member'));
     this.#probe = undefined;

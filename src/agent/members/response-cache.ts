@@ -20,7 +20,10 @@ type UserOf = (key: string, response: MemberResponse) => string;
 /** An estimate for the headers and objects of an entry. */
 const entryBytes = 1_024;
 
-/** The last response to each query, for use while no member responds. The largest user loses its oldest first. */
+/**
+ * The last response to each query, for use while no member responds. When full, it evicts the oldest entry of the user
+ * with the most bytes.
+ */
 export class ResponseCache {
   readonly #clock: Clock;
   readonly #userOf: UserOf;

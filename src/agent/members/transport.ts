@@ -23,7 +23,7 @@ export interface MemberResponse {
 
 export const ok: MemberResponse = { status: 200, headers: {}, body: Buffer.alloc(0) };
 
-/** False also for an error, which does not say. */
+/** Also false for an error response, which does not report the leader. */
 export function hasLeader({ headers }: MemberResponse): boolean {
   return headers['x-consul-knownleader'] === 'true';
 }

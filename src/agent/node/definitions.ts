@@ -38,11 +38,13 @@ export interface Definitions {
 }
 
 export interface LocalService extends ServiceDefinition {
-  /** The members' digest. Undefined until they have accepted this definition, then empty until the next sync. */
+  /**
+   * The digest computed by the members. Undefined until they accept this definition, then empty until the next sync.
+   */
   digest?: string;
   /** The reason of an operator's drain, as of the last sync. */
   drain?: string | undefined;
-  /** Other services that had this id at the same time, and have gone. */
+  /** Deregistered services that once shared this id with this one. */
   formerUsers?: readonly string[] | undefined;
   /** Other tokens that were allowed to change it or its checks, the latest first. */
   spareTokens?: readonly string[];
@@ -51,7 +53,7 @@ export interface LocalService extends ServiceDefinition {
 export interface LocalCheck extends CheckDefinition {
   /** The members have accepted this definition. */
   isAccepted?: boolean;
-  /** As for a service. Only a check whose service cannot hold them has its own. */
+  /** Like the spare tokens of a service. Set only if they cannot be stored on the check's service. */
   spareTokens?: readonly string[];
   /** The last update of a TTL check, with its expiry in wall-clock time. */
   update?: (CheckResult & { readonly expiresMs: number }) | undefined;

@@ -36,7 +36,7 @@ export class LocalEntries {
     this.#node = node;
   }
 
-  /** The node's own checks. They are part of each other entry too. */
+  /** The node's own checks, which every service entry also includes. */
   ofNode(): ServiceEntry {
     const { spec, written } = this.#current(nodeItself, {});
     return entryOf({ spec }, false, this.#site, written);

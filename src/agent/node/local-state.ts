@@ -22,10 +22,10 @@ import { type PendingChange, PendingChanges } from './pending-changes.ts';
 
 export type { LocalCheck, LocalService, Maintenance } from './definitions.ts';
 
-/** What the last sync has said about the cluster. */
+/** Cluster properties reported by the last sync. */
 export interface ClusterFacts {
   readonly datacenter: string;
-  /** The members keep ids apart by service. */
+  /** Whether the members scope ids by service. */
   readonly isScoped: boolean;
 }
 
@@ -92,7 +92,7 @@ export class LocalState {
 
   report(): Pick<SyncRequest, 'Checks' | 'ScopedServices' | 'Services'> {
     const all = [...this.checks.values()];
-    // Without scoped ids, the last report of an id counts. A check of an unknown service could mean a foreign one.
+    // Without scoped ids, the last entry for an id wins. A check whose service is unknown could match another team's.
     const pending = all.filter(({ isAccepted, service }) => isAccepted !== true && service !== '');
     const Checks = [...pending, ...all.filter(({ isAccepted }) => isAccepted)].map((check) => {
       const result = this.running(check)?.result;
@@ -149,7 +149,7 @@ export class LocalState {
   }
 
   /**
-   * @param isOwn Given for a caller that shares the node with other teams. It must leave them a reserve.
+   * @param isOwn Set if the caller shares the node with other teams, for which some capacity stays reserved.
    * @throws BadRequest if the node cannot hold these too.
    */
   checkLimits(added: Definitions, isOwn?: (service: string) => boolean): void {
@@ -176,7 +176,7 @@ export class LocalState {
   setFiles(files: Definitions): void {
     const { checks, services } = this.cluster.isScoped ? files : this.#withoutReplaced(files);
     const former = [...this.checks.values()].filter(({ isFromFile }) => isFromFile);
-    // The members have decided which service a check means if no file defines it.
+    // If no file defines a check's service, keep the service that the members chose.
     const placed = checks.map((check) => {
       const service = check.service || former.find((each) => isSame(check, each))?.service;
       return { ...check, service: service ?? '' };
@@ -257,7 +257,7 @@ export class LocalState {
       this.maintenance.delete(key);
       this.pending.drop('maintenance', service);
     } else if (former !== undefined && maintenance !== undefined) {
-      // The service may return before the members have removed it.
+      // The service may be registered again before the members have removed it.
       this.putMaintenance({ ...maintenance, isEnabled: false });
     }
     for (const check of this.checksOf(service)) this.removeCheck(check);

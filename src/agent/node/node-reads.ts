@@ -32,7 +32,7 @@ export interface NodeReadsOptions {
 const memberMsMax = 500;
 const localPaths = /^agent\/(?:(services|checks)|(service|health\/service\/id|health\/service\/name)\/(.+))$/s;
 
-/** Serves reads. The members know most about the node, but while they lag behind it, the agent's own state counts. */
+/** Serves reads from the members, or from the agent's own state while the members lag behind it. */
 export class NodeReads {
   readonly #options: NodeReadsOptions;
 

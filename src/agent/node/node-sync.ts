@@ -43,7 +43,7 @@ export interface Rejection {
   readonly status: number;
 }
 
-/** Programs see this too, and would take the members' own words for a problem of their token. */
+/** Programs see this message too, and would mistake the members' original error for a problem with their own token. */
 const ownTokenRejected =
   "The agent cannot hold the lease of its node: the members reject the agent's own token or certificate, not the " +
   "caller's. Import that token with `rollcall token create NAME --file FILE`, or give the agent a valid one and send " +
@@ -65,7 +65,7 @@ export class NodeSync {
   #rejected: readonly Rejection[] = [];
   #leaseProblem: string | undefined;
   #saveProblem: string | undefined;
-  /** The cluster that the last sync has reached; undefined if that has failed. */
+  /** The cluster that the last sync reached; undefined if the sync failed. */
   #clusterId: string | undefined;
   #isStopped = false;
 
@@ -239,7 +239,7 @@ export class NodeSync {
     return [JSON.parse(body.toString()) as SyncResponse, String(headers[agentHeaders.cluster])];
   }
 
-  /** The node comes first, so that no service is offered while its node should be out. */
+  /** The node comes first, so that its checks and maintenance apply before any service becomes callable. */
   *#repairs(remote: SyncResponse): Generator<Repair, void, undefined> {
     const { registrar, state } = this;
     const remoteId = (each: Identified): string => (remote.IsScoped === true && each.id !== '' ? keyOf(each) : each.id);
@@ -255,7 +255,7 @@ export class NodeSync {
       const subject = owner.id === '' ? 'the node' : `service ${JSON.stringify(owner.id)}`;
       if (service !== undefined) service.drain = drain;
       if (service?.digest === '' && digest !== undefined) service.digest = digest;
-      // Only a definition from a file takes its ids here. A request has taken them when it was accepted.
+      // Only definitions from files claim their ids here. Those from requests claimed them when they were accepted.
       if (service !== undefined && (digest === undefined || service.digest !== digest)) {
         const isRepair =
           !service.isFromFile || service.digest !== undefined || isShared({ services: [service], checks });

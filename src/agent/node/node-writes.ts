@@ -27,8 +27,8 @@ const statusByAction: ReadonlyMap<string, CheckResult['status']> = new Map([
 ]);
 
 /**
- * Serves the requests that change the node's registrations. The members decide on permissions, and on the registration
- * that an id means. While they cannot, the agent goes by what they have last allowed, and the next sync replays it.
+ * Serves the requests that change the node's registrations. The members check permissions and resolve ids. While they
+ * are unavailable, the agent uses cached permissions, and the next sync replays the changes.
  */
 export class NodeWrites {
   readonly #node: NodeSync;
@@ -269,7 +269,7 @@ export class NodeWrites {
     );
   }
 
-  /** A token that may change several registrations means the one that it has made. */
+  /** If a token may change several registrations, the one that it created ranks first. */
   #ranked<T extends LocalService | LocalCheck>(candidates: readonly T[], token: string | undefined): readonly T[] {
     return candidates.toSorted((a, b) => Number(b.token === token) - Number(a.token === token));
   }

@@ -69,7 +69,7 @@ export class PendingChanges {
     if (author === undefined) return this.drop(kind, { id, service });
     const change = (this.get(kind, { id, service }) ?? { kind, id, service, steps: [] }) as ChangeOf<K>;
     const last = change.steps.at(-1);
-    // Merged steps are undone together, so no token's change can pass as another's.
+    // Merged steps are undone together, so a change is never attributed to the wrong token.
     if (last !== undefined && (last.token === author.token || change.steps.length >= stepsMax))
       last.token = author.token;
     else change.steps.push({ token: author.token, before: before && { ...before } });

@@ -153,7 +153,7 @@ export class Registrar {
     for (const check of added.checks) state.putCheck(check, this.#resultOf(check, isLost), isAcceptedByMembers);
   }
 
-  /** Resolves with the last response, and the token that it was given to. */
+  /** Resolves with the last response, and the token that its request used. */
   async #sendAs(
     request: MemberRequest,
     { service }: Identified,
@@ -163,7 +163,7 @@ export class Registrar {
     for (const token of spareTokens.filter((each) => each !== request.token)) {
       // A new check gets 404 if its token may not even read the service.
       if (![403, 404].includes(response.status)) break;
-      // With a token that has lost this service, a member could choose another one with the same id.
+      // If the token may no longer change this service, a member could choose another service with the same id.
       await this.#permissions.fetch(token);
       if (!this.#permissions.allowed(token, 'register')(service)) continue;
       [response, used] = [await this.#send({ ...request, token }), token];

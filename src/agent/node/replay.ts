@@ -54,7 +54,7 @@ export class Replay {
     }
   }
 
-  /** Removals free their ids first. No service is offered while its node should be out. */
+  /** Removals go first to free their ids. The node's state applies before any service becomes callable. */
   #rankOf(change: PendingChange): number {
     if (change.kind === 'service') return this.#state.services.has(keyOf(change)) ? 3 : 0;
     if (change.kind === 'check') return this.#state.checks.has(keyOf(change)) ? 4 : 1;
@@ -99,7 +99,7 @@ export class Replay {
     const { pending, services } = this.#state;
     pending.drop(change.kind, change);
     if (change.kind !== 'service' || services.has(keyOf(change))) return;
-    // Its checks have gone with it.
+    // Removing the service also removed its checks.
     for (const each of pending.all()) {
       if (each.kind !== 'check' || each.service !== change.service || this.#state.checks.has(keyOf(each))) continue;
       if (each.steps[0]?.before?.serviceId === change.id) pending.drop('check', each);

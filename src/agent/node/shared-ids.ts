@@ -2,7 +2,7 @@ import { BadRequest } from '../../frontends/consul/parameters.ts';
 import type { KnownPermissions } from '../members/known-permissions.ts';
 import type { LocalCheck, LocalService } from './local-state.ts';
 
-// Teams that share the agent may use one id for different services. These rules say which one a token means.
+// Teams that share the agent may use one id for different services. These functions resolve such an id for a token.
 
 /** @throws BadRequest if the token may change several of these registrations, and has made none of them. */
 export async function checkUnambiguous(
@@ -16,7 +16,7 @@ export async function checkUnambiguous(
   if (changeable.length > 1) throw ambiguousId(changeable, 'Nothing was changed. Send the token that registered it');
 }
 
-/** The services that a read or an alias means among those with one id: the token's own, else those that it may read. */
+/** Resolves a shared id for a read or an alias: to the token's own services, or else to those that it may read. */
 export function servicesMeant(
   candidates: readonly LocalService[],
   token: string | undefined,

@@ -4,7 +4,7 @@ import type { LocalState } from './local-state.ts';
 // A program may rotate its token without registering again. A spare token serves only to restore a registration, and
 // never replaces its `token`, which decides what an id means to each team.
 
-/** Several, so that an operator's write does not displace the program's token. */
+/** More than one is kept, so that an operator's write does not displace the program's token. */
 const spareTokensMax = 4;
 
 /**

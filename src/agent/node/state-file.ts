@@ -10,7 +10,7 @@ import type { SavedState } from './local-state.ts';
 
 /** Fields may be added without a new format, if a file without them still opens. */
 const format = 1;
-/** Faults of the disk, which may end. Other errors mean a wrong `--data-dir`. */
+/** Disk errors that may be transient. Other errors mean a wrong `--data-dir`. */
 const diskFaults: ReadonlySet<unknown> = new Set(['ENOSPC', 'EDQUOT', 'EROFS', 'EIO']);
 
 export interface FileContent extends SavedState {
@@ -40,7 +40,7 @@ export class StateFile {
     this.saved = stored;
   }
 
-  /** A corrupt file is set aside, since the machine needs DNS and the API more than its former state. @throws FileError */
+  /** A corrupt file is set aside, since the machine needs DNS and the API more than its old state. @throws FileError */
   static async open(directory: string, log: AgentLog): Promise<StateFile> {
     const path = join(directory, 'agent.json');
     const tolerate = (error: NodeJS.ErrnoException): undefined => {
@@ -113,7 +113,7 @@ function jsonIn(text: string): unknown {
   }
 }
 
-/** Undefined if the value is no state. An entry without `service` is from a version whose ids were unique. */
+/** Undefined if the value is not a valid state. An entry without `service` is from a version whose ids were unique. */
 function storedIn(value: unknown): Stored | undefined {
   if (!isStateFile(value)) return undefined;
   try {

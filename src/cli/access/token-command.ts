@@ -133,7 +133,7 @@ async function create(context: CliContext, options: CreateTokenOptions, file: st
     return client.access.createToken({ ...options, token });
   }).catch((error: unknown) => {
     if (!(error instanceof ClientError)) throw error;
-    // The usual advice is about instances.
+    // The default hint is about instances, not tokens.
     if (error.reason === 'ALREADY_REGISTERED') {
       throw withHint(cliErrorOf(error), `renew it: \`rollcall token renew ${name}\`; ${seeAll}`);
     }

@@ -234,7 +234,7 @@ function silence(asked: SurveyedMember): Problem[] {
   return [problem('silent', memberId, `member ${memberId} does not answer: ${why}`, next)];
 }
 
-/** No problem of the cluster: a learner that is about to replace a voter looks the same. */
+/** Only a note, not a problem: a learner that is about to replace a voter also looks like a lagging replica. */
 export function replicaNotes({ asked: members }: ClusterView): Fields['notes'] {
   return members
     .filter((each) => each.report !== undefined && isReadReplica(each) && (lagOf(each) ?? 0) > lagMax)

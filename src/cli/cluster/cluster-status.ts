@@ -18,7 +18,7 @@ export interface StatusResult {
 export interface SurveyedMember extends StatusResult {
   /** '' if other members report no client address for it. */
   readonly address: string;
-  /** The member that answered, or that others report there; undefined if unknown. */
+  /** The member that responded, or that others report there; undefined if unknown. */
   readonly memberId: string | undefined;
   /** undefined if unknown. */
   readonly cluster: FoundCluster | undefined;

@@ -18,7 +18,7 @@ export function withForce(command: Command, description: string): Command {
 /**
  * Explains the risk of --force, and prompts for confirmation on a terminal.
  *
- * @throws CliError 1 if the answer is not yes: nothing was sent.
+ * @throws CliError 1 if the user declines: nothing was sent.
  */
 export async function confirmForce(context: CliContext, { force, yes }: ForceFlags, risk: string): Promise<boolean> {
   if (force !== true) return false;
@@ -31,7 +31,7 @@ export async function confirmForce(context: CliContext, { force, yes }: ForceFla
 /**
  * Prompts for confirmation on a terminal, unless --yes is given.
  *
- * @throws CliError 1 if the answer is not yes: nothing was changed.
+ * @throws CliError 1 if the user declines: nothing was changed.
  */
 export async function confirmOrThrow(
   { ask }: CliIo,

@@ -18,7 +18,7 @@ Examples:
   rollcall status --output json
   rollcall status > /dev/null || echo 'the cluster has problems'`;
 
-/** A healthy member answers in milliseconds. Others get more time only if no leader has answered. */
+/** A healthy member responds in milliseconds. The timeout is extended only if no leader responds. */
 const answerMsMax = 1_000;
 
 const exitCodeOf: Readonly<Record<Verdict, number>> = {
@@ -34,8 +34,8 @@ export function addHealthCommand(program: Command, io: CliIo, done: (exitCode: n
     .description(
       'Shows whether the cluster is healthy, which member leads, how many services and instances it has, and what to ' +
         'do about each problem. Exits with 0 if there is no problem, with 1 if the cluster serves but has problems, ' +
-        'and with 5 if no leader with a majority answers. Each member has 1s to answer, or the time of --timeout; if ' +
-        'no leader answers, all are asked again and have 10s.',
+        'and with 5 if no leader with a majority responds. Members have 1s to respond, or the time of --timeout; if ' +
+        'no leader responds, all are queried again and have 10s.',
     )
     .addHelpText('after', examples)
     .action(async (_flags: object, command: Command) => {

@@ -51,7 +51,7 @@ function addMembers(cluster: Command, io: CliIo): void {
   cluster
     .command('members')
     .summary('list the members of the cluster')
-    .description('Lists the members according to the first server that answers. Works without a leader.')
+    .description('Lists the members according to the first server that responds. Works without a leader.')
     .addHelpText('after', membersExamples)
     .action(async (_flags: object, command: Command) => {
       const context = contextOf(command, io);
@@ -68,7 +68,7 @@ function addAdd(cluster: Command, io: CliIo): void {
     .summary('add a waiting member')
     .description(
       'Adds the empty member that waits at this address. It receives the log and becomes a voter by itself once it ' +
-        'has caught up. A member started with --join needs no `cluster add`: it asks the cluster itself.',
+        'has caught up. A member started with --join needs no `cluster add`: it sends the request itself.',
     )
     .option('--learner', 'keep it a learner until it is promoted or replaces a voter');
   withReason(add)
@@ -85,7 +85,7 @@ function addAdd(cluster: Command, io: CliIo): void {
 
 function addedText({ members }: Membership, peerAddress: string): string {
   const added = members.find((member) => member.peerAddress === peerAddress);
-  // The cluster knows it by id and directory: it may have had another address.
+  // The cluster identifies a member by id and directory, so it may list this one under another address.
   if (added === undefined) return `the member at ${peerAddress} already belongs to the cluster`;
   const name = `${added.memberId} (${peerAddress})`;
   if (added.kind !== 'learner') return `${name} is already a voter`;
@@ -116,7 +116,7 @@ function addRemove(cluster: Command, io: CliIo): void {
       'Removes a member. Its id can never be used again, and the member stops when it learns of the removal. A ' +
         'leader hands over leadership when it is removed.',
     );
-  withReason(withForce(remove, 'remove it even if too few of the other voters answer'))
+  withReason(withForce(remove, 'remove it even if too few of the other voters respond'))
     .addHelpText('after', removeExamples)
     .action(async (memberId: string, flags: ForceFlags & ReasonFlags) => {
       const context = contextOf(remove, io);

@@ -12,7 +12,8 @@ const hints: Readonly<Record<string, string>> = {
   'address-differs': 'to move a member to another address, see docs/operating/membership.md',
   unreachable: 'first start the member there with --join; use its address for members, not for clients',
   'forms-anew': 'restart the new member with --join ADDRESS, where ADDRESS is a member of this cluster',
-  'former-answers': 'wait until it is silent; if it runs, its directory is not lost: stop the other process',
+  'former-answers':
+    'wait until the old member times out; if it still runs, its directory is not lost: stop that process',
   'other-cluster': 'restart it with an empty directory and --join',
   'not-caught-up': `check its progress: \`${status}\`; then try again, or let it become a voter by itself`,
   'is-voter': `it already votes; to remove the other one: \`rollcall cluster remove ID\``,

@@ -121,7 +121,7 @@ async function reportsOfOthers(context: CliContext, config: MemberConfig): Promi
 /**
  * The file lacks the client addresses of members that joined later, and the log has only their peer addresses.
  *
- * @throws CliError if a voter seems to run but was not asked: it must not count as lost.
+ * @throws CliError if a voter seems to run but was not queried: it must not count as lost.
  */
 async function checkAllAsked(
   context: CliContext,

@@ -123,7 +123,7 @@ function contactText({ identity, name, problem }: RemoteReport): string {
 
 /** Only after the write, because the members connect: this command must not send its credentials to another cluster. */
 async function rejectOwnCluster(client: RollcallClient, name: string, { existed }: PolicySet): Promise<never> {
-  // A remote that existed stays, so that callers keep its last instances.
+  // Keep a remote that already existed, so that callers keep its last known instances.
   if (!existed) await client.setRemote(name, null, { reason: 'its servers are members of this cluster' });
   const outcome = existed ? `${name} gets no updates until you correct them` : `${name} was not added`;
   const hint = 'repeat the command with the addresses of the other cluster';

@@ -41,7 +41,7 @@ export function addReplaceCommand(cluster: Command, io: CliIo): void {
       'Waits until a learner has caught up, then replaces a voter with it in one step. --timeout limits the waiting ' +
         `(default here: ${formatDuration(waitMsDefault)}).`,
     );
-  withReason(withForce(replace, 'replace at once, even if it has not caught up or too few voters answer'))
+  withReason(withForce(replace, 'replace at once, even if it has not caught up or too few voters respond'))
     .addHelpText('after', examples)
     .action(async (memberId: string, byMemberId: string, flags: ForceFlags & ReasonFlags) => {
       const context = contextOf(replace, io);

@@ -47,7 +47,7 @@ export function addStatusCommand(cluster: Command, io: CliIo): void {
     .description(
       'Queries the given servers and all members that they report. LAG: committed entries that the member has not ' +
         'applied. HEARD: time since the leader last heard from it. LEVEL, with --wide: feature level of the cluster, ' +
-        '`1 of 2` if this member already supports level 2. Exits with 5 if no leader with a majority answers.',
+        '`1 of 2` if this member already supports level 2. Exits with 5 if no leader with a majority responds.',
     )
     .option('--wide', wideText)
     .addHelpText('after', examples)
@@ -61,7 +61,7 @@ export function addStatusCommand(cluster: Command, io: CliIo): void {
     });
 }
 
-/** A working member answers at once, even without a leader. */
+/** A working member responds at once, even without a leader. */
 export function surveyTimeoutMs({ timeoutMs }: CliContext): number {
   return Math.min(timeoutMs, clientLimits.attemptTimeoutMs);
 }
@@ -125,7 +125,7 @@ export function clusterIdsOf({ clusters }: ClusterView): string[] {
   return clusters.map(({ clusterId }) => clusterId).filter((id) => id !== '');
 }
 
-/** @throws CliError 5 if no leader with a majority answers. */
+/** @throws CliError 5 if no leader with a majority responds. */
 export function requireLeader({ output, servers }: CliContext, view: ClusterView): void {
   const { asked, leader } = view;
   const clusterIds = clusterIdsOf(view);

@@ -68,7 +68,7 @@ class TopRun {
     this.#intervalMs = intervalMs;
   }
 
-  /** @throws CliError 5 if no leader with a majority answers. */
+  /** @throws CliError 5 if no leader with a majority responds. */
   async once(): Promise<void> {
     const { output, io } = this.#context;
     const signal = io.interrupted();

@@ -13,7 +13,7 @@ export interface TopSample {
 
 export interface TopMember {
   readonly asked: SurveyedMember;
-  /** Entries applied per second; undefined if it did not answer twice. */
+  /** Entries applied per second; undefined if it did not respond twice. */
   readonly appliedPerSecond: number | undefined;
 }
 
@@ -106,7 +106,7 @@ export function topLines(figures: TopStats): string[] {
   ];
 }
 
-/** An address that no member knows need not belong to a member. */
+/** Addresses that no member lists are counted separately, since they may not belong to the cluster. */
 function answeringText({ asked }: ClusterView): string {
   const answering = reportsOf(asked).length;
   const members = asked.filter(({ memberId }) => memberId !== undefined).length;

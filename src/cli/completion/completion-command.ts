@@ -23,7 +23,7 @@ export function addCompletionCommand(program: Command, io: CliIo): void {
     .summary('print a shell completion script')
     .description(
       'Prints a script that completes commands, options, and names of services and keys in a shell. For names it ' +
-        'asks the registry. If the shell finds no program named rollcall, the script defines a function with that ' +
+        'queries the registry. If the shell finds no program named rollcall, the script defines a function with that ' +
         'name that starts this program.',
     )
     .addArgument(new Argument('<shell>', 'the shell that you use').choices(['bash', 'zsh', 'fish']))
@@ -59,7 +59,7 @@ function addNames(program: Command, io: CliIo, name: string, namesOf: NamesOf): 
       const options = { namespace, prefix, consistency: 'stale', signal: AbortSignal.timeout(timeoutMs) } as const;
       try {
         const names = await withClient(context, (client) => namesOf(client, options));
-        // Shells expand what they are offered: pass only plain names.
+        // Shells expand completion candidates, so pass only plain names.
         await context.output.lines(names.filter((each) => /^[\w./@%+-]+$/.test(each)));
       } catch (error) {
         // An error message would disturb the line that is being typed.

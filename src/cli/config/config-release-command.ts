@@ -152,7 +152,7 @@ async function promoted(
       compare: { [key]: present?.version ?? 0, [next.key]: next.version },
       // The flags of the `.next` key hold the share, so they are not copied.
       then: [{ put: key, value, secret, flags: keptFlagsOf(present) }, { delete: next.key }],
-      // It was checked when the release began.
+      // The value was validated when the release began.
       checkSchema: false,
       reason: reason ?? (next.reason === '' ? `released to ${next.flags} % before` : next.reason),
     });

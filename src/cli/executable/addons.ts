@@ -11,7 +11,7 @@ const withoutName = constants.O_DIRECTORY | 0o20000000;
 
 type AddonName = 'level' | 'koffi';
 
-/** The key that tells later threads the path under which a library is loaded. */
+/** The key under which later threads find the path of a loaded library. */
 function loadedAs(name: AddonName): string {
   return `rollcall-${name}-addon`;
 }

@@ -18,7 +18,7 @@ export const callDocuments = {
       part('trace-step', {
         step: text('`registry`, `left-out`, `instance`, `name`, `connection`, `tls`, `answer`, `redirect` or `body`'),
         ms: count('how long it took'),
-        ok: flag('false: the call has failed here'),
+        ok: flag('false: the call failed at this step'),
         text: text('what happened, for people'),
       }),
       'in their order; each call begins with `instance`',
@@ -41,7 +41,7 @@ export const callDocuments = {
       'by caller, then by service; only those between services that you may read',
     ),
     truncated: flag('there are more: those with the fewest errors and calls are left out'),
-    silentMembers: list(z.string(), 'members that did not answer: their clients are missing'),
+    silentMembers: list(z.string(), 'members that did not respond: their clients are missing'),
   }),
   'rollcall.hosts.v1': document('rollcall.hosts.v1', {
     hosts: list(

@@ -85,8 +85,8 @@ const peer = part('peer', {
 });
 
 const member = part('member', {
-  address: text('address that was asked; empty: other members name this one without an address for clients'),
-  error: z.string().nullable().describe('why it did not answer; null: it answered, and the fields below are present'),
+  address: text('address that was queried; empty: the other members know no client address for it'),
+  error: z.string().nullable().describe('why it did not respond; null: it responded, and the fields below are present'),
   memberId: text('id of the member; also present if only other members name it').optional(),
   kind,
   lag: z
@@ -112,7 +112,7 @@ const member = part('member', {
   fenced: flag('its state differs from that of the majority, and it serves nothing').optional(),
   members: list(peer, 'what it knows of the members').optional(),
   version: text('Rollcall version').optional(),
-  featureLevel: count('feature level that the cluster writes; 0: forming').optional(),
+  featureLevel: count('feature level that the cluster writes; 0: during bootstrap').optional(),
   featureLevelMax: count('highest feature level that this member supports').optional(),
   uptimeMs: count('time since its start, ms').optional(),
   instances: count('registered instances').optional(),
@@ -167,12 +167,12 @@ const flappingService = part('flapping-service', {
 });
 
 const topMember = part('top-member', {
-  address: text('address that was asked; empty: not known'),
+  address: text('address that was queried; empty: not known'),
   memberId: z.string().nullable().describe('id of the member; null: not known'),
-  role: memberRole.nullable().describe('as the member reports it; null: no answer'),
+  role: memberRole.nullable().describe('as the member reports it; null: no response'),
   kind,
   appliedIndex: known('last log index applied to its state'),
-  appliedPerSecond: perSecond('entries applied in a second; null: it did not answer twice, or was restarted'),
+  appliedPerSecond: perSecond('entries applied in a second; null: it did not respond twice, or was restarted'),
   lag: known('committed entries that it has not applied'),
   watches: known('open watches'),
   sessionStreams: known('open session streams'),
@@ -211,7 +211,7 @@ const fileProblem = part('file-problem', {
 export const jsonDocuments = {
   'rollcall.register.v1': document('rollcall.register.v1', {
     ...key.shape,
-    incarnation: count('updates and deregistrations may be limited to it'),
+    incarnation: count('can be a precondition of updates and deregistrations'),
     leaseId: count('lease to renew; 0: persistent'),
     ttlMs: count('time to live of the lease; 0: persistent'),
     replaced: flag('the id was registered before, and this instance took it over'),
@@ -342,7 +342,7 @@ export const jsonDocuments = {
     recentCallers: list(recentCaller, 'with `--wait`: callers of the last 15 minutes that cannot acknowledge'),
     recentCallersComplete: flag('false: there may be more'),
     behind: list(watcher, 'watchers that have not acknowledged it in time'),
-    silentMembers: list(z.string(), 'members that did not answer: their watchers are unknown'),
+    silentMembers: list(z.string(), 'members that did not respond: their watchers are unknown'),
     ...written,
   }),
   'rollcall.undrain.v1': document('rollcall.undrain.v1', {
@@ -378,7 +378,7 @@ export const jsonDocuments = {
     leader: z.string().nullable().describe('id of the leader; null: no leader is in contact with a majority'),
     term: z.int().nullable().describe('term of the leader, or null'),
     clusterIds: list(z.string(), 'more than one: the addresses belong to different clusters'),
-    members: list(member, 'one for each member, and for each address that did not answer'),
+    members: list(member, 'one for each member, and for each address that did not respond'),
   }),
   'rollcall.cluster-members.v1': document('rollcall.cluster-members.v1', {
     clusterId: text('32 hex digits'),
@@ -437,24 +437,27 @@ export const jsonDocuments = {
     expiresMs: count('when your credential expires, Unix milliseconds; 0: never, or you have none'),
     enforcement,
     problem: text('why your token is invalid; empty: it is valid, or you sent none'),
-    allowed: z.boolean().nullable().describe('whether the rules allow what `--can` asks for; null: it was not asked'),
+    allowed: z
+      .boolean()
+      .nullable()
+      .describe('whether the rules grant the permission in `--can`; null: without `--can`'),
   }),
   ...historyDocuments,
   'rollcall.top.v1': document('rollcall.top.v1', {
     leader: z.string().nullable().describe('id of the leader; null: no leader is in contact with a majority'),
     term: z.int().nullable().describe('term of the leader, or null'),
     intervalMs: count('duration of the measurement'),
-    writesPerSecond: perSecond('revisions in a second; null: no member answers'),
+    writesPerSecond: perSecond('revisions in a second; null: no member responds'),
     revision: known('highest revision of all members'),
     instances: known('registered instances'),
     services: known('services with an instance'),
     leases: known('live leases'),
     sessions: known('live sessions'),
-    watches: count('open watches, on all members that answer'),
-    sessionStreams: count('open session streams, on all members that answer'),
+    watches: count('open watches, on all members that respond'),
+    sessionStreams: count('open session streams, on all members that respond'),
     callers: list(topCaller, 'the busiest first, up to 20 from each member'),
     flapping: list(flappingService, 'up to 20, the one with most changes first'),
-    members: list(topMember, 'one for each member, and for each address that did not answer'),
+    members: list(topMember, 'one for each member, and for each address that did not respond'),
   }),
   'rollcall.dev.v1': document('rollcall.dev.v1', {
     server: text('address for clients, for `--server`'),

@@ -29,10 +29,10 @@ const check = part('check', {
   method: text('`http`: absent: `GET`').optional(),
   headers: list(part('check-header', { name: text('its name'), value: text('its value') }), '`http`').optional(),
   body: text('`http`: sent with the request').optional(),
-  grpcService: text('`grpc`: the service to ask for').optional(),
+  grpcService: text('`grpc`: the service to check').optional(),
   host: text('`http` and `grpc`: the host name to send in the request').optional(),
   tls: flag('`http` and `grpc`: use TLS').optional(),
-  tlsName: text('with `tls`: the name to ask for; absent: `host`').optional(),
+  tlsName: text('with `tls`: the server name to send; absent: `host`').optional(),
   intervalMs: count('time between two checks').optional(),
   timeoutMs: count('how long one check may take').optional(),
   rise: count('consecutive passes until a failing instance is healthy').optional(),
@@ -72,15 +72,15 @@ const condition = part('condition', {
 
 export const watcher = part('watcher', {
   member: text('id of the member that serves it'),
-  identity: text('who it is'),
+  identity: text('identity of the watcher'),
   origin: text('its address and port'),
-  acknowledgedRevision: count('the last revision that it has acknowledged; 0: none'),
+  acknowledgedRevision: count('the last revision that the watcher has acknowledged; 0: none'),
   obeysRoutes: flag('the watcher reports that it applies routes'),
 });
 
 export const recentCaller = part('recent-caller', {
   via: text('`consul`, `dns` or `resolve`'),
-  identity: text('who it is'),
+  identity: text('identity of the caller'),
   address: text('without a port; for DNS, that of the resolver'),
   ageMs: count('time since its last query'),
 });
@@ -140,7 +140,7 @@ export const instanceReport = part('instance-report', {
     ageMs: count('time since its last renewal, or since the present leader took over'),
   })
     .nullable()
-    .describe('null: the instance is persistent, or no leader answers'),
+    .describe('null: the instance is persistent, or no leader responds'),
   checks: list(
     part('check-report', {
       member: text('id of the member that checks'),

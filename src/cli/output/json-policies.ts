@@ -64,7 +64,7 @@ const version = part('version-calls', {
 
 export const clusterPlace = part('place', {
   cluster: text('as requested'),
-  stale: flag('it does not answer: `ageMs` says how old the instances are'),
+  stale: flag('it does not respond: `ageMs` says how old the instances are'),
   gateway: text('gateway that all calls must use; empty: it is called directly'),
 });
 
@@ -74,7 +74,7 @@ const remote = part('remote', {
   gateway: text('host:port; empty: its instances are called directly'),
   clusterId: text('empty: it has sent no instances yet'),
   problem: text('human-readable text; empty: there is none'),
-  identity: text('who the member is there; empty: it has not answered yet'),
+  identity: text('identity of the member in the remote cluster; empty: no response yet'),
   tokenExpiresMs: count('Unix milliseconds; 0: never'),
   caExpiresMs: count('when its last CA expires, Unix milliseconds; 0: no TLS'),
   services: list(z.string(), 'the first 100 that the member watches there, as `NAMESPACE/SERVICE`'),
@@ -83,7 +83,7 @@ const remote = part('remote', {
 export const policyDocuments = {
   'rollcall.remotes.v1': document('rollcall.remotes.v1', {
     clusterName: text('name of this cluster'),
-    remotes: list(remote, 'by name, as the member that answers sees them'),
+    remotes: list(remote, 'by name, as the member that responds sees them'),
     active: list(fallbackReport, 'fallbacks that currently send calls to other clusters'),
     ...responseFields,
   }),

@@ -22,7 +22,7 @@ const change = part('restored-record', {
   outcome: z
     .enum(['added', 'changed', 'kept', 'skipped', 'refused'])
     .describe('`kept`: a running process has registered the instance, and keeps it; `skipped`: a lock in use'),
-  problem: text('why it was skipped or refused, otherwise empty'),
+  problem: text('why it was skipped or rejected, otherwise empty'),
 });
 
 const leased = part('leased-service', {

@@ -52,7 +52,7 @@ export const statusDocuments = {
   'rollcall.status.v1': document('rollcall.status.v1', {
     verdict: z
       .enum(['well', 'impaired', 'down'])
-      .describe('`impaired`: it serves and has a problem; `down`: no leader with a majority answers'),
+      .describe('`impaired`: it serves and has a problem; `down`: no leader with a majority responds'),
     leader: z.string().nullable().describe('id of the leader; null: no leader is in contact with a majority'),
     term: z.int().nullable().describe('term of the leader, or null'),
     members: count('members of the cluster, as far as known'),

@@ -13,9 +13,11 @@ const copy = part('copy', copyKey);
 const leftOut = part('left-out', { ...copyKey, id: text('id of the original'), reason: text('why there is no copy') });
 
 const waiting = part('waiting-removal', {
-  reason: z.enum(holdReasons).describe('the last of their services, many together, or after a failure of the source'),
+  reason: z
+    .enum(holdReasons)
+    .describe('copies whose removal is delayed: the last of a service, many at once, or after a source failure'),
   copies: count('how many'),
-  untilMs: count('when the last one goes, Unix milliseconds'),
+  untilMs: count('when the last one is removed, Unix milliseconds'),
 });
 
 const directionStatus = part('sync-direction', {
@@ -54,7 +56,7 @@ export const syncDocuments = {
     direction,
     dryRun,
     written: list(copy, 'created or changed'),
-    unchanged: count('copies that were right already'),
+    unchanged: count('copies that were already up to date'),
     leftOut: list(leftOut, 'instances without a copy'),
     warnings,
     orphans: list(copy, 'earlier copies whose originals are gone'),

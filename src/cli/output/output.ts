@@ -85,7 +85,10 @@ export class Output {
     );
   }
 
-  /** Writes one line to standard error, after applying `advice`. A line break in the text does not begin another. */
+  /**
+   * Writes one line to standard error, after applying `advice`. The output stays on one line even if the text has line
+   * breaks.
+   */
   message(text: string): void {
     if (!this.#stderr.destroyed) this.#stderr.write(`${printable(this.advice(text))}\n`);
   }

@@ -60,7 +60,7 @@ export function addApplyCommand(program: Command, io: CliIo): void {
       const context = contextOf(apply, io);
       const declared = await readDeclared(files, context);
       const batches = batchesOf(declared);
-      // A member would find a mistake only after the batches before it.
+      // Validate everything first: a member would find a mistake only after applying the earlier batches.
       await refuseAsMembers(declared);
       if (dryRun === true) {
         const plan = batches.map((batch) => batch.map(({ instance }) => instance));

@@ -54,7 +54,7 @@ async function kindOf(text: string, file: string): Promise<FileKind> {
   const members = count(Object.keys(configSchema.shape));
   const instances = count(['instances', ...instanceFields]);
   const gateway = count(Object.keys(gatewaySchema.shape));
-  // Members share some keys with gateways, and win a tie.
+  // Member and gateway files share some keys. In a tie, the file counts as a member's.
   if (gateway > Math.max(members, instances) && !keys.includes('registries')) return 'gateway';
   if (count(Object.keys(syncSchema.shape)) > Math.max(members, instances)) return 'sync';
   if (members !== instances) return members > instances ? 'member' : 'instances';

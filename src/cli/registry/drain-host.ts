@@ -86,7 +86,7 @@ export async function undrainHost(
   const covered = allServices ? (await client.searchInstances({ host })).services : [];
   const undrain = ({ namespace, service }: ServiceName): Promise<unknown> =>
     client.undrain(service, { namespace, selector: { host }, reason });
-  // This comes first: if it is denied, the host stays drained, and nothing should change.
+  // End the host-wide drain first: if that is denied, nothing else should change.
   if (allServices) await undrain(everyService);
   const single = ofHost.filter((each) => !isEveryService(each));
   await forEachService(context, single, undrain);

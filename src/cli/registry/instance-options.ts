@@ -34,7 +34,7 @@ export interface InstanceName {
   readonly id: string;
 }
 
-/** @throws ClientError INVALID_FIELD or CliError for mistakes that can be found without asking a member. */
+/** @throws ClientError INVALID_FIELD or CliError for mistakes that can be found without contacting a member. */
 export function instanceOf(
   { namespace, service, id }: InstanceName,
   endpoints: readonly Endpoint[],

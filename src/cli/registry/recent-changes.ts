@@ -10,7 +10,7 @@ interface ChangesQuery extends HistoryOptions {
 }
 
 export interface RecentChanges extends History {
-  /** The history ends before the query does. */
+  /** The retained history does not cover the whole requested range. */
   readonly truncated: boolean;
 }
 

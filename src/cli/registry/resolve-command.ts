@@ -51,7 +51,7 @@ export function addResolveCommand(program: Command, io: CliIo): void {
     .option('--zone <name>', 'your own zone: its instances come first')
     .option('--limit <number>', 'maximum number of instances', (text) => parseInteger(text, 1))
     .option('--shares', 'also print the priority and share of each instance')
-    .option('--caller <text>', 'who you are: the same caller gets the same order');
+    .option('--caller <text>', 'caller name: the same caller gets the same order');
   withContentOptions(withReadOptions(resolve).optionsGroup('Filters (all must match):'))
     .addHelpText('after', examples)
     .action(async (service: string, flags: ResolveFlags) => {
@@ -88,7 +88,7 @@ async function show(client: RollcallClient, context: CliContext, service: string
   if (place !== undefined && found.endpoints.length === 0) throw nothingThere(service, answer, place);
   const abroad = new Set(found.endpoints.flatMap((each) => each.cluster ?? []));
   if (place === undefined && abroad.size > 0)
-    output.message(`by the fallback, it has instances of ${[...abroad].join(' and ')}`);
+    output.message(`the fallback adds instances from ${[...abroad].join(' and ')}`);
   if (found.endpoints.length === 0) throw await notCallableError(client, context, service, answer, flags);
   if (found.degraded) {
     const which = found.callable === 0 ? 'all instances' : 'too many instances';
@@ -127,7 +127,7 @@ function nothingThere(
   const facts = { reason: 'NOT_CALLABLE', field: 'service' } as const;
   const counts = `${callable} of ${registered} instances of ${service} can be called in ${cluster}`;
   if (gateway === '')
-    return new CliError(exitCodes.notFound, counts, `ask a member there why: \`rollcall explain ${service}\``, facts);
+    return new CliError(exitCodes.notFound, counts, `see why in that cluster: \`rollcall explain ${service}\``, facts);
   return new CliError(
     exitCodes.notFound,
     `${counts}, but only through ${gateway}`,

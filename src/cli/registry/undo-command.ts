@@ -52,14 +52,14 @@ export function addUndoCommand(program: Command, io: CliIo): void {
     .command('undo [service]')
     .summary('restore instances that were removed')
     .description(
-      'Lists the instances that somebody has removed from a service or the namespace, asks, and restores the ' +
+      'Lists the instances that somebody has removed from a service or the namespace, prompts, and restores the ' +
         'persistent ones whose id and address are still free. Their checks must pass again.',
     )
     .requiredOption('--since <duration>', 'undo the removals of this period, such as 10m', parseLongDuration)
     .option('--by <identity>', 'only removals by this identity (default: by anybody except `system`)', single)
     .option('--reason <text>', 'reason for the change, shown in the history', 'undo')
     .option('--dry-run', 'only show what would be restored')
-    .option('--yes', 'do not ask; required without a terminal, and with --output json')
+    .option('--yes', 'do not prompt; required without a terminal, and with --output json')
     .addHelpText('after', examples)
     .action(async (service: string | undefined, flags: Flags, command: Command) => {
       const context = contextOf(command, io);

@@ -3,7 +3,7 @@ import { createServer } from 'node:net';
 
 /**
  * A port that is free on every address of this host. Another process could take it before it is used, but the system
- * hands out other ports first.
+ * assigns other ports first.
  */
 export function freePort(): Promise<number> {
   return new Promise((resolve, reject) => {

@@ -6,7 +6,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 const lookMsMin = 10;
 const lookMsMax = 500;
 
-/** Signals a process, or with -N the group N. Returns false if it has ended, or this user may not signal it. */
+/**
+ * Signals a process, or a process group if `pid` is negative. Returns false if it has ended, or this user may not
+ * signal it.
+ */
 export function send(signal: NodeJS.Signals | 0, pid: number): boolean {
   try {
     return process.kill(pid, signal);

@@ -284,8 +284,8 @@ function runInstanceOf(service: string, flags: RunFlags, port: string, { namespa
 }
 
 /**
- * A command that listens only on loopback, or behind the address of another host, is ready too: whether its endpoint is
- * right cannot be checked from here.
+ * A command also counts as ready if it listens only on loopback, or behind another host's address. Its endpoint cannot
+ * be verified from here.
  */
 function readinessOf(check: Check | undefined, { endpoints }: InstanceInput): Check[] {
   if (check !== undefined) return [check];

@@ -132,7 +132,7 @@ export class RunConfig {
   async #read(): Promise<boolean> {
     const next = await this.#changes.next();
     if (next.done === true) return false;
-    // The command might run with a default password instead.
+    // Without its secrets, the command might fall back to a default password.
     if (next.value.lacksSecrets) return this.#read();
     this.#latest = settingsOf(next.value.entries.values(), this.#plan.prefix, this.#plan.instance);
     return true;
@@ -215,7 +215,7 @@ export class RunConfig {
       try {
         writeSettings(directory, settings);
       } catch (error) {
-        // Some files may have changed already. At the start there are no former ones.
+        // Some files may have changed already. At startup there are no previous settings to restore.
         if (this.#present.size > 0) this.#revert(this.#present);
         throw error;
       }

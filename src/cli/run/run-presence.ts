@@ -57,7 +57,7 @@ export function lostError(lost: LostInstance): CliError {
 
 /** A failed member is not reported if another one takes over within this time. */
 const awayMs = 1_500;
-/** How often to check whether the registry answers again. */
+/** How often to check whether the registry responds again. */
 const lookMs = 200;
 /** Retry delay if the member specifies none. */
 const retryMs = 1_000;
@@ -98,7 +98,7 @@ export class Presence {
     return this.#over;
   }
 
-  /** Registers it. Called once. */
+  /** Registers the instance. Called once. */
   async join(): Promise<void> {
     if (this.#over) return;
     const session = (this.#session = this.#client.openSession({
@@ -106,7 +106,7 @@ export class Presence {
       onTrouble: (error) => this.#trouble(error),
       onLost: (lost) => this.#lost(lost),
       onRestored: ({ instances }) => {
-        // Otherwise it is reported as lost.
+        // If nothing was restored, the instance is reported as lost instead.
         if (instances > 0) this.#listener.onRestored();
       },
       onEnded: (error) => {
@@ -125,7 +125,7 @@ export class Presence {
     await this.#update();
   }
 
-  /** Changes the status of the instance, as soon as the registry answers. */
+  /** Changes the status of the instance, as soon as the registry responds. */
   async setStatus(status: 'up' | 'down', reason?: string): Promise<void> {
     if (this.#instance.status === status) return;
     this.#instance = { ...this.#instance, status, metadata: withDownReason(this.#instance.metadata ?? {}, reason) };
@@ -159,7 +159,10 @@ export class Presence {
     }
   }
 
-  /** Deregisters it. Returns an error if that took longer than `timeoutMs`, and undefined if it is not registered. */
+  /**
+   * Deregisters the instance. Returns an error if that took longer than `timeoutMs`, and undefined if it is not
+   * registered.
+   */
   async leave(reason: string, timeoutMs: number): Promise<ClientError | undefined> {
     const session = this.#session;
     if (this.#over || session === undefined) return this.#end();

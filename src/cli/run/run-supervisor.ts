@@ -154,7 +154,7 @@ export class Supervisor {
       isReady = await restarted;
     } finally {
       this.#restarting = undefined;
-      // If it is not ready, the checks go on, and the first that passes brings it back.
+      // If the command is not ready, the checks continue, and the first pass marks the instance up again.
       this.#failures = isReady ? 0 : this.#plan.checkFailures;
       if (!this.#isEnding) await this.#presence.setStatus(isReady ? 'up' : 'down');
     }
@@ -193,7 +193,7 @@ export class Supervisor {
     }
   }
 
-  /** If something answers before the command runs, it is another process, and would be registered by mistake. */
+  /** If something responds before the command runs, it is another process, and would be registered by mistake. */
   async #probeBeforeStart(): Promise<void> {
     // Skip script checks: they can do anything, and may depend on the command.
     const ports = this.#plan.readiness.filter(({ kind }) => kind !== 'script');
@@ -304,7 +304,7 @@ export class Supervisor {
       if (wasDown) this.#notice('its check passes again: the instance is up');
       else this.#warn(`its check fails (${why}): the instance is down`);
       const reason = why && downReason(checks[0], why);
-      // Not awaited: the checks continue while the registry does not answer, and the last status is sent then.
+      // Not awaited: the checks continue while the registry does not respond, and the last status is sent then.
       this.#presence.setStatus(wasDown ? 'up' : 'down', reason).catch((error: Error) => this.#fail(error));
     }
   }

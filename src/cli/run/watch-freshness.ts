@@ -1,6 +1,6 @@
 import { clientLimits } from '../../client/limits.ts';
 
-/** Longer than it takes to elect a leader or find another member: worth a message. */
+/** Longer than an election or a failover takes, so that neither causes a warning. */
 const oldMs = clientLimits.watchAgeMsMax + clientLimits.progressIntervalMs;
 
 /**

@@ -172,7 +172,7 @@ function configOf(make: () => MemberConfig): MemberConfig {
 function parsePort(text: string): number {
   const port = parseInteger(text);
   if (port > devPortMax) {
-    throw new InvalidArgumentError(`"${text}" leaves no room for the next two ports; write at most ${devPortMax}.`);
+    throw new InvalidArgumentError(`"${text}" is too high to fit the next two ports; write at most ${devPortMax}.`);
   }
   return port;
 }
@@ -187,9 +187,9 @@ interface DevFlags {
 interface Ports {
   /** For clients, peers, HTTP and `listen.web`; undefined: that port is in use; 0: any free port. */
   readonly row: readonly [number, number, number, number | undefined];
-  /** Undefined: it is in use, or another member may want it. */
+  /** Undefined if the port is in use, or another member may need it. */
   readonly consul: number | undefined;
-  /** Undefined: it is in use. 0: any free port. */
+  /** Undefined if the port is in use. 0: any free port. */
   readonly dns: number | undefined;
   /** Frees the ports that this process holds for the member. */
   readonly release: () => Promise<void>;

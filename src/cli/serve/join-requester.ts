@@ -28,8 +28,8 @@ export interface KnownMembership extends Membership {
 }
 
 /**
- * Asks a running cluster to add the member that waits at an address. Asks any member that answers, and retries as long
- * as that may help.
+ * Requests that a running cluster add the member waiting at an address. Uses any member that responds, and retries
+ * transient errors.
  */
 export class JoinRequester {
   readonly #options: JoinRequesterOptions;

@@ -99,7 +99,7 @@ export class MemberFiles {
   }
 }
 
-/** An optional listener of `source`, for the new member: at the same distance from its client port. */
+/** Adapts an optional listener of `source` to the new member, keeping its offset from the client port. */
 function moved(listener: unknown, source: MemberFile, { host, port }: PlannedMember): unknown {
   const [address, client] = [listener, source.keys.get('listen.client')].map((text) =>
     typeof text === 'string' ? parseHostPort(text) : undefined,

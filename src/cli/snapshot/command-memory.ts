@@ -6,7 +6,7 @@ import { HeapLimiter } from '../../server/memory/heap-limiter.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { formatBytes } from '../values.ts';
 
-// These commands may run in a member's container. At its limit, Kubernetes has all its processes killed.
+// These commands may run in a member's container. At the memory limit, Kubernetes kills all processes in it.
 
 const mib = 1024 * 1024;
 /** What streaming a backup adds to the memory of the started program, with a margin for the member. */
@@ -15,7 +15,7 @@ const garbageBytesMax = 4 * mib;
 
 /** @throws CliError if the container has too little free memory to stream a backup. */
 export function checkFreeMemory(read: ReadText = readText): void {
-  // A cgroup's free memory is the limit for whatever starts now.
+  // A new process can use only the memory that is still free in its cgroup.
   const freeBytes = containerLimit((path) => {
     const isLimit = /\/memory\.(?:max|limit_in_bytes)$/.test(path);
     const limit = isLimit ? Number(read(path)) : 0;
@@ -29,7 +29,7 @@ export function checkFreeMemory(read: ReadText = readText): void {
   );
 }
 
-/** Passes chunks on, and collects their garbage. V8 alone would let 64 MiB of buffers accumulate. */
+/** Yields the chunks and forces garbage collection. V8 alone would let 64 MiB of buffers accumulate. */
 export async function* withoutGarbage(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, undefined> {
   const limiter = new HeapLimiter(new SystemClock(), garbageBytesMax);
   let bytes = 0;

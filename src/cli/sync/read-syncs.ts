@@ -4,7 +4,7 @@ import type { RollcallClient } from '../../client/client.ts';
 import { statusIn, syncNamespace, type SyncStatus } from '../../format/sync-status.ts';
 import type { Output } from '../output/output.ts';
 
-/** A sync that has stopped for longer may be retired, and its status stays for ever. */
+/** A sync that has been stopped for longer may be retired, since its status is never deleted. */
 const stoppedMsMax = 3_600_000;
 
 export interface SeenSync extends SyncStatus {
@@ -28,7 +28,7 @@ export async function readSyncs(client: RollcallClient, signal?: AbortSignal): P
  * Describes the syncs that keep a drain from the callers of another registry. A stopped one has no watch, so the
  * members do not wait for it. Empty if the caller may not read their status. Uncertain cases only cause a warning.
  *
- * @param isAcknowledged By all watchers, which include the running syncs.
+ * @param isAcknowledged Whether all watchers, including the running syncs, have acknowledged the drain.
  */
 export async function syncsBehind(
   client: RollcallClient,

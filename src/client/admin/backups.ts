@@ -59,7 +59,7 @@ export class Backups {
         if (tellsMore(error, told)) told = error;
         pool.moveOn(member);
         const elapsedMs = clock.monotonicMs() - startMs;
-        // Each member makes its own backups, so one that is busy says nothing about the others.
+        // Each member makes its own backups, so if this one is busy, another may be free.
         const isBusy = error.reason === 'OVERLOADED' && failures < pool.size;
         const pauseMs = isBusy ? 0 : reopenPauseMs(failures, pool.size, error, random);
         if (elapsedMs + pauseMs >= callTimeoutMs) throw told ?? error;

@@ -69,8 +69,8 @@ interface AttemptOptions {
 }
 
 /**
- * Unary calls with retries. Each attempt sends the same bytes, so that a write keeps its request id. A failure leads to
- * the next member, after a pause if the error asks for one on behalf of all members.
+ * Unary calls with retries. Each attempt sends the same bytes, so that a write keeps its request id. After a failure,
+ * the call moves to the next member, pausing first if the error requests a cluster-wide backoff.
  */
 export class UnaryCalls {
   readonly #options: UnaryCallsOptions;
@@ -285,8 +285,8 @@ export class UnaryCalls {
 }
 
 /**
- * True for a write that was certainly not applied, if a further attempt would probably time out: that could hardly
- * succeed, and would make the outcome unknown.
+ * Whether a write was certainly not applied and another attempt would probably time out, which would make its outcome
+ * unknown.
  */
 function wouldBeCutOff({ unknown, refusedAfterMs }: Progress, { address }: PooledMember, leftMs: number): boolean {
   const neededMs = Math.max(clientLimits.writeAttemptMsMin, (refusedAfterMs.get(address) ?? 0) * answerTimeSlack);

@@ -10,7 +10,7 @@ type Reading = Pick<ReadOptions, 'namespace' | 'signal'>;
 
 interface Kept {
   readonly sinceMs: number;
-  /** Undefined: there is none. */
+  /** Undefined if there is no schema. */
   readonly schema: Uint8Array | undefined;
 }
 

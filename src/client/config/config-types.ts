@@ -70,7 +70,7 @@ export interface CheckConfigOptions extends CallOptions {
 
 export interface PutConfigOptions extends ChangeConfigOptions, CheckConfigOptions {
   readonly flags?: number | undefined;
-  /** Programs show the value only if they are asked to. Default: a secret key stays secret. */
+  /** Programs show the value only on request. Default: a secret key stays secret. */
   readonly secret?: boolean | undefined;
   /** Only if this is the current version; otherwise CHANGED_MEANWHILE. */
   readonly ifVersion?: number | undefined;

@@ -142,7 +142,7 @@ async function faultsOf(written: readonly NewValue[], prefix: string, schema: Ui
   try {
     const validate = validatorOf(library, textOf(schema));
     const texts = written.map(({ key, value }) => [key.slice(prefix.length), textOf(value)] as const);
-    // Values are text. One that must be something else is read as JSON.
+    // Values are text. If the schema requires another type, the value is parsed as JSON.
     const json = texts.map(([name, text]) => [name, parsed(text)] as const);
     const asText = brokenKeywords(validate(Object.fromEntries(texts)));
     const asJson = brokenKeywords(validate(Object.fromEntries(json)));

@@ -60,7 +60,7 @@ async function* provisionalSteps(options: StaleStartOptions, started: AbortSigna
   if (cached?.header.clusterId !== clusterId || revision >= cached.header.revision) yield stepOf(listed, 'stale');
 }
 
-/** Tries until the watch has started or failed. Errors are left to the watch, which gets them too. */
+/** Retries until the watch has started or failed. Errors are ignored here, since the watch reports them too. */
 async function staleList(
   { clock, listStale }: StaleStartOptions,
   started: AbortSignal,
@@ -80,7 +80,7 @@ function stepOf({ entries: changed, header }: ConfigListed, provisional: 'cache'
   return { header, revision: header.revision, entries, changed, isReset: false, provisional };
 }
 
-/** Turns a snapshot into the step after `before`. */
+/** Converts a snapshot to a change relative to `before`. */
 function following(before: ConfigChange | undefined, snapshot: ConfigChange): ConfigChange {
   if (before === undefined) return snapshot;
   const deleted = [...before.entries.values()]

@@ -6,7 +6,7 @@ import { clientLimits } from '../limits.ts';
 
 /**
  * How long to wait before attempt `failures + 1`, in ms. Doubles each time, with jitter so that many clients that lost
- * the same member do not return at once. If a member asked for a pause, it is that pause and up to a quarter more.
+ * the same member do not return at once. If a member requested a delay, the result is that delay plus up to 25%.
  */
 export function backoffMs(failures: number, retryAfterMs: number | undefined, random: Random): number {
   if (retryAfterMs !== undefined) return retryAfterMs + random.below('retry-hint', Math.ceil(retryAfterMs / 4) + 1);
@@ -15,8 +15,8 @@ export function backoffMs(failures: number, retryAfterMs: number | undefined, ra
 }
 
 /**
- * How long to wait before reopening the stream that broke with `error`, in ms. The next member is asked at once. There
- * is a pause after each round through all members, and if the error asks for one on behalf of all.
+ * How long to wait before reopening the stream that broke with `error`, in ms. The next member is tried at once. There
+ * is a pause after each round through all members, and if the error requests a cluster-wide backoff.
  *
  * @param failures Consecutive breaks of short streams, including this one.
  */

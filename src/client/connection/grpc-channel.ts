@@ -13,7 +13,7 @@ const channelOptions = {
   'grpc.max_receive_message_length': clientLimits.receiveBytesMax,
   'grpc.max_send_message_length': clientLimits.receiveBytesMax,
   'grpc-node.flow_control_window': clientLimits.receiveWindowBytes,
-  // Only calls connect. Otherwise every client would have a connection to each member after an outage of all.
+  // Disables automatic reconnects. Otherwise every client would connect to every member after a full outage.
   'grpc.initial_reconnect_backoff_ms': 3_600_000,
   'grpc.max_reconnect_backoff_ms': 3_600_000,
   // Pings detect half-open connections, even without calls.

@@ -38,7 +38,7 @@ export class HeldSockets {
 /**
  * Looks names up as grpc-js does, and adds a signal to each address: grpc-js gives an address to `net.connect` as it
  * is, which closes the socket when its signal is aborted. A closed channel of grpc-js leaves a socket alone if the
- * other side has never answered; it would keep the process alive until the kernel gives up, which takes two minutes.
+ * other side has never responded; it would keep the process alive until the kernel gives up, which takes two minutes.
  */
 class HeldResolver implements experimental.Resolver {
   readonly #names: experimental.Resolver;

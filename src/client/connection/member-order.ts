@@ -21,7 +21,7 @@ export function memberOrderOf(options: ClientOptions, random: Random): MemberOrd
   const inherited = options.servers === undefined ? environmentValue('ROLLCALL_PREFERRED_SERVER') : undefined;
   const field = preferredServers === undefined ? 'ROLLCALL_PREFERRED_SERVER' : 'preferredServers';
   const near = new Set(listOf(preferredServers ?? inherited ?? []).map((each) => checkedAddress(each, field)));
-  // The default addresses may belong to different clusters: all programs look for the same one.
+  // The default addresses may belong to different clusters, so all programs try them in the same order.
   const spread = options.spread !== false && given.join() !== localServers;
   // Each client has its own order, so that those that lose a member move to different ones.
   const groups = [[...near], given.filter((each) => !near.has(each))];

@@ -47,14 +47,14 @@ const serving = Uint8Array.of(8, 1);
 export class MemberPool {
   readonly #members: readonly PooledMember[];
   readonly #returnListeners = new Set<() => void>();
-  /** Undefined if there is none, or the pool is closed. */
+  /** Undefined if no member is preferred, or the pool is closed. */
   #preference: Preference | undefined;
   #current = 0;
-  /** Set from leaving the preferred members until one of them passes a probe. */
+  /** Runs while the client is on a fallback member, until a preferred one passes a probe. */
   #probeTimer: Timer | undefined;
   #probe: RunningCall | undefined;
 
-  /** @param addresses In the order in which they are asked. */
+  /** @param addresses In the order in which they are tried. */
   constructor(addresses: readonly string[], connect: Connect, preference?: Preference) {
     this.#preference = preference?.preferred === 0 ? undefined : preference;
     this.#members = addresses.map((address) => new PooledMember(address, connect));

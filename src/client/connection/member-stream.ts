@@ -32,7 +32,7 @@ export interface StreamHandler {
   received(connection: Connection, bytes: Buffer): void;
   /** Drops the state of a connection, however it has ended. */
   closed?(): void;
-  /** Follows `closed`. The stream stays closed unless the handler calls `retry`. */
+  /** Called after `closed`. The stream stays closed unless the handler calls `retry`. */
   failed(error: ClientError, address: string): void;
   /** The time left until the connection fails. Infinity: no message is expected. */
   remainingMs(connection: Connection, silentMs: number): number;
@@ -49,7 +49,7 @@ export class MemberStream {
   readonly #options: MemberStreamOptions;
   readonly #handler: StreamHandler;
   #connection: Connection | undefined;
-  /** Kept after it has ended, for `retry`. */
+  /** The latest connection, which `retry` needs even after it has ended. */
   #latest: Connection | undefined;
   #silentSinceMs = 0;
   #timeoutTimer: Timer | undefined;
@@ -154,7 +154,7 @@ export class MemberStream {
     this.#failures = 0;
   }
 
-  /** Counts the silence from now. Call it when the timeout may have become shorter. */
+  /** Restarts the idle timeout. Call it when the timeout may have become shorter. */
   restartTimeout(): void {
     const connection = this.#connection;
     if (connection === undefined) return;

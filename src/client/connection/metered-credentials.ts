@@ -13,7 +13,7 @@ export class MeteredCredentials extends ChannelCredentials {
     this.#inner = inner;
   }
 
-  /** Of the latest connection. */
+  /** The bytes received on the latest connection. */
   get receivedBytes(): number {
     return this.#socket?.bytesRead ?? 0;
   }

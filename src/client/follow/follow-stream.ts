@@ -11,10 +11,7 @@ import type { WatchStreamOptions } from '../watch/watch-stream.ts';
 import { fromFollowResponse, type RoutingAnswer } from './routing-answer.ts';
 import { type Connection, MemberStream } from '../connection/member-stream.ts';
 
-/**
- * The receiver of one follow.
- * @internal
- */
+/** The subscriber of one `Follow` query. @internal */
 export interface Follower {
   request(): rollcall.v1.FollowOpen.$Properties;
   /** The answer is acknowledged when this returns, so no new call may use the former one after that. */
@@ -42,7 +39,7 @@ interface Follow {
  */
 export class FollowStream {
   readonly #options: WatchStreamOptions;
-  /** Each with its latest follow id. */
+  /** Maps each follower to its latest follow id. */
   readonly #followers = new Map<Follower, number>();
   readonly #useless: UselessAddresses;
   readonly #stream: MemberStream;

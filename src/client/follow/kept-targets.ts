@@ -33,7 +33,7 @@ export class KeptTargets {
     return this.#kept.length;
   }
 
-  /** Takes the next answer. */
+  /** Applies the next routing answer. */
   update(answer: RoutingAnswer): void {
     if (this.#last?.failsOpen && this.#last.clusterId !== answer.clusterId) this.#keep(this.targets());
     this.#last = answer;
@@ -63,7 +63,10 @@ export class KeptTargets {
     return [...scaled, ...this.#kept.map((target) => ({ ...target, group: groups + target.group }))];
   }
 
-  /** Sends the retry after a target of the new answer to a kept one, since a backup may list many dead instances. */
+  /**
+   * Returns the ids that a retry must skip. After a target of the new cluster fails, the retry goes to a kept target,
+   * since a restored backup may list many dead instances.
+   */
   exceptions(tried: ReadonlySet<string> | undefined): ReadonlySet<string> | undefined {
     if (tried === undefined || !this.#kept.some(({ id, priority }) => priority === priorities.called && !tried.has(id)))
       return tried;
@@ -83,7 +86,7 @@ export class KeptTargets {
   }
 
   #keep(targets: readonly RoutedEndpoint[]): void {
-    // A second new cluster does not extend the time.
+    // A second cluster change does not extend how long targets are kept.
     if (this.#kept.length === 0) {
       const expire = (): void => {
         if (this.#kept.length === 0) return;

@@ -9,7 +9,7 @@ export interface RoutedEndpoint extends GroupTarget, ResolvedEndpoint {
 }
 
 /**
- * Whom a resolver calls: the content of a rollcall.v1.FollowResponse. Cache files hold it as JSON.
+ * The targets of a resolver: the content of a rollcall.v1.FollowResponse. Cache files hold it as JSON.
  * @internal
  */
 export interface RoutingAnswer {

@@ -147,7 +147,7 @@ export class RoutingFeed implements Follower {
       this.#after(clientLimits.cacheAfterMs, this.#onInstancesKnown);
     }
     this.#consistency = 'linearizable';
-    // Once is enough: the next read is linearizable, and a cluster that has lost revisions must still be obeyed.
+    // Reread only once: the second read is linearizable, so its result counts even if the cluster has lost revisions.
     this.#isRereading = !this.#isRereading && this.#isOutdated(answer);
     if (this.#isRereading) return this.#parts.follows.restart(this);
     this.#usesWatch = false;
@@ -249,7 +249,7 @@ export class RoutingFeed implements Follower {
     this.#deliver(found.value, found.ageMs, true);
   }
 
-  /** A cluster is new, not behind, if it has another id. */
+  /** Revisions are compared only within one cluster id. */
   #isOutdated({ clusterId, revision }: RoutingAnswer): boolean {
     return clusterId === this.#last?.clusterId && revision < this.#last.revision;
   }

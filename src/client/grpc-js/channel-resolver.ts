@@ -25,7 +25,7 @@ export type ResolverArguments = readonly [
 
 export interface ResolverParts {
   readonly services: FollowedServices;
-  /** Rollcall chooses for each call, not grpc-js. */
+  /** Whether Rollcall picks the instance for each call, instead of grpc-js. */
   readonly hasChooser: boolean;
 }
 

@@ -112,7 +112,7 @@ export class ChoosingBalancer implements experimental.LoadBalancer {
     return true;
   }
 
-  /** It is never idle. */
+  /** This balancer is never idle. */
   exitIdle(): void {}
 
   resetBackoff(): void {}

@@ -33,8 +33,8 @@ export interface ServiceName {
 }
 
 /**
- * The services that channels call, each with one resolver for all its channels. A service stays known when its last
- * channel has left: idle channels do so too, and may be needed again during an outage of the registry.
+ * The services that channels call, each with one resolver for all its channels. A service stays cached after its last
+ * channel unsubscribes: idle channels also unsubscribe, and may be needed again during an outage of the registry.
  */
 export class FollowedServices {
   readonly #client: RollcallClient;
@@ -135,7 +135,7 @@ export class FollowedService implements Chooser, ObservedService {
   }
 
   unreachable(id: string): void {
-    // Not while the channel is updating its picker, since this may change its instances.
+    // Deferred, because the channel is updating its picker and this call may change its instances.
     queueMicrotask(() => this.resolver.unreachable(id));
   }
 

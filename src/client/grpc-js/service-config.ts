@@ -24,7 +24,7 @@ export function roundRobin(instances: number): LoadBalancingConfig[] {
     },
     child_policy: [child],
   };
-  // The second one is for programs that have switched off outlier detection.
+  // The second policy is the fallback for programs that have disabled outlier detection.
   return [{ outlier_detection: outlierDetection }, child];
 }
 

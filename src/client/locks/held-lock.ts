@@ -36,7 +36,7 @@ export class HeldLock implements Lock {
     this.leaseId = options.leaseId;
   }
 
-  /** Looks at the clock: after a pause of the process, the timer may not have run yet. */
+  /** Checks the clock: after a pause of the process, the timer may not have run yet. */
   get lost(): AbortSignal {
     this.#look();
     return this.#lost.signal;

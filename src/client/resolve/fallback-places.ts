@@ -15,7 +15,7 @@ export function placesOf(instances: Iterable<Instance>, options: ResolverOptions
   for (const instance of instances) {
     const { elsewhere } = instance;
     const candidate = elsewhere && candidateOf(instance, options);
-    // A member names a few clusters at most.
+    // A member lists only a few clusters, so the array stays small.
     if (elsewhere && candidate) (byRank[Math.min(elsewhere.rank, 63)] ??= []).push(candidate);
   }
   return byRank.flatMap((all) => {

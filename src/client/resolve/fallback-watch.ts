@@ -43,7 +43,7 @@ export class FallbackWatch {
     return this.#isPending;
   }
 
-  /** Does nothing if it watches already. */
+  /** Does nothing if the watch has already started. */
   begin(): void {
     const { clock, options, service, watchSet } = this.#parts;
     if (this.#set !== undefined || clock.monotonicMs() - this.#failedMs < clientLimits.resolverRetryMs) return;

@@ -57,6 +57,6 @@ export interface PickedEndpoint extends ResolvedEndpoint {
    * instance was unreachable or could not respond, and it is avoided for a while.
    */
   readonly done: (outcome?: Outcome) => void;
-  /** For an instance of a fallback: aborted when its cluster stops answering. The call would then hang. */
+  /** For an instance of a fallback: aborted when its cluster stops responding. The call would then hang. */
   readonly cut?: AbortSignal;
 }

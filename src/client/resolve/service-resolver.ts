@@ -301,7 +301,7 @@ export class ServiceResolver {
     const targets = this.#kept.targets();
     const isKeeping = this.#kept.size > 0;
     this.#balancer.update(targets, this.#parts.clock.monotonicMs());
-    // Fail-open returns warm instances. A slow start would overload the last one that stayed.
+    // Instances that fail-open brings back are already warm. A slow start would overload the remaining healthy ones.
     if (this.#answer?.degraded) this.#balancer.endSlowStart();
     this.#isRouted =
       isKeeping ||
@@ -312,7 +312,7 @@ export class ServiceResolver {
       ({ protocol }, i) => protocol !== gatewayProtocol && (targets[i]?.priority ?? 0) < priorities.standbyCluster,
     );
     if (this.#closed) return;
-    // Until the new cluster knows the kept targets, the former file is the better one.
+    // Keep the previous cache file until the new cluster knows the kept targets.
     if (this.#answer !== undefined && !isKeeping) this.#feed.save(this.#answer);
     this.#options.onChange?.();
   }

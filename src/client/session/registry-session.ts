@@ -252,7 +252,7 @@ export class RegistrySession implements session.Session {
     });
   }
 
-  /** Sends waiting operations unless a write is in progress; after the last, closes the session if asked to. */
+  /** Sends waiting operations unless a write is in progress; after the last, closes the session if requested. */
   #pump(): void {
     if (this.#ended || !this.#link.isOpen) return;
     if (this.#writes.next()) {
@@ -332,7 +332,7 @@ export class RegistrySession implements session.Session {
     this.#restoredOne(false);
   }
 
-  /** The session has ended: unless the caller wanted that, a new one continues. */
+  /** Handles the end of the session: opens a new one, unless the caller wanted it to end. */
   #gone(error: ClientError): void {
     if (this.#closing !== undefined) {
       this.#closing.hasExpired = true;
@@ -362,7 +362,7 @@ export class RegistrySession implements session.Session {
     this.#link.stop();
     const removeRest = async (): Promise<void> => {
       for (let next = expired.pop(); next !== undefined && !this.#ended; next = expired.pop()) {
-        // The id may belong to another process by now. Whatever else fails, the registration has ended.
+        // The id may belong to another process by now. Errors are ignored, since the registration has ended anyway.
         await deregister({ reason: 'the session was closed', ...next }).catch(() => undefined);
       }
     };

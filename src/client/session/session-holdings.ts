@@ -19,7 +19,7 @@ export interface LostNotice {
 
 /**
  * The instances of a session, as far as members have reported. If a member is behind, loss notices and responses to
- * writes may arrive in the wrong order. Incarnations show which came first; if a notice has none, the session asks
+ * writes may arrive in the wrong order. Incarnations show which came first; if a notice has none, the session checks
  * whether the instance is still registered.
  */
 export class SessionHoldings {
@@ -72,7 +72,7 @@ export class SessionHoldings {
   notice(notice: LostNotice, underWay: readonly Operation[]): Operation[] {
     const key = keyOf(notice.name);
     if (!underWay.some((operation) => operation.key === key)) return this.#judge(key, notice.incarnation);
-    // The latest takeover counts, rather than a removal, because only it has an incarnation.
+    // A takeover notice overrides a removal notice, because only a takeover has an incarnation.
     const incarnation = Math.max(this.#noticed.get(key) ?? 0, notice.incarnation);
     this.#noticed.set(key, incarnation);
     return [];

@@ -26,13 +26,13 @@ export class SessionHome {
     return this.#dueMs;
   }
 
-  /** The session is with its first member. */
+  /** Records that the session is on its first member. */
   arrived(): void {
     this.#arrivedMs = this.#clock.monotonicMs();
     this.#dueMs = never;
   }
 
-  /** The session is with another member. */
+  /** Records that the session is on another member. */
   away(): void {
     if (this.#arrivedMs !== never) {
       const stayedMs = this.#clock.monotonicMs() - this.#arrivedMs;

@@ -64,7 +64,7 @@ export class SessionLife {
     this.#pingAtMs = this.#clock.monotonicMs();
   }
 
-  /** The stream has ended, or accepts no more: nothing is due. */
+  /** Stops pinging because the stream has ended or accepts no more messages. */
   pause(): void {
     this.#pingAtMs = this.#unconfirmedSinceMs = Number.POSITIVE_INFINITY;
     this.#unanswered = [];

@@ -46,7 +46,7 @@ export interface SessionLinkOptions {
   readonly openSlots: OpenSlots;
   /** For sessions that return to their first member, so that they do not delay sessions without a member. */
   readonly homeSlots: OpenSlots;
-  /** Position of the address that is asked first, and that the session returns to. */
+  /** Index of the address that is tried first, and that the session returns to. */
   readonly start: number;
   /** Sessions that lose a member move to different ones; false: each moves to the next. */
   readonly spread: boolean;
@@ -133,7 +133,7 @@ export class SessionLink {
     this.write(rollcall.v1.SessionRequest.encode({ endWait: {} }).finish());
   }
 
-  /** Asks the member to end the session, on a stream that is open. */
+  /** Requests the end of the session. The stream must be open. */
   halfClose(): void {
     this.#move.drop();
     this.#life.pause();
@@ -182,7 +182,7 @@ export class SessionLink {
   /** Opens a stream to another member while the current one still works. */
   #tryMember(route: number, slots: OpenSlots): void {
     if (!this.isOpen || this.#move.isUnderWay || route === this.#route.current) return;
-    // If the current member is about to stop, there is little time, and other members are left.
+    // Use a short timeout if the current member is about to stop and other members remain to be tried.
     const patienceMs = this.#triesLeft > 0 ? clientLimits.sessionMoveAnswerMs : this.#timeouts.openAnswerMs;
     this.#move.begin(route, slots, patienceMs);
   }
@@ -317,7 +317,7 @@ export class SessionLink {
     const lasted = this.#now - stream.startedMs >= clientLimits.streamLastedMsMin;
     if (lasted) this.#failures = 0;
     if (!isRefusal) this.#failures += 1;
-    // SESSION_TAKEN here means a stream that was given up: this member works.
+    // Here SESSION_TAKEN was caused by an abandoned stream, so the member is not at fault.
     const isFault = !isRefusal && !isGone && error.reason !== 'SESSION_TAKEN';
     if (isFault) {
       const route = this.#route.other(stream.opened);
@@ -360,7 +360,7 @@ export class SessionLink {
     return this.#stream === undefined ? never : this.#timeouts.giveUpAtMs(this.#stream);
   }
 
-  /** Sets the single timer, unless it already fires early enough: it calls this again. */
+  /** Sets the single timer, unless it is already due early enough. The timer calls this method again. */
   #arm(): void {
     const now = this.#now;
     const { pingAtMs, remainingMs } = this.#life;
@@ -418,7 +418,7 @@ export class SessionLink {
       this.#broken(stream, error);
       return;
     }
-    // There is no other member, and this one answers.
+    // There is no other member, and this one responds.
     this.#life.giveTime();
     this.#options.listener.onTrouble(error);
     if (!this.#stopped) this.#settle();

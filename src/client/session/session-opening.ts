@@ -49,8 +49,8 @@ export class SessionOpening {
   }
 
   /**
-   * A member has opened a new session. Returns when it was first asked for, from which its time to live counts: an
-   * earlier attempt may have opened it.
+   * Records a newly opened session. Returns the time of the first request, from which the TTL counts, since an earlier
+   * attempt may have opened the session.
    */
   begun({ header, sessionId }: rollcall.v1.SessionOpened.$Properties): number {
     const { firstSentMs } = must(this.#request, 'request of a new session');

@@ -46,7 +46,7 @@ export interface Operation {
   readonly incarnation: number;
   /** Makes a `deregister` a `retire` with this timeout. */
   readonly drainMs?: number | undefined;
-  /** Called once by `settle`; undefined for the session's own. */
+  /** Called once by `settle`; undefined for internal operations. */
   readonly onOutcome: ((outcome: Outcome) => void) | undefined;
   /** The caller's timeout. */
   timer: Timer | undefined;

@@ -9,7 +9,7 @@ export interface SessionPatienceOptions {
   readonly clock: Clock;
   readonly life: SessionLife;
   readonly ttlMs: number;
-  /** Another member could answer instead. */
+  /** Whether there is another member to fail over to. */
   readonly hasOthers: boolean;
 }
 
@@ -19,7 +19,7 @@ export interface SessionPatienceOptions {
  */
 export class SessionPatience {
   readonly #options: SessionPatienceOptions;
-  /** When the current write was sent, plus the time that it tells the member to wait. */
+  /** When the current write was sent, plus the wait that it requests from the member. */
   #writeSentMs = never;
   /** Consecutive writes that timed out. */
   #lateWrites = 0;
@@ -45,17 +45,17 @@ export class SessionPatience {
     return opened ? Math.min(this.#options.life.confirmByMs, this.#writtenByMs) : startedMs + this.openAnswerMs;
   }
 
-  /** A member has answered the opening. */
+  /** Records a response to the `open` request. */
   opened(): void {
     this.#silentOpenings = 0;
   }
 
-  /** A write is sent now. */
+  /** Records that a write was just sent. */
   writing(waitMs: number = 0): void {
     this.#writeSentMs = this.#options.clock.monotonicMs() + waitMs;
   }
 
-  /** The write was answered. */
+  /** Records a response to the write. */
   written(): void {
     this.#writeSentMs = never;
     // A retried write only needs a look-up, so a fast response to it proves little.

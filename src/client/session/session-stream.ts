@@ -33,7 +33,7 @@ export class SessionStream {
   readonly address: string;
   readonly attachment: number;
   readonly startedMs: number;
-  /** The member has answered the opening. */
+  /** The member has responded to the `open` request. */
   opened = false;
   /** When this side was closed. */
   halfClosedMs: number | undefined;
@@ -99,7 +99,7 @@ export class SessionStream {
     this.#lane.stream.write(asBuffer(bytes));
   }
 
-  /** Asks the member to end the session. */
+  /** Requests the end of the session. */
   halfClose(): void {
     this.halfClosedMs = this.#clock.monotonicMs();
     this.#lane.stream.end();

@@ -17,7 +17,7 @@ interface Write {
   readonly sequence: number;
   readonly operations: readonly Operation[];
   readonly bytes: Uint8Array;
-  /** A member could not read it. */
+  /** Set if a member could not parse the write. */
   refusal: ClientError | undefined;
 }
 
@@ -110,7 +110,7 @@ export class SessionWrites {
     const { queue, onRefused } = this.#options;
     this.#underWay = undefined;
     if (isApplied) {
-      // A member of another version has applied it, and no other one can return that response.
+      // A member of another version applied the write, and no other member can return its response.
       const unknown = new ClientError('UNAVAILABLE', 'OUTCOME_UNKNOWN', error.message, { mayHaveApplied: true });
       for (const operation of operations) onRefused(operation, unknown);
       return;

@@ -63,7 +63,7 @@ export class Sessions {
     return session;
   }
 
-  /** Closes their streams: they expire. */
+  /** Closes the streams of all sessions, which then expire. */
   abandon(): void {
     for (const session of this.#open) session.abandon();
   }

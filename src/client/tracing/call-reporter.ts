@@ -40,7 +40,7 @@ export class CallMeter {
   #total = noCalls();
   readonly #versions = new Map<string, Counts>();
 
-  /** @param version That of the instance; '' if it has none, or the call found no instance. */
+  /** @param version The instance's version; '' if it has none, or the call found no instance. */
   add(durationMs: number, isError: boolean, version: string = ''): void {
     const versions = this.#versions;
     const key = versions.size < versionsMax || versions.has(version) ? version : '';
@@ -66,7 +66,7 @@ export interface CallReporterOptions {
   /** As `ClientOptions.serviceName`. */
   readonly serviceName: string | undefined;
   readonly clock: Clock;
-  /** One attempt: the next report replaces a lost one. */
+  /** Sends without retries: the next report replaces a lost one. */
   readonly send: (report: RequestOf<'reportCalls'>) => Promise<AnswerOf<'reportCalls'>>;
 }
 
@@ -98,7 +98,7 @@ export class CallReporter {
     throw ClientError.invalidField('serviceName', 'must be SERVICE or NAMESPACE/SERVICE, in lowercase');
   }
 
-  /** The first service that the program registers names it. */
+  /** By default, the program is named after the first service that it registers. */
   registered(name: Name | undefined): void {
     if (this.#name !== undefined || name === undefined) return;
     this.#name = { namespace: name.namespace, service: name.service };

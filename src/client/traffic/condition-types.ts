@@ -3,9 +3,9 @@ export interface HealthCheck {
   /**
    * - `tcp`: the port accepts a connection.
    * - `http`: the response has a status from 200 to 399.
-   * - `grpc`: the standard health service answers SERVING.
+   * - `grpc`: the standard health service returns SERVING.
    * - `ttl`: the service calls `reportHealth`, at least every `intervalMs`.
-   * - `host`: the machine answers, even if its port refuses the connection.
+   * - `host`: the machine responds, even if its port refuses the connection.
    * - `unrecognised`: of a newer version; left out when the instance is sent back.
    */
   readonly kind: 'tcp' | 'http' | 'grpc' | 'ttl' | 'host' | 'unrecognised';
@@ -21,7 +21,7 @@ export interface HealthCheck {
   readonly headers?: readonly { readonly name: string; readonly value: string }[] | undefined;
   /** `http`: the request body. */
   readonly body?: string | undefined;
-  /** `grpc`: the service to ask for. Default: the server as a whole. */
+  /** `grpc`: the service to check. Default: the server as a whole. */
   readonly grpcService?: string | undefined;
   /** `http` and `grpc`: the host name to call the server by. Default: the address of the endpoint. */
   readonly host?: string | undefined;
@@ -78,7 +78,7 @@ export interface Drain {
   /** It covers all services on that host. */
   readonly allServices?: true;
   readonly reason: string;
-  /** Who did it. */
+  /** Who created the drain. */
   readonly identity: string;
   /** Unix ms. */
   readonly timeMs: number;

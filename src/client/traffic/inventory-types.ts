@@ -10,7 +10,7 @@ export interface InventoryOptions extends CallOptions {
 export interface Host {
   /** The metadata value `rollcall-host` of its instances, or else the address of their first endpoint. */
   readonly host: string;
-  /** Of its first instance. */
+  /** The zone of its first instance. */
   readonly zone: string;
   readonly services: number;
   readonly registered: number;

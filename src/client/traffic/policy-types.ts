@@ -33,7 +33,7 @@ export interface SetPolicyOptions extends CallOptions {
   readonly fallback?: Fallback | null | undefined;
   /** Whether failing instances may be called. The service `*` sets the default for the namespace. */
   readonly failOpen?: FailOpenMode | null | undefined;
-  /** Why; at most 256 bytes. */
+  /** The reason for the change; at most 256 bytes. */
   readonly reason?: string | undefined;
 }
 

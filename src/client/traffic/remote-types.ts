@@ -22,7 +22,7 @@ export interface FallbackReport {
     /** The percentage of calls sent there directly, rounded up. */
     readonly percent: number;
     readonly callable: number;
-    /** '': there is none. */
+    /** '' if there is no problem. */
     readonly problem: string;
     /** Only calls through the local gateway go there. */
     readonly hasGateway: boolean;
@@ -40,7 +40,7 @@ export interface Remote {
 }
 
 export interface SetRemoteOptions extends CallOptions {
-  /** Why; at most 256 bytes. */
+  /** The reason for the change; at most 256 bytes. */
   readonly reason?: string | undefined;
 }
 
@@ -51,7 +51,7 @@ export interface RemoteReport {
   readonly gateway: string;
   /** '': it has sent no instances yet. */
   readonly clusterId: string;
-  /** '': there is none. */
+  /** '' if there is no problem. */
   readonly problem: string;
   /** The member's identity in the remote cluster; '' before the first response. */
   readonly identity: string;

@@ -76,7 +76,7 @@ export interface ExplainOptions extends ReadOptions {
 /** One instance, with all that decides whether it is called. */
 export interface InstanceReport {
   readonly instance: Instance;
-  /** Absent if it is persistent, or if no leader answers. */
+  /** Absent if it is persistent, or if no leader responds. */
   readonly lease?: {
     readonly ttlMs: number;
     /** Since the last renewal, or since the present leader took over. */
@@ -89,7 +89,7 @@ export interface InstanceReport {
     readonly ageMs: number;
     /** The last check's failure. A single failure does not yet mark the instance as failing. */
     readonly failure?: CheckFailure;
-    /** Why the member refuses to check the address; '': it does not. The instance counts as working. */
+    /** Why the member will not check the address, in which case the instance counts as working; otherwise ''. */
     readonly refused: string;
     /** The status code that failed an HTTP check, if you may operate the service. */
     readonly httpStatus?: number;
@@ -132,7 +132,7 @@ export interface DrainOptions extends CallOptions {
   /** Default: the client's. */
   readonly namespace?: string | undefined;
   readonly selector: DrainScope;
-  /** Why; at most 256 bytes. */
+  /** The reason for the drain; at most 256 bytes. */
   readonly reason?: string | undefined;
   /** How long it lasts, 1,000 to 31,536,000,000 (a year). Default: until `undrain`. */
   readonly ttlMs?: number | undefined;
@@ -167,7 +167,7 @@ export interface Watcher {
   readonly origin: string;
   /** The last revision that it has acknowledged; 0: none. */
   readonly acknowledgedRevision: number;
-  /** It has said that it obeys routes. */
+  /** The watcher has declared that it applies routes. */
   readonly obeysRoutes: boolean;
 }
 
@@ -186,7 +186,7 @@ export interface WatchersListed {
   readonly header: Header;
   /** At most 1,000 of each member. */
   readonly watchers: readonly Watcher[];
-  /** Members that did not answer: their watchers are unknown. */
+  /** Members that did not respond: their watchers are unknown. */
   readonly silentMembers: readonly string[];
   /** Only without `behindRevision`: at most 100 callers of the last 15 minutes, the most recent first. */
   readonly recentCallers: readonly RecentCaller[];
@@ -195,7 +195,7 @@ export interface WatchersListed {
 }
 
 export interface ReportHealthOptions extends InstanceKey, CallOptions {
-  /** The instance does not work. Default false: it does. */
+  /** True reports a failure. Default false. */
   readonly failing?: boolean | undefined;
   /** Only this incarnation. Default 0: any. */
   readonly incarnation?: number | undefined;

@@ -46,7 +46,7 @@ export async function resolve(
   return { header: fromHeader(header), endpoints, degraded, known, registered, callable, ...place };
 }
 
-/** Asks for all pages. Later ones are never older than the first. */
+/** Requests all pages. Later ones are never older than the first. */
 export async function explain(
   send: SendOrder,
   service: string,
@@ -90,7 +90,7 @@ function fromExpiry(report: rollcall.v1.ExpiryReport.$Properties): NonNullable<t
 function fromReport(report: rollcall.v1.InstanceReport.$Properties): types.InstanceReport {
   const { callable, checks, instance, lease } = fieldsOf(v1.InstanceReport, report);
   return {
-    // The member decides: a newer one may know further reasons.
+    // Use the member's `callable`: a newer member may know further reasons to exclude an instance.
     instance: { ...fromView(instance), callable },
     ...(lease ? { lease: fieldsOf(v1.LeaseReport, lease) } : {}),
     checks: checks.map((check) => {

@@ -59,7 +59,7 @@ export class BatchQueue {
     // A snapshot may come from another cluster, whose revisions are lower.
     assert(replaces || batch.to >= this.#to, () => `batch up to ${batch.to} behind one up to ${this.#to}`);
     if (replaces) this.#clear();
-    // One progress batch is as good as several.
+    // Merge consecutive progress batches.
     const last = this.#batches.at(-1);
     const merged = batch.kind === 'progress' && last?.kind === 'progress' ? this.#batches.pop() : undefined;
     const from = replaces ? 0 : (merged?.from ?? this.#to);

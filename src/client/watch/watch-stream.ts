@@ -64,7 +64,7 @@ export class WatchStream implements WatchFeed {
     this.#watches.add(watch);
     if (this.#stream.connection === undefined) return this.#stream.start();
     this.#create(watch);
-    // It may expect a message sooner than the other watches.
+    // The new watch may need a shorter timeout than the others.
     this.#stream.restartTimeout();
   }
 
@@ -103,7 +103,7 @@ export class WatchStream implements WatchFeed {
     if (watchId !== undefined) this.#send({ cancel: { watchId } });
   }
 
-  /** Later messages for it are ignored. */
+  /** Removes the watch, so that later messages for it are ignored. */
   #forget(watch: Watch): number | undefined {
     const watchId = this.#idOf.get(watch);
     if (watchId === undefined) return undefined;

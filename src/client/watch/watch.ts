@@ -41,7 +41,8 @@ type Waiter = {
  */
 export class Watch implements AsyncIterableIterator<WatchBatch, undefined> {
   /**
-   * A member counts the resume point as acknowledged. With this, a watch beyond its `ackLimit` gets a reset instead.
+   * If set, a watch that is past its `ackLimit` restarts with a reset instead of resuming, because a member counts the
+   * resume point as acknowledged.
    * @internal
    */
   keepsAckLimit = false;
@@ -51,7 +52,7 @@ export class Watch implements AsyncIterableIterator<WatchBatch, undefined> {
   /** The instances as of the last delivered batch. */
   readonly #instances = new Map<string, Instance>();
   #deliveredTo: number;
-  /** The reader has applied everything up to here: it has asked for the next batch. */
+  /** The reader has applied everything up to here: it has requested the next batch. */
   #appliedTo = 0;
   #ackedTo = 0;
   #ackLimit = Number.POSITIVE_INFINITY;
@@ -88,7 +89,7 @@ export class Watch implements AsyncIterableIterator<WatchBatch, undefined> {
     const { firstBatchTimeoutMs, signal } = options;
     if (signal !== undefined) setMaxListeners(0, signal);
     signal?.addEventListener('abort', this.#close);
-    // The feed does not know it yet.
+    // Deferred, because the watch has not been added to the feed yet.
     if (signal?.aborted === true) queueMicrotask(this.#close);
     if (firstBatchTimeoutMs !== undefined) {
       this.#firstBatchTimer = clock.setTimer(firstBatchTimeoutMs, () => this.#firstBatchLate(firstBatchTimeoutMs));
@@ -344,7 +345,7 @@ export class Watch implements AsyncIterableIterator<WatchBatch, undefined> {
       return;
     }
     if (!this.#queue.push(batch)) {
-      // Only a watch with `since` does not have the whole set for a reset.
+      // The queue overflows only in a watch with `since`, which lacks the full set needed to build a reset.
       this.#resumeFrom = 0;
       this.#streamFrom = Number.POSITIVE_INFINITY;
       this.#feed.restart(this);
@@ -357,7 +358,7 @@ export class Watch implements AsyncIterableIterator<WatchBatch, undefined> {
     if (first !== undefined) waiter.resolve({ done: false, value: first });
   }
 
-  /** The reader asks for more, so it has applied the last batch, and if the queue is empty, everything received. */
+  /** The reader requests more, so it has applied the last batch, and if the queue is empty, everything received. */
   #readerIsDone(): void {
     const { acks = true, once = false } = this.#options;
     if (!acks || once || this.#ended) return;
@@ -375,7 +376,7 @@ export class Watch implements AsyncIterableIterator<WatchBatch, undefined> {
     return batch;
   }
 
-  /** `revision` and `clusterId` go together. */
+  /** Updates `revision` and `clusterId` together. */
   #standAt({ to, header }: WatchBatch): void {
     this.#deliveredTo = to;
     this.#deliveredClusterId = header.clusterId || this.#deliveredClusterId;

@@ -6,9 +6,9 @@ export const agentHeaders = {
   address: 'x-rollcall-node-address',
   /** A secret of the agent. It proves that a request with a program's token comes from the holder of the lease. */
   key: 'x-rollcall-node-key',
-  /** The agent sets `agentParameters` itself. One without this header would pass on those of a program. */
+  /** Shows that the agent sets `agentParameters` itself. An agent without this header would forward a program's. */
   scoped: 'x-rollcall-scoped',
-  /** In a response: the reason of the error, which tells whether another member may be tried. */
+  /** In a response: the reason of the error, which determines whether another member may be tried. */
   reason: 'x-rollcall-reason',
   /** In a response: the id of the cluster, which changes with a restore. */
   cluster: 'x-rollcall-cluster',
@@ -29,7 +29,7 @@ export const agentParameters = {
 export interface WriteResponse {
   /** The service whose registration the request has changed. */
   readonly Service: string;
-  /** Those of `replaces` that the caller may change, and that have therefore lost these ids. */
+  /** The services in `replaces` that the caller may change, and that have therefore lost these ids. */
   readonly Replaced: readonly string[];
 }
 
@@ -57,7 +57,7 @@ export const nodeLimits = { servicesMax: 1_000, checksMax: 1_000, outputBytesMax
 
 export interface CheckReport {
   readonly ID: string;
-  /** Empty if no member has told the agent. */
+  /** Empty if the agent has not learned the service from a member. */
   readonly Service: string;
   /** Absent until the check has a result after a restart of the agent. */
   readonly Status?: Status;
@@ -75,7 +75,7 @@ export interface SyncRequest {
   readonly IsLeaving?: boolean;
 }
 
-/** What the members have of the node. */
+/** The members' view of the node. */
 export interface SyncResponse {
   /** The ids in this response are scoped, except that of the node. */
   readonly IsScoped?: boolean;

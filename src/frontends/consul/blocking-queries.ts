@@ -74,7 +74,7 @@ export class BlockingQueries {
       checkCredential(access, caller);
       subject.authorize();
     };
-    // A client that waits for the next change needs no proof that there was none before.
+    // A query that is going to wait for the next change needs no read barrier first.
     await check(index > this.at(0) && index <= this.now() && replica.status().leader !== '');
     const hold: Hold = async (wait) => {
       await this.hold(asked, { authorize: subject.authorize, needsLeader: !isStale }, wait);

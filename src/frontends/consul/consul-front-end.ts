@@ -149,7 +149,10 @@ export class ConsulFrontEnd {
     return { parameters, caller, datacenter, namespace, request, signal: work.signal, work };
   }
 
-  /** Programs that start with the cluster may call only once. If it does not start, the request itself reports why. */
+  /**
+   * Waits for startup, since programs that start with the cluster may not retry. If startup fails, the request reports
+   * why.
+   */
   async #untilStarted(): Promise<void> {
     const { clock, replica } = this.#options;
     const check = async (): Promise<void> => {

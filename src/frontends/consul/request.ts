@@ -8,7 +8,7 @@ export interface ConsulRequest {
   readonly parameters: Parameters;
   readonly caller: Caller;
   readonly namespace: string;
-  /** The name of this cluster, or of another one that the request asks for. */
+  /** The name of this cluster, or of another one that the request names. */
   readonly datacenter: string;
   readonly request: IncomingMessage;
   /** Aborted when the client disconnects or the response ends. */

@@ -10,7 +10,7 @@ export interface Allowance {
 
 /** The work that counts as one query. */
 const queryMs = 0.1;
-/** Addresses of one network whose demand is counted. Further ones get nothing of the reserve. */
+/** Addresses of one network whose demand is counted. Further ones cannot use the reserve. */
 const addressesMax = 10_000;
 
 /** An allowlist of networks, with a query rate limit for each. */

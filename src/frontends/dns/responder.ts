@@ -33,7 +33,7 @@ export interface DnsResponderOptions {
 }
 
 export interface DnsResult {
-  /** The query was refused only because another member has a newer state. */
+  /** The query got REFUSED only because another member has a newer state. */
   readonly isSuperseded?: boolean;
   readonly code: ResponseCode;
   readonly bytes: Buffer;
@@ -71,7 +71,7 @@ const tcpBytesMax = 65_535;
 const consulServerPort = 8_300;
 const validName = /^(?=.{1,253}$)[\w-]{1,63}(?:\.[\w-]{1,63})*$/;
 
-/** Answers queries for the domains of this member from its applied state. It forwards no query. */
+/** Serves queries for the domains of this member from its applied state. It forwards no query. */
 export class DnsResponder {
   readonly #options: DnsResponderOptions;
   readonly #records = new WeakMap<ServiceSet, CachedRecords>();
@@ -91,7 +91,7 @@ export class DnsResponder {
     return finished(response, isCut ? 'NOERROR' : 'REFUSED', isCut);
   }
 
-  /** SERVFAIL, after which a resolver asks another member. */
+  /** SERVFAIL, after which a resolver tries another member. */
   failure(query: Query): DnsResult {
     return finished(new DnsResponse(query, { bytesMax: plainUdpBytes, domainLabels: 0, ttlSeconds: 0 }), 'SERVFAIL');
   }
@@ -118,7 +118,7 @@ export class DnsResponder {
     }
   }
 
-  /** Starts again after `pending`, since the state may change meanwhile. That also reports its failure. */
+  /** Retries once `pending` settles, since the state may change meanwhile. The retry also reports any failure. */
   #retry(attempt: Attempt, pending: Promise<unknown>): Promise<DnsResult> {
     const again = (): Outcome => this.#attempt(attempt);
     return pending.then(again, again);
@@ -262,7 +262,7 @@ export class DnsResponder {
 
   #unknown(response: DnsResponse): DnsResult {
     const { replica, trust } = this.#options;
-    // Resolvers then ask another member.
+    // Resolvers then try another member.
     if (trust.mayLackNames) return finished(response, 'SERVFAIL');
     response.addAuthority(replica.state.position.revision, false);
     return finished(response, 'NXDOMAIN');

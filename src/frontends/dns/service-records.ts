@@ -84,7 +84,7 @@ export class ServiceRecords {
   /**
    * Adds the SRV records that fit, and returns whether these are all.
    *
-   * @param seeds That of the subset must be stable for a client: HAProxy takes a server down when its record is absent.
+   * @param seeds The subset's seed must be stable for a client: HAProxy takes a server down when its record is absent.
    */
   addServices(response: DnsResponse, query: Query, seeds: Readonly<Record<'subset' | 'order', string>>): boolean {
     const records = this.#fittingServices(response, recordsMaxOf(query), seeds.subset);

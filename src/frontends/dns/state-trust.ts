@@ -13,7 +13,7 @@ const pollMs = 1_000;
 /** How long a peer's report counts. */
 const reportMs = 3_000;
 
-/** Lets a member tell its peers whether it has a live leader. */
+/** Reports to peers whether this member has a live leader. */
 export function reportFreshness(replica: Pick<Replica, 'ageMs' | 'onQuestion'>): void {
   replica.onQuestion('freshness', async () => Uint8Array.of(Number(replica.ageMs() <= freshMs)));
 }

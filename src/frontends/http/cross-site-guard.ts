@@ -36,7 +36,7 @@ export class CrossSiteGuard {
       const verified = await credentials.verify(token);
       const identity = credentials.identityOf(connectionIdOf(request.socket), token, verified);
       if (identity.problem === undefined) return;
-      // The member may soon know the token.
+      // The token may be too new for this member, so the error stays retryable.
       if (identity.problem.retryAfterMs !== undefined) throw identity.problem;
     }
     throw new RollcallError('PERMISSION_DENIED', `${problem}, or send a valid token`);

@@ -127,7 +127,7 @@ export function eventText(json: string, { event, id }: { readonly event?: string
   return [...lines, `data: ${json}\n\n`].join('\n');
 }
 
-/** Lets one waiter sleep until it rings, or some time has passed. */
+/** Lets one waiter sleep until it is woken or times out. */
 class Alarm {
   readonly #clock: Clock;
   #hasRung = false;

@@ -39,7 +39,7 @@ export function clusterOf(spec: ClusterSpec): Uint8Array {
     node.isEnvoy ? proxySettings(calls) : !node.isJava && libraryOutlierDetection(),
     tls && transportSocket(tls, spec),
   );
-  // Envoy waits for the endpoints of a changed cluster, but asks for them again only under a new name.
+  // Envoy waits for the endpoints of a changed cluster, but requests them again only under a new name.
   const hash = createHash('sha256').update(settings).digest('hex').slice(0, 8);
   // A gRPC channel may have TLS credentials of its own.
   const mark = node.isEnvoy && tls === undefined ? plaintextMark : '';

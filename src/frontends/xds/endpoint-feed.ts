@@ -120,7 +120,7 @@ export class EndpointFeed {
 
   #known(query: ClusterQuery): ServiceSet | undefined {
     const { view } = this.#options;
-    // One name of a cluster that does not exist must not end the stream.
+    // A resource name with an unknown cluster must not end the whole stream.
     const [set] = unlessRejected(() => {
       const isUnheard = query.cluster !== undefined && view.sources(query).some(({ instances }) => !instances);
       return isUnheard || view.isPending(query) ? undefined : view.read(query);

@@ -39,7 +39,7 @@ function connectionManager(field: number, routes: string, source: Source): Uint8
   );
 }
 
-/** Lets through what would work without a proxy. */
+/** Makes Envoy accept requests that would work without a proxy. */
 function proxyProtocols(): Uint8Array {
   // Apache HttpClient offers an upgrade to TLS, which Envoy would reject with 403.
   const [acceptHttp10, ignoreTlsUpgrade] = [number(2, 1), message(11, text(2, 'TLS/'))];

@@ -11,7 +11,7 @@ export interface Locality {
   /** Envoy's statistics use it, so it is left out only if the endpoints are in several zones. */
   zone: string;
   readonly subZone: string;
-  /** That of the routing answer. */
+  /** The priority in the routing answer. */
   readonly priority: number;
   readonly endpoints: Pick<Candidate, 'address' | 'port'>[];
   share: number;
@@ -49,7 +49,7 @@ export function localitiesOf(
 
 /**
  * Clients give the share of a dead locality to all others of its priority, and use the next priority only when none is
- * left. So while several groups share the calls, each must survive the loss of a machine: its localities span zones, and
+ * left. While several groups share the calls, each must survive the loss of a machine: its localities span zones, and
  * it prefers the caller's zone only if it has two machines there.
  */
 function zonedTargets(usable: UsableInstances, set: ServiceSet['set'], zone: string): ZonedTarget[] {

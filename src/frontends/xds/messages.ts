@@ -133,5 +133,5 @@ function addName(names: string[], name: string): void {
 }
 
 export function tooManyNames(): RollcallError {
-  return invalidField('resource_names', `has more than ${xdsLimits.namesMax} names; ask for fewer services`);
+  return invalidField('resource_names', `has more than ${xdsLimits.namesMax} names; request fewer services`);
 }

@@ -46,7 +46,7 @@ export function parseNode(node: Uint8Array | undefined): XdsNode {
       id: textIn(node, 1).slice(0, apiLimits.idBytesMax),
       isEnvoy: textIn(node, 6) === 'envoy',
       isJava: textIn(node, 6) === 'gRPC Java',
-      // No instance has a longer one.
+      // No instance can have a longer zone name.
       zone: zone.length > apiLimits.localityBytesMax ? '' : zone,
       services: servicesOf(settings.get('services')),
       listen: listenOf(settings.get('listen')),

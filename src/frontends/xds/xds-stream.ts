@@ -83,7 +83,7 @@ export class XdsStream {
       this.#close();
       call.end();
     });
-    // This comes at the end of every call.
+    // grpc-js emits this event at the end of every call.
     call.on('cancelled', () => {
       this.#record.end(outcomeOf(parts.context, call, undefined));
       this.#close();
@@ -147,7 +147,7 @@ export class XdsStream {
     const request = parseXdsRequest(bytes, this.#method.isDelta);
     this.#client ??= this.#clientOf(parseNode(request.node));
     const type = this.#method.type ?? resourceTypes.find((each) => typeUrls[each] === request.typeUrl);
-    // Envoy may ask an aggregated stream for more, such as secrets.
+    // Envoy may request other resource types, such as secrets, on an aggregated stream.
     if (type === undefined) return;
     let subscription = this.#subscriptions.get(type);
     if (subscription === undefined) {

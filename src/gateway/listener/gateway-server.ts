@@ -50,7 +50,7 @@ export interface PlainCall {
 
 export interface PlainResponse {
   readonly status: number;
-  /** May hold numbers of `parseExactly`. */
+  /** May hold numbers preserved by `parseExactly`. */
   readonly json: unknown;
 }
 
@@ -96,7 +96,7 @@ export class GatewayServer {
   readonly #options: GatewayServerOptions;
   readonly #forwarder: HttpForwarder;
   readonly #unread: UnreadResponses;
-  /** Reads requests from a connection. */
+  /** Node's listener that reads requests from a connection. */
   readonly #serve: ReturnType<Server['listeners']>[number];
 
   constructor(options: GatewayServerOptions) {
@@ -115,7 +115,7 @@ export class GatewayServer {
       keepAliveInitialDelay: silentMsMax,
     });
     this.server.maxConnections = connectionsMax;
-    this.#serve = must(this.server.listeners('connection')[0], 'an HTTP server that takes connections');
+    this.#serve = must(this.server.listeners('connection')[0], 'an HTTP server that accepts connections');
     this.server.on('request', (request, response) => void this.#answer(request, response));
     this.server.on('upgrade', (request, socket, head) => void this.#upgrade(request, socket, head));
   }

@@ -32,7 +32,7 @@ const plainAnswer = [
 /** Adds HTTP/2 and TLS to the HTTP/1.1 server's port. */
 export function multiplexProtocols({ certificate, clock, http1, http2 }: MultiplexerOptions): void {
   const [serve] = http1.listeners('connection');
-  assert(serve !== undefined, 'an HTTP server that takes connections');
+  assert(serve !== undefined, 'an HTTP server that accepts connections');
   http1.removeAllListeners('connection');
   const hand = (socket: Socket, isHttp2: boolean): void => {
     if (!isHttp2) {

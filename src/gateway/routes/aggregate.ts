@@ -3,7 +3,7 @@ import { embeddedBody } from '../http/response-body.ts';
 import type { BufferedResponse, Failure, DispatchResult } from '../dispatcher.ts';
 
 export const aggregateLimits = {
-  /** Further ones are only counted. */
+  /** Conflicts above this limit are counted but not listed. */
   conflictsMax: 1_000,
   /** The maximum length of a merge key, which each conflict repeats. */
   keyUnitsMax: 256,

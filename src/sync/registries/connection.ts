@@ -13,7 +13,7 @@ export interface Connection {
     readonly servername?: string;
     readonly rejectUnauthorized?: boolean;
   };
-  /** As the key `proxy`. */
+  /** The `proxy` setting. */
   readonly proxy: string;
   readonly scope: string;
 }

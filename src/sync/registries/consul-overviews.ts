@@ -10,7 +10,7 @@ export interface Subject {
   readonly node?: string;
 }
 
-/** By a text that changes with the part. */
+/** Keyed by a fingerprint of the part's content. */
 export type Parts = ReadonlyMap<string, Subject>;
 
 export interface Overview {
@@ -37,7 +37,7 @@ const checks = maybeList(consulCheck).transform((all) =>
   partsOf(all, ({ Node: node, ServiceName: name }) => (name === '' ? { node } : { service: name.toLowerCase() })),
 );
 
-/** Each has one blocking query. */
+/** Each of these overviews is watched by one blocking query. */
 export const watchedOverviews: readonly Overview[] = [
   catalog,
   { path: '/v1/health/state/critical', shape: checks },
@@ -48,7 +48,7 @@ export const watchedOverviews: readonly Overview[] = [
   },
 ];
 
-/** The instance counts of Consul's web UI. This is no stable API, so it only serves as a shortcut. */
+/** The instance counts of Consul's web UI. This is not a stable API, so it only serves as a shortcut. */
 export const summary: Overview = {
   path: '/v1/internal/ui/services',
   shape: z

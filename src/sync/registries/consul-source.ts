@@ -100,7 +100,7 @@ class CatalogReader {
       const hasChanged = await this.#read(isRestored ? [...this.#wanted, ...this.#known.keys()] : this.#takeChanges());
       yield isRestored ? this.#list('list-after-restart') : hasChanged ? this.#list('list') : emptyUpdate;
       if (this.#isSearching) await this.#consultSummary();
-      // A change that is located must not wait for the verification of other services.
+      // A change whose service is known must not wait for the verification of other services.
       if (!this.#isRestored && (await this.#read(this.#takeChanges()))) yield this.#list('list');
       await this.#verifySome();
       if (this.#changes.length === 0 && !this.#isSearching)
@@ -213,7 +213,7 @@ class CatalogReader {
     if (this.#wanted.size <= stepSizes.search || index === this.#indexes.summary || beganMs < this.#summaryDueMs)
       return;
     this.#indexes.summary = index;
-    // Any server may answer, once it has the change.
+    // Any server may respond, once it has applied the change.
     const call = blocking({ path: summary.path, query: { stale: 'true' }, signal: this.#end.signal }, index - 1, 1_000);
     try {
       const { value } = await queryConsul(this.#remote, call, summary.shape, true);
@@ -222,7 +222,7 @@ class CatalogReader {
       if (changes.some(({ service = '' }) => !this.#wanted.has(service))) this.#indexes.located = index;
       this.#changes = this.#changes.concat(changes);
       this.#summary = value;
-      // It is expensive for a large catalog, so the server gets as much time for other work.
+      // The summary is expensive for a large catalog, so pause for as long as the request took.
       this.#summaryDueMs = 2 * clock.monotonicMs() - beganMs;
     } catch (error) {
       if (!(error instanceof SyncError)) throw error;

@@ -16,7 +16,7 @@ import { type Remote, StatusError } from './remote-http.ts';
 
 const changed = z.object({ header });
 
-/** Writes a key for each copy. It has no lease, so that a stopped sync takes no service from its callers. */
+/** Writes a key for each copy. The keys have no lease, so that the copies outlive a stopped sync. */
 export class EtcdTarget implements Target {
   readonly drainDelayMs = watchDelayMs;
   readonly #remote: Remote;

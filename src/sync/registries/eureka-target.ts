@@ -27,7 +27,7 @@ import { type Remote, StatusError, unlessStatus } from './remote-http.ts';
 
 /** Eureka's default for heartbeats, for its response cache, and for its clients' polls. */
 const intervalMs = 30_000;
-/** Long, so that a stopped sync takes no service from its callers. */
+/** The lease is long, so that the copies outlive a stopped sync. */
 const leaseSeconds = 86_400;
 
 const oneInstance = z.object({ instance: eurekaInstance });
@@ -100,7 +100,7 @@ export class EurekaTarget implements Target {
     return (found ?? []).some(([, each]) => !isUnusable(each) && each.status === 'UP' && !this.#isOwn(each));
   }
 
-  /** Eureka's self-preservation counts heartbeats, so they keep the usual rate. In between, one read detects a restart. */
+  /** Eureka's self-preservation counts heartbeats, so they keep their rate. In between, one read detects a restart. */
   async #renew(copies: readonly Copy[], signal: AbortSignal): Promise<readonly Copy[]> {
     const nowMs = this.#remote.clock.monotonicMs();
     const [first] = copies;
@@ -128,7 +128,7 @@ export class EurekaTarget implements Target {
   }
 }
 
-/** Without the status, which an operator may override in Eureka. */
+/** Omits the status, which an operator may override in Eureka. */
 function copyOf(instance: Omit<EurekaInstance, 'status'>): Copy {
   const { hostName, instanceId, ipAddr, metadata, port, securePort, vipAddress } = instance;
   const content = { hostName, ipAddr, port, securePort, metadata: sorted(Object.entries(metadata)) };

@@ -16,7 +16,7 @@ export const springCacheMs = 35_000;
 
 const readableIdUnitsMax = 64;
 
-/** The start of the ids of this sync's copies. Some formats have no other room for a mark. */
+/** The id prefix of this sync's copies. Some formats have no other field that could identify a copy. */
 export function idPrefixOf({ config }: Remote): string {
   return `${syncKey}~${config.name}~`;
 }
@@ -50,7 +50,7 @@ export function whileCallable({ status }: Original, copy: Copy): Copy | Unusable
   return status === 'up' ? copy : omitted(copy.id);
 }
 
-/** The marks, `own`, and the original's metadata, in order of precedence. Empty values are left out. */
+/** The sync's marker keys, `own`, and the original's metadata, in order of precedence. Empty values are left out. */
 export function metadataOf(remote: Remote, original: Original, own: Metadata): (readonly [string, string])[] {
   const { metadata, region, version, zone } = original;
   const first = { [syncKey]: remote.config.name, [clusterKey]: remote.cluster, ...own };

@@ -72,7 +72,7 @@ export function endpointAt(url: string): Endpoint | undefined {
   return parsed && { name: protocol, protocol, address: parsed.host, port: parsed.port };
 }
 
-/** Tells whether `except` lists a name. An instance with several names stays out if one of them is listed. */
+/** Tests whether `except` lists a name. An instance with several names stays out if one of them is listed. */
 export function exceptionsOf(config: RegistryConfig): (name: string) => boolean {
   const all = new ServiceNames({ ...config, import: ['*'] }, 'import');
   return (name) => !all.wants(name);

@@ -20,7 +20,7 @@ export class KubernetesConnection {
     this.#config = config;
   }
 
-  /** After the server has rejected the credentials. */
+  /** Drops the credentials after the server has rejected them. */
   logOut(): void {
     this.#login = undefined;
   }

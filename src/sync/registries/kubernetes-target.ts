@@ -145,7 +145,7 @@ export class KubernetesTarget implements Target {
   }
 
   async write(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
-    // One copy shapes a new Service. IPv4 is preferred, since many clusters reject a Service of IPv6.
+    // A new Service is modelled on one copy. IPv4 is preferred, since many clusters reject an IPv6 Service.
     const models = [...copies, ...copies.filter((copy) => sliceIn(copy).addressType === 'IPv4')];
     const byService = new Map(models.map((copy) => [copy.service, copy]));
     const unprepared = await changeEach([...byService.values()], (copy) => this.#prepare(copy, signal), reasonOf);
@@ -159,7 +159,7 @@ export class KubernetesTarget implements Target {
 
   remove(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
     const remove = async ({ id }: Copy): Promise<void> => {
-      // First, so that the watch does not take it for somebody else's deletion.
+      // Forget the slice first, so that the watch does not mistake this for another client's deletion.
       this.#slices.delete(id);
       await this.#delete('endpointslices', id, signal);
     };

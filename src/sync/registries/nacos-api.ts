@@ -39,7 +39,7 @@ type Query = NonNullable<Call['query']>;
 export class NacosRejection extends SyncError {}
 
 const instancePaths = { v1: '/v1/ns/instance', v3: '/v3/client/ns/instance' } as const;
-/** Those of v3, and of v1's heartbeats. */
+/** The success codes of v3, and of v1 heartbeats. */
 const successCodes = [0, 10_200];
 
 /** Nacos' naming API, in version 1 or 3. The scope is `NAMESPACE/GROUP`; either may be empty. */
@@ -142,7 +142,7 @@ export class NacosApi {
   /** The client API of version 3 lists no services, and only the instances of one cluster. */
   async #details(service: string, signal: AbortSignal): Promise<(readonly [string, readonly NacosHost[]])[]> {
     const { groupName } = this.scope;
-    // Nacos takes these as regular expressions that match substrings.
+    // Nacos treats these as regular expressions that match substrings.
     const patternOf = (name: string): string => name.replace(/[^\w-]/gu, '.');
     const query = { groupNameParam: patternOf(groupName), serviceNameParam: patternOf(service), withInstances: 'true' };
     const all = await allPages(async (pageNo) => {

@@ -25,7 +25,7 @@ import type { Remote } from './remote-http.ts';
 /** Nacos' limit for all keys and values. */
 const metadataUnitsMax = 1_024;
 const clientPollMs = 10_000;
-/** A day instead of 15 and 30 s, so that a stopped sync takes no service from its callers. */
+/** A day instead of 15 and 30 s, so that the copies outlive a stopped sync. */
 const timeouts = { 'preserved.heart.beat.timeout': '86400000', 'preserved.ip.delete.timeout': '86400000' };
 
 type Content = Pick<NacosHost, 'ip' | 'port' | 'weight' | 'metadata'>;
@@ -41,7 +41,9 @@ export class NacosTarget implements Target {
   readonly #api: NacosApi;
   /** Copies that wait for an original to release their address. */
   #blocked: Copy[] = [];
-  /** They are assumed to stay while their service is unreadable, so that a drain does not count them as removed. */
+  /**
+   * Copies that are assumed to exist while their service is unreadable, so that a drain does not count them as removed.
+   */
   #renewed: readonly Copy[] = [];
   #onReleased: (() => void) | undefined;
 
@@ -118,7 +120,10 @@ export class NacosTarget implements Target {
     );
   }
 
-  /** A heartbeat alone would keep an original alive, and r-nacos would recreate a forgotten copy without its mark. */
+  /**
+   * A heartbeat alone would keep an original alive, and r-nacos would recreate a forgotten copy without its marker
+   * keys.
+   */
   async #renew(copies: readonly Copy[], signal: AbortSignal): Promise<readonly Copy[]> {
     this.#renewed = copies;
     const blocked = new Set(this.#blocked);
@@ -188,7 +193,7 @@ function addressOf({ content }: Copy): NacosAddress {
   return { ip, port, clusterName: 'DEFAULT' };
 }
 
-/** Drops the entries that do not fit, but never the marks or `own`. */
+/** Drops the entries that do not fit, but never the marker keys or `own`. */
 function withinLimit(entries: readonly (readonly [string, string])[], own: Metadata): Metadata {
   const rankOf = (key: string): number => (key === syncKey || key === clusterKey || Object.hasOwn(own, key) ? 0 : 1);
   let room = metadataUnitsMax;

@@ -205,7 +205,7 @@ export class RemoteHttp {
         this.#kubernetes.logOut();
         continue;
       }
-      // A Eureka server answers 403 while it starts.
+      // A Eureka server returns 403 while it starts.
       const attemptsMax = isLimited ? remoteHttpLimits.attemptsMax : status === 403 ? servers : 1;
       if (attempt >= attemptsMax) throw new StatusError(what, status, detailOf(text));
     }

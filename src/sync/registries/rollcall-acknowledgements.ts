@@ -6,8 +6,9 @@ const holdsMax = 200;
 const holdTimeoutMs = 5_000;
 
 /**
- * Makes a drain wait for the export only if its service is exported. The watch of the namespace has one revision for
- * all services. Before it passes a pending change, a watch that acknowledges nothing holds back that service.
+ * Makes a drain wait for the export only if its service is exported. The namespace watch acknowledges one revision for
+ * all services. Before it acknowledges past a pending change, a second watch, which acknowledges nothing, is opened on
+ * that service to keep its drains waiting.
  */
 export class Acknowledgements {
   readonly #client: Pick<RollcallClient, 'watch'>;
@@ -47,7 +48,7 @@ export class Acknowledgements {
     if (results.every(({ status }) => status === 'fulfilled')) this.#advance(revision);
   }
 
-  /** Its later batches stay unread. The client bounds their queue. */
+  /** Opens a watch whose later batches stay unread. The client limits its queue. */
   async #hold(service: string, signal: AbortSignal): Promise<void> {
     const hold = this.#client.watch({
       namespace: this.#namespace,

@@ -14,7 +14,7 @@ export class MissingInstances {
   readonly #client: RollcallClient;
   readonly #clock: Clock;
   readonly #namespace: string;
-  /** Has each service with a missing instance. */
+  /** Has an entry for each service with a missing instance. */
   readonly #called = new Map<string, readonly Original[]>();
   #dueMs = 0;
 
@@ -28,7 +28,10 @@ export class MissingInstances {
     return this.#called.keys();
   }
 
-  /** All called instances of a degraded service. They have no tags or metadata, which may name a lost role. */
+  /**
+   * All called instances of a degraded service. They have no tags or metadata, which may name a role that the instance
+   * has lost.
+   */
   called(service: string): readonly Original[] {
     return this.#called.get(service) ?? [];
   }
@@ -54,7 +57,7 @@ export class MissingInstances {
   /** Undefined: the service has no missing instance. */
   async #query(service: string, minRevision: number, signal: AbortSignal): Promise<readonly Original[] | undefined> {
     const options = { namespace: this.#namespace, minRevision, signal };
-    // Any id keeps the response small.
+    // Filtering by an arbitrary id keeps the response small.
     const { degraded, expiry } = await this.#client.explain(service, { ...options, id: 'none' });
     if (!expiry?.missing) return undefined;
     if (!degraded) return [];

@@ -8,7 +8,7 @@ import type { RegistryConfig } from '../config.ts';
 import { changeEach, type Copy, type Original, type RejectedCopy, type Target, type Unusable } from '../connector.ts';
 import { copyInRollcall, copyOfInstance } from './rollcall-copies.ts';
 
-/** If the sync dies, there is a day to repair it, and nothing stays for ever. */
+/** Leaves a day to repair a dead sync, after which its copies expire. */
 const leaseMs = apiLimits.ttlMsMax;
 const readMsMax = 120_000;
 /** In UTF-16 code units. Each takes up to three bytes, and the request limit is 1 MiB. */
@@ -53,7 +53,7 @@ export class RollcallTarget implements Target {
     this.#registered = new Map(
       instances.map((each) => [keyOf(each), { incarnation: each.incarnation, leaseId: each.leaseId }]),
     );
-    // The source has just answered, so the lease may be renewed.
+    // The source has just responded, so the lease may be renewed.
     if (!this.#isPersistent)
       this.#leaseId = await this.#renewed([this.#leaseId, ...instances.map(({ leaseId }) => leaseId)], signal);
     const isOwn = (leaseId: number): boolean => leaseId === this.#leaseId && (this.#isPersistent || leaseId !== 0);
@@ -72,7 +72,7 @@ export class RollcallTarget implements Target {
 
   async write(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
     if (!this.#isPersistent) this.#leaseId ||= (await this.#client.grantLease({ ttlMs: leaseMs, signal })).leaseId;
-    // An update keeps the incarnation, so that callers do not take the instance for a new one.
+    // An update keeps the incarnation, so that callers do not mistake the instance for a new one.
     const isChange = (copy: Copy): boolean => this.#registered.get(keyOf(copy))?.leaseId === this.#leaseId;
     const changes = copies.filter(isChange);
     const refusals: RejectedCopy[] = [];

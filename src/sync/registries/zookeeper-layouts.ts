@@ -35,7 +35,7 @@ export interface Layout {
   parse(name: string, data: string): SourceRecord;
   /** The node of a copy, or the reason why there is none. */
   nodeOf(remote: Remote, service: string, original: Original): InstanceNode | string;
-  /** Where the name of a copy's node has its id. */
+  /** Extracts a copy's id from the name of its node. */
   copyIdIn(name: string): string;
 }
 

@@ -26,7 +26,8 @@ const nodeProblems: ReadonlyMap<number, string> = new Map([
   [quotaExceeded, 'its quota is used up'],
 ]);
 
-// For a code that is newer than the library, such as that of a quota, it throws in a socket event and ends the process.
+// On an error code that it does not know, such as an exceeded quota, the library throws in a socket event and crashes
+// the process.
 const factory = Exception as unknown as { create: (code: number, path?: string) => Error };
 const createKnown = factory.create;
 factory.create = (code, path) => {
@@ -206,7 +207,7 @@ export class ZooKeeperSession {
   #fail(what: string): void {
     if (this.ended.aborted) return;
     this.#ended.abort(new SyncError(`ZooKeeper at ${this.#remote.config.url} ${what}`));
-    // Not within the library's event, after which it starts to reconnect.
+    // Deferred, because the library starts to reconnect after its event handler returns.
     queueMicrotask(() => this.#disconnect());
   }
 }

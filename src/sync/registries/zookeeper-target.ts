@@ -11,7 +11,9 @@ export class ZooKeeperTarget implements Target {
   readonly #remote: Remote;
   readonly #layout: Layout;
   #session: ZooKeeperSession | undefined;
-  /** By path. They are assumed to stay while their service is unreadable, so that their removal is still tried. */
+  /**
+   * Copies by path. They are assumed to exist while their service is unreadable, so that removal is still attempted.
+   */
   #known = new Map<string, Copy>();
 
   constructor(remote: Remote) {
@@ -67,7 +69,7 @@ export class ZooKeeperTarget implements Target {
     return changeEach(copies, remove, reasonOf);
   }
 
-  /** Runs concurrently, so it opens no session. If that has ended, the error leads to a new read. */
+  /** Runs concurrently, so it opens no session. If the current session has ended, the error triggers a new read. */
   async hasOthers(service: string): Promise<boolean> {
     const names = (await this.#session?.children(this.#parentOf(service)).catch(nodeError)) ?? [];
     return !(names instanceof NodeError) && names.some((name) => !this.#isOwn(name));

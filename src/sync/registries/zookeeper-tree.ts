@@ -23,7 +23,7 @@ export class ServiceTree {
   readonly #remote: Remote;
   /** The names of the nodes of the instances, by service. */
   readonly #services = new Map<string, ReadonlySet<string>>();
-  /** Those of Dubbo's applications, by path. */
+  /** The rules of Dubbo applications, by path. */
   readonly #rules = new Map<string, { readonly service: string; readonly value: Promise<readonly DubboRule[]> }>();
   /** A rejected read sets no watch, so these paths are part of every read. */
   readonly #unreadable = new Set<string>();

@@ -56,7 +56,7 @@ interface ChangeFormProps {
   readonly needsReason?: boolean;
   /** A consequence that the user must accept. */
   readonly warning?: string | undefined;
-  /** Of the equivalent command, without the reason. */
+  /** The arguments of the equivalent CLI command, without the reason. */
   readonly words: readonly string[] | undefined;
   readonly namespace?: string;
   readonly onBack?: () => void;

@@ -174,7 +174,7 @@ function Acknowledgements({ drained }: { readonly drained: readonly Changed[] })
   );
 }
 
-/** Active drains. Those of single services on one host are one item. */
+/** Lists the active drains. Per-service drains of one host are shown as one item. */
 export function DrainList({ drains }: { readonly drains: readonly ServiceDrain[] }) {
   const groups = groupBy(
     drains.map((each) => (each.drain.allServices ? { ...each, ...everyService } : each)),

@@ -38,7 +38,7 @@ export function useSearch(): string {
 }
 
 interface ChoiceProps {
-  /** In lowercase, it names the parameter. */
+  /** In lower case, the label is also the name of the URL parameter. */
   readonly label: string;
   /** The text for no choice. */
   readonly all: string;
@@ -81,7 +81,7 @@ export function NamespaceField({
 
 const windowMinutes = [1, 5, 15];
 
-/** The time that figures cover. */
+/** The time window of the call statistics. */
 export function useWindowMs(): number {
   const [text] = useParameter('minutes');
   return 60_000 * (windowMinutes.find((each) => `${each}` === text) ?? 15);

@@ -15,7 +15,7 @@ export const instanceStates = {
 
 interface InstanceTableProps {
   readonly instances: readonly Instance[];
-  /** What they have in common. Those of another cluster have no pages and no reasons here. */
+  /** What the instances have in common. Remote instances have no detail pages and no status reasons. */
   readonly scope: 'host' | 'remote' | 'service';
 }
 

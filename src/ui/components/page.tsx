@@ -13,7 +13,7 @@ interface PageProps {
   readonly filters?: ComponentChildren;
   /** The children are shown once this has a value. */
   readonly live: Live<unknown>;
-  /** They show the same in a terminal. */
+  /** The equivalent CLI commands. */
   readonly commands?: readonly string[];
   readonly children?: ComponentChildren;
 }

@@ -37,7 +37,7 @@ export interface Figures {
 }
 
 export interface Edge {
-  /** `namespace/service`, or `~identity` for a caller that is no service. */
+  /** `namespace/service`, or `~identity` for a caller that is not a service. */
   readonly from: string;
   readonly to: string;
   /** Undefined: no calls were reported. */

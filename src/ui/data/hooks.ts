@@ -53,7 +53,7 @@ export function usePoll<Value>(
         if (own !== round) return;
         loaded = result.trouble ? undefined : revision;
         setLive((before) => ({ id, value: before?.id === id ? before.value : undefined, ...result }));
-        // Each denial is written to the audit log.
+        // Stop polling after a denial, since each one is written to the audit log.
         if (isDenied(result.trouble)) return;
       }
       const pauseMs = Math.min(pauseFactor * (performance.now() - startMs), pauseMsMax);

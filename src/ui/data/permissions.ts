@@ -20,6 +20,6 @@ export function useMay(verb: 'CONFIGURE' | 'OPERATE' | 'REGISTER', targets: read
     return false;
   };
   const { trouble, value } = usePoll(`${verb} ${targets.join()}`, load, { revision: 'constant' });
-  // Not every name of a key is a valid rule.
+  // Some key names are not valid in a rule, so the permission check itself may be rejected.
   return value ?? (trouble instanceof RejectedError && trouble.status === 400);
 }

@@ -35,14 +35,14 @@ type Failure = ServiceCount['failures'][number];
 
 export const severity: Readonly<Record<Tone, number>> = { bad: 3, fair: 2, planned: 1, good: 0, neutral: 0 };
 const noInstances = { registered: 0, callable: 0, failing: 0, drained: 0, degraded: false, versions: [], failures: [] };
-/** How long expired leases point to their host. */
+/** How long expired leases count as a problem of their host. */
 const expiryMsMax = 900_000;
 
 export function worstFirst(a: { readonly tone: Tone }, b: { readonly tone: Tone }): number {
   return severity[b.tone] - severity[a.tone];
 }
 
-/** Of a host or zone. */
+/** The status tone of a host or zone. */
 export function toneOf({ callable, drained, failing }: HealthCounts): Tone {
   if (failing > 0) return failing > callable ? 'bad' : 'fair';
   return drained > 0 ? 'planned' : 'good';
@@ -58,7 +58,7 @@ export function healthOf(counts: readonly ServiceCount[], versions: readonly Ver
       const own = calls.get(targetOf(count)) ?? [];
       const figures = figuresOf(own);
       const finding = instanceFinding(count, figures);
-      // Without an instance, failing calls are no second problem.
+      // If no instance is callable, failing calls are not reported as a separate problem.
       const ofCalls = finding && count.callable === 0 ? [] : callProblems(count, own);
       const ofInstances = finding ? [{ link: linkTo(count.namespace, count.service), ...finding }] : [];
       const problems = [...ofCalls, ...ofInstances].sort(worstFirst);

@@ -9,7 +9,7 @@ import { type Live, useCall, usePoll, useServices } from './hooks.ts';
 import type { ChangeJson, DrainJson, Names, ServiceCount } from './model.ts';
 import { healthOf, type ServiceHealth } from './problems.ts';
 
-/** Problems are judged by the calls of this time, so that they disappear soon after a fix. */
+/** Problems are derived from the calls in this window, so that they disappear soon after a fix. */
 export const presentMs = 60_000;
 
 /** Queries over all services cost a member more in a large registry, so they are repeated less often. */
@@ -35,7 +35,7 @@ export function useEdges(names: Partial<Names>, windowMs: number): Live<MapJson>
   const request = { namespace: names.namespace, service: names.service, windowMs };
   const live = usePoll(JSON.stringify(request), () =>
     call<MapJson>('traffic/get-map', request).catch((error: Error & { field?: string }) => {
-      // During an upgrade, there are only the last reports.
+      // Older members reject a window, and return only the last reports.
       if (error.field === 'window_ms') return call<MapJson>('traffic/get-map', { ...request, windowMs: 0 });
       throw error;
     }),

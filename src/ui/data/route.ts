@@ -27,7 +27,7 @@ export function useParameter(name: string): readonly [string, (value: string) =>
   useHash();
   const set = (value: string): void => {
     const { path, query } = parsedHash();
-    // Another filter or order begins on the first page.
+    // Changing a filter or the sort order returns to the first page.
     query.delete('page');
     if (value === '') query.delete(name);
     else query.set(name, value);

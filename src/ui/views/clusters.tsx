@@ -26,7 +26,7 @@ interface SwitchProps {
   readonly names: Names | undefined;
 }
 
-/** Changes between this cluster and the others. */
+/** Switches between this cluster and the others. */
 export function ClusterSwitch({ cluster, known, names }: SwitchProps) {
   if (known === undefined || known.remotes.length === 0) return null;
   const go = (chosen: string): void => {

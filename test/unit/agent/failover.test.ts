@@ -28,7 +28,7 @@ it.each(['silent', 'cut off'])('moves a blocking query from a member that is %s'
 });
 
 it.each(['silent', 'refusing'] as const)(
-  'fails a blocking query within the lock delay if all are %s',
+  'fails a blocking query within the lock delay if all members are %s',
   async (fault) => {
     const { index } = await agent.call('GET kv/k');
     const waiting = agent.send(`GET kv/k?index=${index}`);
@@ -39,7 +39,7 @@ it.each(['silent', 'refusing'] as const)(
   },
 );
 
-it('moves a write that no member has received, and never repeats another', async () => {
+it('fails over a write only if no member has received it', async () => {
   agent.faults.set('a', 'silent');
   await agent.put('session/create');
   agent.faults.set('b', 'lossy');
@@ -64,7 +64,7 @@ it.each(['silent', 'refusing'] as const)(
   },
 );
 
-it('drops the oldest response at the limit of the cache, and one whose token was rejected', () => {
+it('evicts the oldest response from a full cache, and any response whose token was rejected', () => {
   const cache = new ResponseCache(cluster.clock);
   const response = { status: 200, headers: {}, body: Buffer.alloc(agentLimits.cacheBytesMax / 4) };
   for (const key of ['a', 'b', 'c', 'a', 'd']) cache.put(key, response);

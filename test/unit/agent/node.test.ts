@@ -59,7 +59,7 @@ it('resumes its lease after a restart without a write, and loses it after 30 s o
   expect(cluster.probes).toEqual([]);
 });
 
-it('does not return with a result that has expired meanwhile', async () => {
+it('does not restore a TTL result that expired while the agent was down', async () => {
   await one.put(register, { ...web, Check: { TTL: '20s', Status: 'passing' } });
   await one.stop();
   await cluster.run(33_000);
@@ -134,7 +134,7 @@ it('fails and then deregisters a service whose token has lost its permission', a
   expect(await health()).toEqual([]);
 });
 
-it('accepts heartbeats and deregistrations of their owner during an outage', async () => {
+it('accepts heartbeats and deregistrations from the owner of a service during an outage', async () => {
   await one.put(register, web);
   await one.put(register, { Name: 'db' });
   one.failAll('refusing');
@@ -217,7 +217,7 @@ it('leaves on a signal only if its files say so, and returns with its services',
   expect([await health(), one.warnings]).toEqual([['one:80 passing'], []]);
 });
 
-it('takes an adopted service out at once when it leaves, but keeps it', async () => {
+it('makes an adopted service uncallable when the agent leaves, but keeps it registered', async () => {
   await cluster.call(`PUT ${register}`, web, { from: '10.0.1.2' });
   const two = Object.assign(new MemoryAgent(cluster, 'two', '10.0.1.2'), { file: { skip_leave_on_interrupt: false } });
   await two.start();
@@ -278,7 +278,7 @@ it.each([
   { tcp: 'localhost' },
   { grpc: 'x' },
   { http: 'http://x/', header: { 'a b': ['c'] } },
-])('keeps only the check with the invalid target %j critical', async (target) => {
+])('marks only the check with the invalid target %j as critical', async (target) => {
   const check = { interval: '1s', status: 'passing', ...target };
   one.file = {
     services: [
@@ -293,7 +293,7 @@ it.each([
   await expect(one.put(register, { Name: 'api', Check: check })).rejects.toThrow('400 Invalid check');
 });
 
-it('keeps its lease with the most checks that its node can store', async () => {
+it('keeps its lease when its node has the maximum number of checks', async () => {
   const add = (i: number): Promise<string> =>
     one.put('agent/check/register', {
       Name: `c${i}`,
@@ -343,7 +343,7 @@ it('rejects scripts in requests, oversized requests, other namespaces and websit
   expect(await health()).toEqual([]);
 });
 
-it('holds the most services and checks of a node, and reports them all', async () => {
+it('holds and reports the maximum number of services and checks', async () => {
   const check = { ttl: '40s', status: 'passing' };
   one.file = {
     services: Array.from({ length: nodeLimits.servicesMax }, (_, i) => ({

@@ -31,34 +31,37 @@ function loseQuorum(): () => void {
   return () => heals.forEach((heal) => heal());
 }
 
-it.each(['silent', 'refusing'] as const)("gives the members' responses about its node if all are %s", async (fault) => {
-  await agent.put(register, web);
-  await agent.put(register, { Name: 'db', ID: 'db/1', Address: '10.0.0.5', Port: 1, Check: { AliasService: 'web' } });
-  await agent.put('agent/service/maintenance/db/1?enable=true');
-  await agent.put('agent/check/register', { Name: 'disk', Notes: 'n', TTL: '1h', Status: 'passing' });
-  await agent.put('agent/check/warn/service:web?note=slow');
-  const paths = [
-    'services',
-    'checks',
-    'services?filter=Port==80',
-    'checks?filter=Status==critical',
-    'services?filter=(',
-    'service/web',
-    'service/db/1',
-    'health/service/name/web?format=text',
-  ];
-  const readAll = async (): Promise<unknown[]> => {
-    const found: unknown[] = [];
-    for (const path of paths) found.push(await read(`agent/${path}`));
-    const [status, entry] = await read('agent/health/service/id/db/1');
-    const { Checks, ...others } = entry as ServiceEntry;
-    return [...found, status, others, Checks.map(({ CheckID, Status }) => `${CheckID} ${Status}`).sort()];
-  };
-  const expected = await readAll();
-  agent.failAll(fault);
-  expect(await readAll()).toEqual(expected);
-  expect(await agent.call('GET agent/health/service/name/other')).toMatchObject({ status: 500 });
-});
+it.each(['silent', 'refusing'] as const)(
+  'serves the same responses about its node as the members when all members are %s',
+  async (fault) => {
+    await agent.put(register, web);
+    await agent.put(register, { Name: 'db', ID: 'db/1', Address: '10.0.0.5', Port: 1, Check: { AliasService: 'web' } });
+    await agent.put('agent/service/maintenance/db/1?enable=true');
+    await agent.put('agent/check/register', { Name: 'disk', Notes: 'n', TTL: '1h', Status: 'passing' });
+    await agent.put('agent/check/warn/service:web?note=slow');
+    const paths = [
+      'services',
+      'checks',
+      'services?filter=Port==80',
+      'checks?filter=Status==critical',
+      'services?filter=(',
+      'service/web',
+      'service/db/1',
+      'health/service/name/web?format=text',
+    ];
+    const readAll = async (): Promise<unknown[]> => {
+      const found: unknown[] = [];
+      for (const path of paths) found.push(await read(`agent/${path}`));
+      const [status, entry] = await read('agent/health/service/id/db/1');
+      const { Checks, ...others } = entry as ServiceEntry;
+      return [...found, status, others, Checks.map(({ CheckID, Status }) => `${CheckID} ${Status}`).sort()];
+    };
+    const expected = await readAll();
+    agent.failAll(fault);
+    expect(await readAll()).toEqual(expected);
+    expect(await agent.call('GET agent/health/service/name/other')).toMatchObject({ status: 500 });
+  },
+);
 
 it('reports what its checks find, also without a quorum and after a restart', async () => {
   await agent.put(register, { ...web, Check: { TTL: '15s', Status: 'passing' } });
@@ -73,7 +76,7 @@ it('reports what its checks find, also without a quorum and after a restart', as
   expect(await statusOf(health)).toBe(200);
 });
 
-it('keeps a drained service out', async () => {
+it('keeps a drained service out of rotation', async () => {
   await agent.put(register, web);
   const { traffic } = must(cluster.services.get(cluster.follower), 'a member');
   const drain = {
@@ -89,7 +92,7 @@ it('keeps a drained service out', async () => {
   expect(await statusOf(health)).toBe(503);
 });
 
-it('shows each token only what it may read, until it expires', async () => {
+it('shows each token only what it may read, until the token expires', async () => {
   await cluster.enforce({ web: ['read service default/web'], new: ['read service default/web'] });
   await cluster.changeAccess({ kind: 'revoke-token', name: 'web' });
   const expiresMs = cluster.clock.wallMs() + 60_000;

@@ -114,7 +114,7 @@ describe('an agent', () => {
     expect(agent.saved).toMatchObject({ services: [{ id: 'web' }], maintenance: [], pending: [] });
   });
 
-  it('reports another revision of the permissions for each configuration and cluster', async () => {
+  it('reports a different permissions revision for each configuration and cluster', async () => {
     const { clusterId, state } = cluster.replica('a');
     await cluster.changeAccess({ kind: 'enforce', enforcement: 'off' });
     const revisionOf = (given: Partial<AccessOptions>, id = clusterId): number => {
@@ -135,7 +135,7 @@ describe('an agent', () => {
     expect(revisionOf({ administrators: ['jwt:corp:bob', 'jwt:corp:ann'] })).toBe(revisions[4]);
   });
 
-  it('fetches permissions again by their age', async () => {
+  it('refreshes permissions periodically', async () => {
     // The members withdraw a permission in a way that the revision does not cover.
     for (const { id } of cluster.members) {
       const access = must(cluster.services.get(id), 'a member').access.rules;

@@ -129,7 +129,7 @@ describe('an agent', () => {
   });
 
   it.for([pass, 'agent/check/pass/other', 'agent/service/deregister/app'])(
-    'names its own token in the response to %s while the members reject that',
+    'blames its own token in the response to %s while the members reject that token',
     async (path) => {
       await revoke('node');
       await loseNode();

@@ -62,14 +62,14 @@ describe('two definitions with one id in the files', () => {
     expect([await statuses('a', 'b'), agent.warnings]).toEqual([['a passing', 'b warning'], []]);
   });
 
-  it('leave the last if they have one token', async () => {
+  it('collapse to the last one if they have the same token', async () => {
     await start();
     await reloadWith('both', 'both');
     expect(await statuses('a', 'b')).toEqual(['b warning']);
     expect(agent.warnings).toContain('service "api" is defined twice; the last definition is used');
   });
 
-  it('below feature level 10, leave the last only if its token may change the first', async () => {
+  it('below feature level 10, collapse to the last one only if its token may change the first', async () => {
     await start(9);
     await expect(reloadWith('a', 'b')).rejects.toThrow('the members reject service "api"');
     expect(await statuses('a', 'b')).toEqual(['a passing']);
@@ -120,7 +120,7 @@ it.for([false, true])("a read by id never switches to another team's service (ou
   expect(await statusOf('agent/health/service/id/b-proxy', 'b')).toBe(503);
 });
 
-it('a token that may change both reads the registration that it has made', async () => {
+it('a token that may change both registrations reads the one that it created', async () => {
   await start();
   await agent.put(register, { Name: 'b', ID: 'web', Check: { TTL: '1h', Status: 'warning' } }, 'both');
   await agent.put(register, { Name: 'a', ID: 'web' }, 'a');

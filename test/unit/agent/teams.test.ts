@@ -110,7 +110,7 @@ it('two teams use the same ids, also after a restart and a loss of data', async 
   expect([await atMembers(...teams, 'web2'), agent.warnings]).toEqual([['web2/x:2'], []]);
 });
 
-it("the repair of an administrator's registration leaves a team's with the same ids alone", async () => {
+it("repairing an administrator's registration does not affect a team's registration with the same ids", async () => {
   await start();
   await agent.put(register, { Name: 'pay', ID: 'x', Port: 1, Check: ttl });
   await agent.put(register, { Name: 'web', ID: 'x', Port: 2, Check: ttl }, 'web');
@@ -135,7 +135,7 @@ it('below feature level 10, an id stays with the team that has it', async () => 
   expect(await atMembers(...teams)).toEqual(['pay/x:1 service:x=passing', 'web/web:2']);
 });
 
-it("another team's check without a TTL does not keep heartbeats from a direct registration", async () => {
+it("another team's check without a TTL does not block the heartbeats of a direct registration", async () => {
   await start();
   await agent.put(register, { Name: 'web', Port: 1, Check: { CheckID: 'alive', AliasService: 'web' } }, 'web');
   await agent.call('GET agent/services', undefined, 'pay');
@@ -146,7 +146,7 @@ it("another team's check without a TTL does not keep heartbeats from a direct re
   expect(await atMembers('pay')).toEqual(['pay/pay:2 alive=warning']);
 });
 
-it('one team leaves the others a reserve of checks', async () => {
+it('one team cannot use the check capacity reserved for other teams', async () => {
   await start();
   const service = (Name: string, ID: string, length: number): object => ({
     Name,

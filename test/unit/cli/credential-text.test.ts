@@ -26,7 +26,7 @@ describe('a change of a key that the user may not read', () => {
     return putPreserving({ access, config } as unknown as RollcallClient, 'default', 'web/x', Buffer.from('1'), {});
   };
 
-  it('asks for --secret or --no-secret only if the user has write permission', async () => {
+  it('requires --secret or --no-secret only if the user has write permission', async () => {
     await expect(put(true)).rejects.toThrow('is secret: you have no permission to read it');
     await expect(put(false)).rejects.toThrow('token:ci has no right to configure default/web/x');
   });

@@ -20,7 +20,7 @@ describe('rollcall lock', () => {
     expect((await h.client.listLocks({})).locks).toMatchObject([{ waiting: 0 }]);
   });
 
-  it('postpones the guard while it renews the lock, and has the command killed before the next holder', async () => {
+  it('extends the watchdog while it renews the lock, and kills the command before the next holder starts', async () => {
     const run = h.cli('lock', 'report', '--ttl', '5s', '--', 'server');
     await run.says('locked default/report');
     const next = h.client.lock('report');

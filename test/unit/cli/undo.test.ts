@@ -86,7 +86,7 @@ describe('undo', () => {
     expect(await undo()).toEqual({ a: 'registered' });
   });
 
-  it('leaves an id that is registered while it asks', async () => {
+  it('skips an id that is registered during the confirmation prompt', async () => {
     await addAndRemove('a', 1);
     const ask = () => client.register({ instance: instanceAt('a', 2), lifetime: { persistent: true } }).then(() => 'y');
     expect((await cli('undo --since 10m', ask)).stdout).toContain('restored 0 instances\n');
@@ -134,7 +134,7 @@ describe('undo', () => {
     expect(await undo()).toEqual({ web: 'restored', admin: 'restored' });
   });
 
-  it('restores the roles of a port', async () => {
+  it('restores several instances of one service that shared a port', async () => {
     for (const id of ['writer', 'reader', 'stays']) await add(id, 1);
     for (const id of ['writer', 'reader']) await remove(id);
     for (const ID of ['primary', 'replica']) await register(cluster, { ID, Port: 2 });

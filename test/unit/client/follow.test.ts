@@ -111,7 +111,7 @@ describe.each(['with', 'without'])('a resolver at members %s Follow', (kind) => 
     await net.until(() => web.endpoints.length === 2, 'the new instance');
   });
 
-  it('keeps its instances when the cluster returns empty, until that knows them', async () => {
+  it('keeps its instances after the cluster restarts empty, until they register again', async () => {
     await start('a');
     await add('pq');
     const web = await resolver();
@@ -170,7 +170,7 @@ describe('a resolver', () => {
     expect(streams).toEqual(['Follow']);
   });
 
-  it('limits the wait for its first answer, and still takes a later one', async () => {
+  it('times out waiting for its first response, but still accepts a later one', async () => {
     await start('a');
     await add('p');
     cluster.kill('a');
@@ -208,7 +208,7 @@ describe('after a change of the cluster id, a resolver', () => {
     expect([calls(web), web.degraded]).toEqual([{ x: 50, y: 50 }, false]);
   }, 120_000);
 
-  it('drops one after a failed connection but not after an error response, and retries on the rest', async () => {
+  it('drops a kept instance on a failed connection, not on an error response, and retries on the rest', async () => {
     const web = await restored();
     const except = new Set(web.endpoints.map(({ id }) => id).filter((id) => id !== 'p'));
     web.pick({ except }).done({ failed: true, erred: true });

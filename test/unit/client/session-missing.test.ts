@@ -43,7 +43,7 @@ it.each<[string, (session: Session) => Promise<unknown>]>([
   expect(await called()).toEqual([]);
 });
 
-it('a close that the expiry overtakes drops the missing instance', async () => {
+it('a close drops the missing instance even if the session expires first', async () => {
   const session = net.client(['a:2']).openSession({ ttlMs });
   await session.register(web('1'));
   const replica = cluster.replica('a');

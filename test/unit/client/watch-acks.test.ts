@@ -96,16 +96,19 @@ describe('watch acknowledgements', () => {
   it.each([
     [4, 0],
     [5, 5],
-  ])('with a kept limit of %i resume from %i, which the member counts as acknowledged', async (limit, expected) => {
-    const resumed: unknown[] = [];
-    const a = member((_, send) => send(snapshot(5, '1')));
-    const b = member(({ resumeRevision }) => void resumed.push(resumeRevision ?? 0));
-    const watch = Object.assign(client(a.address, b.address).watch(), { ackLimit: limit, keepsAckLimit: true });
-    await take(watch, 1);
-    a.kill();
-    await net.until(() => resumed.length === 1, 'the other member');
-    expect(resumed).toEqual([expected]);
-  });
+  ])(
+    'with keepsAckLimit and an ackLimit of %i resume from %i, which the member counts as acknowledged',
+    async (limit, expected) => {
+      const resumed: unknown[] = [];
+      const a = member((_, send) => send(snapshot(5, '1')));
+      const b = member(({ resumeRevision }) => void resumed.push(resumeRevision ?? 0));
+      const watch = Object.assign(client(a.address, b.address).watch(), { ackLimit: limit, keepsAckLimit: true });
+      await take(watch, 1);
+      a.kill();
+      await net.until(() => resumed.length === 1, 'the other member');
+      expect(resumed).toEqual([expected]);
+    },
+  );
 
   it('are not sent if disabled or for a one-shot watch', async () => {
     const acks: [number, number][] = [];

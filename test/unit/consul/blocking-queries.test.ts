@@ -81,7 +81,7 @@ describe('a blocking query', () => {
     expect([fresh(), consistent(), stale(), other()]).toEqual([[500], [500], [0], [0]]);
   });
 
-  it('tells an isolated lock holder before another session gets the lock', async () => {
+  it('notifies an isolated lock holder before another session gets the lock', async () => {
     const cluster = await ConsulCluster.started();
     const session = async () => (JSON.parse((await cluster.call('PUT session/create')).text) as { ID: string }).ID;
     const [holder, next] = [await session(), await session()];
@@ -103,7 +103,7 @@ describe('a blocking query', () => {
     expect(response.status).toBe(500);
   });
 
-  it('gives way to a smaller user at the limit, and never blocks plain reads', async () => {
+  it('is evicted at the limit for a caller with fewer queries, and never blocks plain reads', async () => {
     const cluster = await ConsulCluster.started({ waitingMax: 3 });
     const socket = new FakeSocket();
     const all = [];

@@ -64,7 +64,7 @@ describe('each check', () => {
     expect(await entries(cluster, 'web?passing')).toHaveLength(1);
   });
 
-  it('has its own interval, and writes nothing while its result stays', async () => {
+  it('has its own interval, and writes nothing while its result is unchanged', async () => {
     const service = { Checks: [tcp('fast', 1), tcp('slow', 2, { Interval: '1h' })] };
     cluster.closedPorts.add(1);
     await register(cluster, service);
@@ -137,7 +137,7 @@ it('removes no instance while most of its service times out, nor while it recove
   expect(await entries(cluster)).toHaveLength(2);
 });
 
-it('keeps the format of feature level 8 there, and converts it at the next write', async () => {
+it('keeps the old format at feature level 8, and converts it on a write after the upgrade', async () => {
   const old = await ConsulCluster.started({ level: 8 });
   await register(old, { Checks: [tcp('port', 1, oneMinute), ttl('beat', '1h')] });
   expect(JSON.parse(specIn(old).consul ?? '')).toEqual({

@@ -66,7 +66,7 @@ describe('a full cluster', () => {
     expect(checks).toMatchObject([{ Status: 'critical', Output: 'x'.repeat(100) }]);
   });
 
-  it('hands locks on, but stores no other keys', async () => {
+  it('passes locks to the next holder, but stores no other keys', async () => {
     const { first, second } = sessions;
     for (const line of [`leader?release=${first}`, `leader?acquire=${second}`, 'leader', `new?acquire=${first}`]) {
       expect(await cluster.call(`PUT kv/${line}`, `${line} holds it`)).toMatchObject({ status: 200, text: 'true' });
@@ -74,7 +74,7 @@ describe('a full cluster', () => {
     expect(await statusOf('PUT kv/other', '')).toBe(429);
   });
 
-  it('stops a lock for each job from adding keys without end, but not an existing lock', async () => {
+  it('limits new per-job lock keys, but keeps an existing lock working', async () => {
     const { first, second } = sessions;
     let jobs = 0;
     while (jobs < 100 && (await statusOf(`PUT kv/job${jobs}?acquire=${first}`, 'x'.repeat(4_000))) === 200) jobs++;

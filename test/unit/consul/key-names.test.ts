@@ -20,7 +20,7 @@ it('stores, locks, lists and deletes keys with spaces, any letters and the large
   expect((await cluster.call('GET kv/?keys')).status).toBe(404);
 });
 
-it('returns the most rows with the longest keys through a follower', async () => {
+it('returns the maximum number of rows with the longest keys through a follower', async () => {
   const cluster = await ConsulCluster.started();
   const value = 'v'.repeat(1_000);
   const all = Array.from({ length: 1_000 }, (_, i) => kv('set', `big/${i}`.padEnd(keyBytesMax, '.'), value));

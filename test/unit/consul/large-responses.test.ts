@@ -21,7 +21,7 @@ async function withLargeKeys(): Promise<ConsulCluster> {
   return cluster;
 }
 
-it('answers a small request while large filters run', async () => {
+it('serves a small request while large filters run', async () => {
   const cluster = await withServices();
   for (const path of [
     'health/service/web?filter=Service.Port==0',
@@ -74,7 +74,7 @@ it('lists keys as of one revision, although a transaction commits between its sl
   );
 });
 
-it('limits the memory of unread responses, and takes it from the largest user', async () => {
+it('limits the memory of unread responses, and reclaims it from the largest user', async () => {
   const cluster = await withLargeKeys();
   const sockets = range(3).map(() => new FakeSocket());
   for (const socket of sockets) {

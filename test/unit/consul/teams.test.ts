@@ -55,7 +55,7 @@ describe('a team', () => {
     expect(await cluster.json('agent/services')).toEqual({});
   });
 
-  it('needs no permission to read for its writes, and writes nothing if it lacks another', async () => {
+  it('can write without the read permission, and writes nothing if a required permission is missing', async () => {
     const request = { Node: 'n', Address: '10.0.0.1', Service: { Service: 'web', Port: 80 } };
     expect(await status('web', 'PUT catalog/register', request)).toBe(403);
     expect(await cluster.json('catalog/node/n')).toBeNull();

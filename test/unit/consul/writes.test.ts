@@ -81,7 +81,7 @@ describe.each([8, 9])('a write at feature level %i', (level) => {
     },
   );
 
-  it('stops an oversized transaction at the first excess', async () => {
+  it('stops an oversized transaction at the first operation over the limit', async () => {
     const cluster = await ConsulCluster.started({ level });
     for (const i of range(30))
       await cluster.call(

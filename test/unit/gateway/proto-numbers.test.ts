@@ -3,7 +3,7 @@ import { StructSchema, UninterpretedOptionSchema } from '@bufbuild/protobuf/wkt'
 import { expect, it } from 'vitest';
 import { parseForProto } from '../../../src/gateway/grpc/proto-numbers.ts';
 
-it('a long integer stays a number in a field that takes any JSON', () => {
+it('a long integer stays a number in a field that accepts any JSON', () => {
   const text = '{"id":1234567890123456789,"deep":{"list":[-1234567890123456789,"1234567890123456789"]}}';
   const struct = fromJson(StructSchema, parseForProto(text, StructSchema));
   expect(toJson(StructSchema, struct)).toEqual(JSON.parse(text));

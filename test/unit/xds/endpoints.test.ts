@@ -45,7 +45,7 @@ it('instance weights become locality weights', () => {
   expect(sent('', {}, { weight: 0 })).toEqual(['0 degraded: 2 = 100', '0: 1 = 100']);
 });
 
-it('calls stay in their zone, until too much of it is missing', () => {
+it('calls stay in their zone, until it has lost too much capacity', () => {
   const [a, b] = [{ zone: 'a' }, { zone: 'b' }];
   expect(sent('a', a, b)).toEqual(['0: 1 = 100', '1: 2 = 100']);
   expect(sent('a', a, { ...a, drained: true }, b)).toEqual(['0: 1 = 70', '0: 3 = 30']);

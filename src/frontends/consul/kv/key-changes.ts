@@ -44,7 +44,7 @@ export class KeyChanges {
   /**
    * Some records of a scope, for one query.
    *
-   * @param only The id, if a single record matches. Its own revision also serves once the history has forgotten it.
+   * @param only The id, if a single record matches. The record's revision is used if the history no longer covers it.
    */
   subject(scope: string, matches: (id: string) => boolean, only?: string): Omit<Subject, 'authorize'> {
     let checkedTo = 0;

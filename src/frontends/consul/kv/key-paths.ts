@@ -179,7 +179,7 @@ export class KeyPaths implements PathHandler {
     await retried(() => replica.readBarrier(), clock);
     access.check('ConfigTxn', caller, () => [`${namespace}/${prefix}*`]);
     const { revision } = replica.state.position;
-    // A list of all keys might not fit into a full member, which this request is meant to free.
+    // Delete in batches: a member that is out of memory could not hold the list of all keys.
     for (let afterId = '', isMore = true; isMore; ) {
       const table = replica.state.table(configTableName);
       const steps: KeyStep[] = [];

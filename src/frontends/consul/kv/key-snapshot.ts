@@ -18,7 +18,8 @@ const rowBytes = 256;
 
 /**
  * Reads many records in time slices, and returns them in order as of one revision, so that no reader sees half of a
- * transaction. Records that change behind the scan are read again. Values share their memory with the state.
+ * transaction. Records that change after the scan has passed them are read again. Values share their memory with the
+ * state.
  */
 export async function snapshotOf<Row extends { readonly id: string }>(
   { matches, read, rowOf, scope }: SnapshotQuery<Row>,

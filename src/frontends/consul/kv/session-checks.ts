@@ -15,7 +15,7 @@ import { instanceKey } from '../../../registry/health/checked-instances.ts';
 import { checkStatus, withCheckStates } from '../registrations/check-state.ts';
 import { consulFieldsOf } from '../registrations/consul-fields.ts';
 
-/** A check with which a session ends. */
+/** A check whose failure ends a session. */
 export interface BoundCheck {
   readonly name: InstanceName;
   /** Empty: the session only needs the instance, which is the record of its node. */

@@ -191,7 +191,9 @@ export class SessionPaths implements PathHandler {
     return record === undefined || isImplicit ? bound : [...bound, { name: record.name, id: '' }];
   }
 
-  /** Without an agent, a program may not know its node's name, so the caller's node or the only match serves too. */
+  /**
+   * Without an agent, a program may not know its node's name, so the caller's node or the only match is accepted too.
+   */
   #checkWithId(id: string, node: string, asked: ConsulRequest): BoundCheck {
     const { access, writer } = this.#options;
     const all = writer.registered.withCheck(asked.namespace, id);

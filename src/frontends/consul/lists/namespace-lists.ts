@@ -128,7 +128,7 @@ export class NamespaceLists {
   }
 
   /**
-   * Merges rows once for the equal queries of one identity, or of all if permissions are off.
+   * Merges rows once for identical queries from one identity, or from any identity if permissions are off.
    *
    * @param inputs All that the response depends on besides the query and the view.
    */

@@ -3,7 +3,7 @@ import { bodyOf } from '../body.ts';
 import { BadRequest } from '../parameters.ts';
 import type { ConsulRequest } from '../request.ts';
 
-/** Responds to a DNS query. Resolves with undefined if the bytes are no query. */
+/** Responds to a DNS query. Resolves with undefined if the bytes are not a query. */
 export type ResolveDns = (
   query: Buffer,
   source: { readonly address: string; readonly isTcp: boolean; readonly ednsBytes: number | undefined },

@@ -60,7 +60,7 @@ export class AgentSync {
     const isAlive = hasLiveAgent(record);
     const report = parseReport(fields, isAlive, levelAllows(replica.state.featureLevel, 'scoped-agent-ids'));
     const renew = (): Promise<void> => this.#renew(by, fields.pairs('Meta'));
-    // A node that returns must not be offered with its former results.
+    // A node whose lease had expired must not become callable with its old check results.
     if (isAlive) await renew();
     await this.#editNode(request, this.#asMember(by), by.node.name, (draft, name) =>
       applyReport(draft, name, report, clock.wallMs()),
@@ -75,7 +75,9 @@ export class AgentSync {
     return this.#response(request, by, report);
   }
 
-  /** The agent could not register the remaining services again, so they stay, and become critical with their node. */
+  /**
+   * Ends the lease. Remaining services stay and become critical with the node, since the agent could not restore them.
+   */
   #endLease(by: AgentCaller): Promise<void> {
     const { namespace, node } = by;
     return this.#writer.write(this.#asMember(by), (draft) => {
@@ -86,14 +88,16 @@ export class AgentSync {
     });
   }
 
-  /** Removes what the agent has registered under another name. A copy of its secret at another address is not it. */
+  /**
+   * Removes what the agent registered under a former name. Nodes at other addresses stay, even with the same secret.
+   */
   async #removeFormerNodes(request: ConsulRequest, by: AgentCaller): Promise<void> {
     for (const { name: former } of this.#writer.registered.nodesAt(by.namespace, by.node.address)) {
       if (former === by.node.name || !isHeldBy(this.#recordOf(by, former), by)) continue;
       await this.#editNode(request, this.#asMember(by), former, (draft, name) => {
         if (draft.get(name)?.written.agentRuns) draft.remove(name);
       });
-      // The record goes last, since it is how the next sync would find the rest.
+      // Remove the node record last: after a failure, the next sync needs it to find the remaining registrations.
       await this.#editNode(request, this.#asMember(by), former, (draft, name) => {
         if (name.service === nodeService) draft.remove(name);
       });
@@ -110,7 +114,7 @@ export class AgentSync {
     await retried(() => traffic.reportHealth(must(report, 'a report'), by.caller), clock);
   }
 
-  /** Moves what programs of the agent's machine have registered without it. */
+  /** Moves the registrations that programs on the agent's machine made directly to the agent's node. */
   async #adopt(request: ConsulRequest, by: AgentCaller): Promise<void> {
     const { namespace, node } = by;
     // An agent can advertise any address. Unless it calls from there, it needs the permission for each service.

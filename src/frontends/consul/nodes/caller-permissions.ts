@@ -6,7 +6,7 @@ import type { Access } from '../../../registry/auth/access.ts';
 import type { PermissionsResponse } from '../agent-protocol.ts';
 
 interface Rules {
-  /** The cluster and the revision that these are from. */
+  /** The cluster id and revision of these rules. */
   readonly source: string;
   readonly digest: number;
   readonly names: readonly string[];
@@ -43,7 +43,7 @@ export class CallerPermissions {
     return { Revision: this.revision, Read: patternsFor('read'), Register: patternsFor('register'), ExpiresMs };
   }
 
-  /** After a change of a role, all agents ask at about the same time. */
+  /** Cached, because all agents request their permissions at about the same time after a role changes. */
   #current(): Rules {
     const access = this.#access;
     const source = `${this.#replica.clusterId} ${access.revision}`;

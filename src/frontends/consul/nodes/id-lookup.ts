@@ -48,13 +48,13 @@ export function registrationToChange(draft: RegistrationDraft, lookup: Lookup, b
   try {
     return chooseFrom(matches);
   } catch (error) {
-    // An agent applies a request whose registration is only missing here.
+    // On NotFound, the agent still applies the request locally, so check the permission first.
     if (services.length > 0) access.check('Register', caller, () => services.map((each) => `${namespace}/${each}`));
     throw error;
   }
 }
 
-/** The services that a race has left with one id on the caller's node. Empty unless there are several of one team. */
+/** The services on the caller's node that share one id after a race. Empty unless one team owns several. */
 export function duplicatesOf(draft: RegistrationDraft, id: string, by: AgentCaller): readonly InstanceName[] {
   const { access, namespace, registered } = draft.options;
   if (by.agentKey !== undefined) return [];

@@ -87,7 +87,7 @@ function aliasState(draft: RegistrationDraft, node: string, check: StoredCheck):
   return isAliasBound || binds ? { status, isAliasBound: true } : { status };
 }
 
-/** An identity that may register a service decides its status anyway. */
+/** The register permission suffices too, since its holder controls the service's status anyway. */
 function mayFollow(access: Access, actor: string, name: InstanceName): boolean {
   return access.may(actor, 'read', serviceTarget(name)) || access.may(actor, 'register', serviceTarget(name));
 }

@@ -41,8 +41,8 @@ export function hasSeparateChecks({ meta }: Instance, { separate }: ConsulFields
 }
 
 /**
- * Returns the fields with a state for each check. If the checks share the instance's condition, each one that may
- * have caused it gets it.
+ * Returns the fields with a state for each check. If the checks share the instance's condition, it is copied to each
+ * check that may have caused it.
  */
 export function withCheckStates(
   instance: Instance,

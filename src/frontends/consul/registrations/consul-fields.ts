@@ -14,11 +14,13 @@ export interface StoredCheck {
   readonly notes?: string;
   /** Such as `ttl`; '': nobody runs it, and its owner changes the status. */
   readonly type: string;
-  /** The id of another service on its node, whose status it has. */
+  /** The id of another service on the node, whose status this check mirrors. */
   readonly alias?: string;
   /** The identity that must be allowed to read that service; from feature level 9 on. */
   readonly aliasOwner?: string;
-  /** It has followed a service that its owner may register, and follows no other; from feature level 10 on. */
+  /**
+   * The alias has resolved to a service that its owner may register, and follows no other; from feature level 10 on.
+   */
   readonly isAliasBound?: true;
   /** The status that the owner reports. Undefined if the members run the check. */
   readonly status?: Status;
@@ -34,7 +36,7 @@ export interface StoredCheck {
   readonly failure?: number | undefined;
   /** The probe has never passed. */
   readonly pending?: true | undefined;
-  /** What the definition asks for, but members do not do. Shown in the output. */
+  /** The part of the definition that members do not honour. Shown in the output. */
   readonly limitation?: string | undefined;
   /** This field and the next four are set if the native check cannot express them. Also the TTL. */
   readonly intervalMs?: number | undefined;

@@ -21,7 +21,7 @@ const notRun: Check = { probes: undefined, silenceMs: undefined, removeAfterMs: 
 /** Failures which suggest that the program is gone. */
 const absences: ReadonlySet<string | undefined> = new Set(['refused', 'timeout', 'unreachable', 'name', 'silent']);
 
-/** Tells the members which checks of Consul registrations to run, and records their results. */
+/** Selects the checks of Consul registrations that members run, and records their results. */
 export class MemberChecks implements SeparateChecks {
   readonly #replica: Pick<Replica, 'state'>;
 
@@ -117,10 +117,10 @@ function scheduled({ native, written }: DefinedCheck, { endpoints }: Spec): Chec
 
 function removeAfterMsOf({ native, written: check }: DefinedCheck, { isNode }: ConsulFields): number | undefined {
   if (checkStatus(check) !== 'critical') return undefined;
-  // Without its record, the services of a failing node would pass.
+  // Removing a failing node's record would make its services pass.
   if (isNode) return check.id === serfHealth.id && native !== undefined ? removeAfterMsDefault : undefined;
   const ms = check.removeAfterMs ?? (Number(native?.removeAfterMs ?? 0) || undefined);
   const isDefault = check.removeAfterMs === undefined && ms === removeAfterMsDefault;
-  // A standby fails the check of its role for months.
+  // By default, remove only programs that seem to be gone: a standby may fail its role check for months.
   return isDefault && !absences.has(checkFailures[(check.failure ?? 0) - 1]) ? undefined : ms;
 }

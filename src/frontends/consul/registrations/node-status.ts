@@ -3,7 +3,8 @@ import { instanceFailure, nodeStateOf } from './check-state.ts';
 import { consulFieldsOf } from './consul-fields.ts';
 import type { RegistrationDraft } from './registration-draft.ts';
 
-// Each service holds a copy of its node's status, so that node checks count on interfaces that know no nodes.
+// Each service holds a copy of its node's status, so that node checks count on interfaces that have no concept of
+// nodes.
 
 /** Updates the services that the draft affects, as far as the caller may. `StatusUpdater` does the rest. */
 export function updateAffectedServices(draft: RegistrationDraft): void {

@@ -34,7 +34,7 @@ export interface DraftOptions {
   readonly namespace: string;
   readonly registered: RegisteredInstances;
   readonly state: Registry;
-  /** Outputs of checks may hardly grow, so that a full cluster accepts their statuses. */
+  /** Limits the growth of check outputs, so that a cluster at capacity still accepts status updates. */
   readonly cutsOutputs?: boolean;
 }
 

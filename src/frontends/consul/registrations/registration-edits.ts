@@ -38,7 +38,8 @@ export function putService(draft: RegistrationDraft, definition: Definition): In
   const authorize = (check: DefinedCheck): DefinedCheck => authorizedCheck(draft, node.name, check);
   draft.put(name, specOf(definition, { name, former, isSeparate: draft.isSeparate, nodeMaintenance, authorize }));
   for (const other of replaced) draft.remove(other);
-  // No command can require that an id is unused, so a concurrent registration may have taken it too. The later stays.
+  // No command can require that an id is unused, so a concurrent registration may have taken it too. The later one
+  // wins.
   draft.followUps.push((after) => {
     const incarnationOf = ({ namespace, service, id }: InstanceName): number =>
       after.options.state.incarnationOf(namespace, service, id) ?? 0;

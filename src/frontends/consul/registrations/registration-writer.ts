@@ -59,7 +59,7 @@ export class RegistrationWriter {
     const trial = this.#newDraft(context);
     followUp(trial);
     if (trial.changed().length === 0) return;
-    // The request has taken effect, so it must not fail now. The next registration of the id does the same.
+    // The request has taken effect, so a failed follow-up must not fail it. The next registration of the id retries it.
     await this.#commit(context, followUp).catch((error: unknown) => {
       if (!(error instanceof RollcallError)) throw error;
     });
@@ -100,7 +100,7 @@ export class RegistrationWriter {
       }
       return draft;
     };
-    // A status matters more than its output, which in an outage of many services could use up a full member's memory.
+    // If memory is full, truncate outputs rather than lose statuses: a large outage can produce many long outputs.
     const attempt = (): Promise<RegistrationDraft> =>
       attemptWith(false).catch((error: unknown) => {
         if (hasLongerOutputs && error instanceof RollcallError && error.reason === 'OVERLOADED')

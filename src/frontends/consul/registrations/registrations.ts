@@ -240,8 +240,9 @@ function isRepair(draft: RegistrationDraft, by: AgentCaller): boolean {
 }
 
 /**
- * As in Consul, a registration takes its ids from their former users on the node. With scoped ids, it leaves those
- * alone that the caller may not change. Without, the agent could not hold both, so the caller needs the permission.
+ * As in Consul, a registration takes over its ids from other registrations on the node. With scoped ids, those that the
+ * caller may not change keep theirs. Without scoped ids, the agent cannot hold both, so the caller needs permission to
+ * change them.
  */
 function takeIds(draft: RegistrationDraft, name: InstanceName, checkIds: readonly string[], by: AgentCaller): void {
   const { namespace, registered } = draft.options;

@@ -14,7 +14,7 @@ export async function consulRestorePlan(
   const instance = rollcall.v1.InstanceView.decode(view);
   const fields = consulFieldsOf(instance);
   if (fields === undefined) return undefined;
-  // An agent makes the registry match its own list.
+  // An agent's registration is not restored, since its next sync would remove it again.
   if (fields.agentRuns || fields.owner !== undefined) return 'managed';
   const registered = registeredIn(replica, clock);
   await registered.whole(new AbortController().signal);

@@ -84,7 +84,7 @@ export function withResults({ spec, written }: Registration, edited: Editable): 
 /** In a full cluster, an output may grow to this length. */
 const shortOutputLength = 100;
 
-/** Returns the spec with no output that is both long and longer than before. Undefined if it has none. */
+/** Truncates each output to its previous length, but not below `shortOutputLength`. Undefined if none is too long. */
 export function withCutOutputs(spec: Spec, before: ConsulFields): Spec | undefined {
   const fields = consulFieldsOf({ spec });
   const lengths = new Map(before.checks.map(({ id, output = '' }) => [id, output.length]));

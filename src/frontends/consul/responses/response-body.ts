@@ -14,7 +14,7 @@ export async function encodedBody(
   asked: ConsulRequest,
   authorize: () => void,
 ): Promise<Pick<Page, 'body' | 'contentType'>> {
-  // Consul answers a missing key, and most changes, without a body.
+  // Consul sends no body for a missing key, or for most writes.
   if (body === undefined || status === 404) return { contentType: textType, body: '' };
   if (body instanceof PlainText) return { contentType: textType, body: body.text };
   if (body instanceof Uint8Array) return { contentType: 'application/octet-stream', body };
@@ -36,7 +36,7 @@ async function* streamed(
   { request, work }: ConsulRequest,
   authorize: () => void,
 ): AsyncGenerator<string> {
-  // The status is sent, so only a closed connection tells the client that the response is incomplete.
+  // The status was already sent, so closing the connection is the only way to signal an incomplete response.
   const stop = work.onEnd(() => request.socket.destroy());
   try {
     yield first;

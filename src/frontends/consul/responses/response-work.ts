@@ -5,7 +5,7 @@ import type { TimeSlices } from '../../../base/time-slices.ts';
 export const consulResponseLimits = {
   /** The memory that all responses of a member hold until their clients have read them. */
   retainedBytesMax: 512 * 1024 * 1024,
-  /** A smaller response needs no part of that, so it is never rejected. */
+  /** A response below this size does not count against the limit, so it is never rejected. */
   freeBytes: 64 * 1024,
 } as const;
 

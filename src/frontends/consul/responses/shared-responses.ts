@@ -10,7 +10,7 @@ interface Shared {
   readonly chunks: Promise<readonly string[]>;
   /** Outlives the first reader, whose client may leave. */
   readonly work: ResponseWork;
-  /** Its readers, and one more during `keptMs`. */
+  /** The reference count: one per reader, plus one during `keptMs`. */
   users: number;
 }
 

@@ -155,7 +155,7 @@ function calledHostsOf(set: ServiceSet): string[] {
 }
 
 function pendingOf(results: readonly Resolution[]): Promise<unknown> | undefined {
-  // Lookups start in order, so the last one stands for all without a promise for each name and query.
+  // Lookups start in order, so waiting for the last one avoids a promise for each name and query.
   return results.findLast(({ pending }) => pending !== undefined)?.pending;
 }
 

@@ -10,7 +10,7 @@ export type LayoutRequest = readonly { readonly from: string; readonly to: strin
 export interface Layout {
   readonly width: number;
   readonly height: number;
-  /** With their centres. */
+  /** The nodes, with the coordinates of their centres. */
   readonly nodes: readonly (Point & { readonly name: string })[];
   readonly edges: readonly (LayoutRequest[number] & { readonly label: Point; readonly path: string })[];
 }

@@ -2,7 +2,7 @@ import { type Edge, errorTone, labelOf, latencyTone, type Tone } from '../../dat
 import { severity } from '../../data/problems.ts';
 
 export const mapLimits = {
-  /** Up to these, everything is drawn. */
+  /** Up to these limits, the whole map is drawn. */
   whole: { nodes: 300, edges: 600 },
   /** An incomplete map is only useful if it is readable. */
   part: { nodes: 30, edges: 45 },

@@ -8,7 +8,7 @@ interface ViewportProps {
   readonly children: ComponentChildren;
 }
 
-/** The first picture is never smaller than this, so that names are readable. */
+/** The minimum initial zoom, so that names are readable. */
 const readableScale = 0.62;
 const zoomStep = 1.3;
 

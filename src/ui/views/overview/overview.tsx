@@ -42,7 +42,7 @@ export function Overview({ fallbacks, status }: OverviewProps) {
     ...expiredHosts(changes, Date.now()),
     ...groupedProblems(services, hosts.value ?? noHosts),
   ].sort(worstFirst);
-  // Without hosts and calls, the first picture would have the wrong problems.
+  // Wait for hosts and calls, or the first render would show the wrong problems.
   const live = { value: (hosts.value ?? hosts.trouble) && (stats.value ?? stats.trouble) && value, trouble };
   const summary =
     problems.length === 0 ? 'Everything is healthy' : `${counted(problems.length, 'problem')}, grouped by cause`;

@@ -60,7 +60,7 @@ interface TileProps {
   readonly label: string;
   readonly link: string;
   readonly counts: HealthCounts;
-  /** Default: the number of all. */
+  /** Default: the total count. */
   readonly value?: string;
   readonly note: string;
 }

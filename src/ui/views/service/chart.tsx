@@ -11,7 +11,7 @@ export interface ChartProps {
   readonly format: (value: number) => string;
 }
 
-// A canvas does not follow the colour scheme, so these suit both. Red and green would suggest a verdict.
+// A canvas does not follow the colour scheme, so these suit light and dark. Red and green would imply a status.
 const colours = ['#3b82f6', '#c455e0', '#0fa3b1', '#d98a1c', '#8b7cf6', '#8a9a2b', '#e0679b', '#7d8896'];
 const axis = { stroke: '#7d8896', font: '11px Inter, sans-serif', ticks: { show: false } };
 const height = 160;

@@ -1,4 +1,4 @@
-// Changes of a key without a new text. Each applies only to the versions that the user saw when the form opened.
+// Key changes that need no new value. Each applies only to the versions that the user saw when the form opened.
 import { ChangeForm, useFixed } from '../../components/action.tsx';
 import { call } from '../../data/api.ts';
 import type { ConfigJson } from '../../data/model.ts';

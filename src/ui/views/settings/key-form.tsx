@@ -23,7 +23,7 @@ interface Draft {
   readonly value: string;
   readonly isTyped?: true;
   readonly secret: boolean;
-  /** Of a release, in percent. */
+  /** The share of a release, in percent. */
   readonly share: string;
 }
 

@@ -34,10 +34,10 @@ export interface Keys extends Live<readonly ConfigJson[]> {
   readonly isLoading: boolean;
 }
 
-/** At most; large values make a page shorter. */
+/** An upper limit: large values make a page shorter. */
 const pageSize = 1_000;
 
-/** The first keys that begin with a prefix: one page of them, until the user asks for more. */
+/** The first keys that begin with a prefix: one page of them, until the user requests more. */
 export function useKeys(namespace: string, prefix: string): Keys {
   const path = watchPath(namespace, prefix);
   const [wanted, setWanted] = useState({ path, pages: 1 });
