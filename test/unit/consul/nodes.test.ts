@@ -172,6 +172,25 @@ describe('the limit on the checks of a node', () => {
     expect(revision()).toBe(before);
   });
 
+  it.each([{}, { ServiceID: 'web' }])('still accepts a failure and maintenance at the limit: %j', async (owner) => {
+    await put(cluster, 'catalog/register', { ...external, ...node });
+    const report = async (Status: string, length: number): Promise<boolean> => {
+      const Check = { ...owner, Name: 'disk', Status, Notes: 'n'.repeat(length) };
+      return (await cluster.call('PUT catalog/register', { ...node, Check })).status === 200;
+    };
+    let length = 0;
+    for (let step = 2 ** 15; step >= 1; step /= 2) if (await report('passing', length + step)) length += step;
+    expect(length).toBeGreaterThan(40_000);
+
+    expect(await report('critical', length)).toBe(true);
+    await cluster.run(500);
+    expect(callable(cluster)).toEqual([]);
+    expect(await report('passing', length)).toBe(true);
+    await put(cluster, 'agent/maintenance?enable=true');
+    expect(callable(cluster)).toEqual([]);
+    expect(await report('passing', length + 1)).toBe(false);
+  });
+
   it.each(['catalog/register', 'agent/check/register'])("leaves space for an agent's lease in %s", async (path) => {
     const renew = (owner: string): Promise<void> =>
       write((draft) => void putAgentNode(draft, { name: node.Node, address: node.Address }, owner));

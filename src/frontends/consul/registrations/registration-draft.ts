@@ -1,5 +1,6 @@
 import { serviceTarget } from '../../../registry/api/allowed-commands.ts';
 import { levelAllows } from '../../../base/feature-levels.ts';
+import { apiLimits } from '../../../base/limits/api-limits.ts';
 import { checkLimits } from '../../../base/limits/check-limits.ts';
 import { printedName } from '../../../registry/api/rejection.ts';
 import type { Caller } from '../../../registry/api/types.ts';
@@ -118,7 +119,8 @@ export class RegistrationDraft {
     if (kind === 'definition' && (wanted.moreChecks?.length ?? 0) > moreMax) {
       throw new BadRequest(`Invalid check: members run at most ${moreMax + 1} checks of one service or node`);
     }
-    const wantedBytes = kind === 'definition' ? validatedSpec(wanted) : encodedSpec(wanted);
+    const wantedBytes =
+      kind === 'definition' ? validatedSpec(wanted, this.#isOversizeByState(name, wanted)) : encodedSpec(wanted);
     const entry = this.#changeable(name);
     const cut = entry.stored && withCutOutputs(wanted, entry.stored.written);
     const spec = (this.options.cutsOutputs === true && cut) || wanted;
@@ -165,6 +167,13 @@ export class RegistrationDraft {
     const bytes = items.reduce((sum, item) => sum + ('spec' in item ? item.spec.length : 0), 0);
     if (bytes > commandLimits.specBytesMax) throw tooLarge();
     return items;
+  }
+
+  /** A registration at its size limit must still be able to fail, or to enter maintenance. */
+  #isOversizeByState(name: InstanceName, spec: Spec): boolean {
+    if (Buffer.byteLength(spec.consul ?? '') <= apiLimits.consulBytesMax) return false;
+    const { current } = this.#changeable(name);
+    return current !== undefined && this.#addsNoDefinition(current, instanceOf(name, { spec }, false));
   }
 
   /** External monitors report a status by registering again, and the maintenance of a node needs its record. */

@@ -24,9 +24,9 @@ const fieldNames: readonly (readonly [native: RegExp, name: string])[] = [
 ];
 
 /** Validates and encodes a spec. Errors name Consul's fields. */
-export function validatedSpec(spec: Spec): Uint8Array {
+export function validatedSpec(spec: Spec, isRegistered: boolean): Uint8Array {
   const nodeBytes = spec.service === nodeService ? Buffer.byteLength(spec.consul ?? '') : 0;
-  if (nodeBytes > apiLimits.consulBytesMax) {
+  if (!isRegistered && nodeBytes > apiLimits.consulBytesMax) {
     throw new RollcallError(
       'INVALID_FIELD',
       `Invalid node: the checks and the metadata of a node have ${apiLimits.consulBytesMax / 1_024} KiB together, and ` +
@@ -34,7 +34,8 @@ export function validatedSpec(spec: Spec): Uint8Array {
     );
   }
   try {
-    return checkSpec(rollcall.v1.InstanceSpec.encode(spec).finish(), 'service', { isPortless: true }).bytes;
+    return checkSpec(rollcall.v1.InstanceSpec.encode(spec).finish(), 'service', { isPortless: true, isRegistered })
+      .bytes;
   } catch (error) {
     if (!(error instanceof RollcallError)) throw error;
     const [native, name = ''] = fieldNames.find(([path]) => path.test(error.message)) ?? [];

@@ -122,7 +122,7 @@ export function continuedCheck(check: DefinedCheck, before: StoredCheck | undefi
 export function checkNodeCapacity(record: ConsulFields): void {
   const checks = record.checks.map((check) => ({ ...check, status: 'critical', output: undefined }));
   const bytesMax = apiLimits.consulBytesMax - leaseBytes;
-  if (Buffer.byteLength(JSON.stringify({ ...record, checks })) <= bytesMax) return;
+  if (Buffer.byteLength(JSON.stringify({ ...record, checks, nodeMaintenance: undefined })) <= bytesMax) return;
   const others = checks.filter(({ id }) => id !== serfHealth.id).length - 1;
   throw new BadRequest(
     `Invalid check: the checks and the metadata of a node have ${apiLimits.consulBytesMax / 1_024} KiB together, which ` +

@@ -29,6 +29,8 @@ export interface SpecRules {
    * `consul`, since otherwise a missing port is nearly always a mistake.
    */
   readonly isPortless?: boolean;
+  /** The definition was accepted before. Check results and maintenance may take `consul` beyond its own limit. */
+  readonly isRegistered?: boolean;
 }
 
 /**
@@ -61,7 +63,7 @@ export function checkedSpec(spec: SpecMessage | undefined, path: string, rules: 
     checkBytesMax(joinPath(path, 'locality.zone'), zone, apiLimits.localityBytesMax);
   }
   checkHealthChecks(values, path);
-  checkBytesMax(joinPath(path, 'consul'), values.consul, apiLimits.consulBytesMax);
+  if (!rules.isRegistered) checkBytesMax(joinPath(path, 'consul'), values.consul, apiLimits.consulBytesMax);
   return { name, bytes: withSortedMetadata(bytes, values.metadata), unknownFields };
 }
 
