@@ -6,17 +6,21 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import manifest from '../../package.json' with { type: 'json' };
-import { publicFiles, readInterface } from './docs-api/interface.ts';
+import { type Interface, publicFiles, readInterface } from './docs-api/interface.ts';
+import { forwarding, peerQueries } from './peer-codecs.ts';
 import { requestTables } from './request-tables.ts';
 import { responses } from './responses.ts';
 import { methodPaths, serviceDescriptors } from './services.ts';
 
 const root = join(import.meta.dirname, '../..');
+const queriesFile = 'proto/rollcall/raft/v1/queries.proto';
 const modules = {
   'request-tables.ts': requestTables,
   'responses.ts': responses,
   'services.ts': serviceDescriptors,
   'method-paths.ts': methodPaths,
+  'forwarding.ts': () => forwarding(readInterface(root, ['proto/rollcall/raft/v1/peer.proto'])),
+  'peer-queries.ts': (api: Interface) => peerQueries(readInterface(root, [...publicFiles, queriesFile]), api),
 };
 const outputFiles = ['rollcall.js', 'rollcall.d.ts', ...Object.keys(modules)];
 /** What the generated code imports in place of protobufjs. Written by hand. */
@@ -41,7 +45,9 @@ function runPbjs(outFile: string, extraOptions: readonly string[]): void {
   const pbjs = join(root, 'node_modules/protobufjs-cli/bin/pbjs');
   const naming = ['-r', 'rollcall', '-p', 'proto', '--dependency', './runtime.js'];
   const options = [...pbjsOptions, ...pbjsOmissions, ...extraOptions, ...naming];
-  const run = spawnSync(process.execPath, [pbjs, ...options, '-o', outFile, ...protoFiles()], {
+  // Clients load this output, and need no peer queries.
+  const files = protoFiles().filter((file) => file !== queriesFile);
+  const run = spawnSync(process.execPath, [pbjs, ...options, '-o', outFile, ...files], {
     cwd: root,
     stdio: 'inherit',
   });
@@ -115,6 +121,7 @@ function check(committed: string): void {
 function hashes(): string {
   const generator = [
     'scripts/generate/generate.ts',
+    'scripts/generate/peer-codecs.ts',
     'scripts/generate/request-tables.ts',
     'scripts/generate/responses.ts',
     'scripts/generate/services.ts',

@@ -2,7 +2,7 @@ import { assert } from '../../src/base/assert.ts';
 import type { EnumText, FieldText, Interface, MessageText, TypeText } from './docs-api/interface.ts';
 
 /** Numbers that a client chooses and gets back unchanged: they may exceed 2^53 - 1. */
-const opaqueFields: readonly string[] = [
+export const opaqueFields: readonly string[] = [
   'ConfigOperation.flags',
   'SessionPing.ping_id',
   'WatchAck.watch_id',

@@ -3,8 +3,8 @@ import type { Uint64, WireWriter } from '../base/encoding/wire-writer.ts';
 
 export interface RegisterResponse {
   readonly header: ResponseHeader | undefined;
-  readonly incarnation: Uint64;
-  readonly leaseId: Uint64;
+  readonly incarnation: number;
+  readonly leaseId: number;
   readonly ttlMs: number;
   readonly replaced: boolean;
   readonly instance: Uint8Array | undefined;
@@ -12,8 +12,8 @@ export interface RegisterResponse {
 
 export function writeRegisterResponse(writer: WireWriter, message: RegisterResponse): void {
   if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
-  writer.uint64(2, message.incarnation);
-  writer.uint64(3, message.leaseId);
+  writer.uint(2, message.incarnation);
+  writer.uint(3, message.leaseId);
   writer.uint(4, Math.ceil(message.ttlMs));
   writer.bool(5, message.replaced);
   if (message.instance !== undefined) writer.bytesPresent(6, message.instance);
@@ -21,14 +21,14 @@ export function writeRegisterResponse(writer: WireWriter, message: RegisterRespo
 
 export interface BatchRegisterResponse {
   readonly header: ResponseHeader | undefined;
-  readonly leaseId: Uint64;
+  readonly leaseId: number;
   readonly ttlMs: number;
   readonly results: readonly BatchRegisterResult[];
 }
 
 export function writeBatchRegisterResponse(writer: WireWriter, message: BatchRegisterResponse): void {
   if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
-  writer.uint64(2, message.leaseId);
+  writer.uint(2, message.leaseId);
   writer.uint(3, Math.ceil(message.ttlMs));
   for (const item of message.results) { writeBatchRegisterResult(writer.beginMessage(4), item); writer.endMessage(); }
 }
@@ -65,13 +65,13 @@ export function writeDeregisterResponse(writer: WireWriter, message: DeregisterR
 
 export interface GrantLeaseResponse {
   readonly header: ResponseHeader | undefined;
-  readonly leaseId: Uint64;
+  readonly leaseId: number;
   readonly ttlMs: number;
 }
 
 export function writeGrantLeaseResponse(writer: WireWriter, message: GrantLeaseResponse): void {
   if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
-  writer.uint64(2, message.leaseId);
+  writer.uint(2, message.leaseId);
   writer.uint(3, Math.ceil(message.ttlMs));
 }
 
@@ -87,6 +87,14 @@ export function writeRevokeLeaseResponse(writer: WireWriter, message: RevokeLeas
   writer.uint(3, message.instances);
 }
 
+export interface KeepAliveResponse {
+  readonly results: readonly KeepAliveResult[];
+}
+
+export function writeKeepAliveResponse(writer: WireWriter, message: KeepAliveResponse): void {
+  for (const item of message.results) { writeKeepAliveResult(writer.beginMessage(1), item); writer.endMessage(); }
+}
+
 export interface RenewLeaseResponse {
   readonly ttlMs: number;
 }
@@ -98,15 +106,33 @@ export function writeRenewLeaseResponse(writer: WireWriter, message: RenewLeaseR
 export interface GetLeaseResponse {
   readonly header: ResponseHeader | undefined;
   readonly ttlMs: number;
-  readonly instances: Uint64;
+  readonly instances: number;
   readonly session: boolean;
 }
 
 export function writeGetLeaseResponse(writer: WireWriter, message: GetLeaseResponse): void {
   if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
   writer.uint(2, Math.ceil(message.ttlMs));
-  writer.uint64(3, message.instances);
+  writer.uint(3, message.instances);
   writer.bool(4, message.session);
+}
+
+export type SessionResponse =
+  | ({ readonly kind: 'opened' } & SessionOpened)
+  | ({ readonly kind: 'written' } & SessionWritten)
+  | ({ readonly kind: 'pong' } & SessionPong)
+  | ({ readonly kind: 'lost' } & SessionLost)
+  | ({ readonly kind: 'going' } & SessionGoing);
+
+export function writeSessionResponse(writer: WireWriter, message: SessionResponse): void {
+  switch (message.kind) {
+    case 'opened': writeSessionOpened(writer.beginMessage(1), message); break;
+    case 'written': writeSessionWritten(writer.beginMessage(2), message); break;
+    case 'pong': writeSessionPong(writer.beginMessage(3), message); break;
+    case 'lost': writeSessionLost(writer.beginMessage(4), message); break;
+    case 'going': writeSessionGoing(writer.beginMessage(5), message); break;
+  }
+  writer.endMessage();
 }
 
 export interface DiscoverResponse {
@@ -114,7 +140,7 @@ export interface DiscoverResponse {
   readonly known: boolean;
   readonly instances: readonly Uint8Array[];
   readonly nextPageToken: string;
-  readonly firstRevision: Uint64;
+  readonly firstRevision: number;
 }
 
 export function writeDiscoverResponse(writer: WireWriter, message: DiscoverResponse): void {
@@ -122,50 +148,50 @@ export function writeDiscoverResponse(writer: WireWriter, message: DiscoverRespo
   writer.bool(2, message.known);
   for (const item of message.instances) writer.bytesPresent(3, item);
   writer.string(4, message.nextPageToken);
-  writer.uint64(5, message.firstRevision);
+  writer.uint(5, message.firstRevision);
 }
 
 export interface ListServicesResponse {
   readonly header: ResponseHeader | undefined;
   readonly services: readonly ServiceSummary[];
   readonly nextPageToken: string;
-  readonly firstRevision: Uint64;
+  readonly firstRevision: number;
 }
 
 export function writeListServicesResponse(writer: WireWriter, message: ListServicesResponse): void {
   if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
   for (const item of message.services) { writeServiceSummary(writer.beginMessage(2), item); writer.endMessage(); }
   writer.string(3, message.nextPageToken);
-  writer.uint64(4, message.firstRevision);
+  writer.uint(4, message.firstRevision);
 }
 
 export interface ListNamespacesResponse {
   readonly header: ResponseHeader | undefined;
   readonly namespaces: readonly NamespaceSummary[];
   readonly nextPageToken: string;
-  readonly firstRevision: Uint64;
+  readonly firstRevision: number;
 }
 
 export function writeListNamespacesResponse(writer: WireWriter, message: ListNamespacesResponse): void {
   if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
   for (const item of message.namespaces) { writeNamespaceSummary(writer.beginMessage(2), item); writer.endMessage(); }
   writer.string(3, message.nextPageToken);
-  writer.uint64(4, message.firstRevision);
+  writer.uint(4, message.firstRevision);
 }
 
 export interface ListChangesResponse {
   readonly header: ResponseHeader | undefined;
   readonly changes: readonly Change[];
-  readonly nextBeforeRevision: Uint64;
-  readonly compactedRevision: Uint64;
+  readonly nextBeforeRevision: number;
+  readonly compactedRevision: number;
   readonly oldestTimeMs: number;
 }
 
 export function writeListChangesResponse(writer: WireWriter, message: ListChangesResponse): void {
   if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
   for (const item of message.changes) { writeChange(writer.beginMessage(2), item); writer.endMessage(); }
-  writer.uint64(3, message.nextBeforeRevision);
-  writer.uint64(4, message.compactedRevision);
+  writer.uint(3, message.nextBeforeRevision);
+  writer.uint(4, message.compactedRevision);
   writer.uint(5, Math.ceil(message.oldestTimeMs));
 }
 
@@ -201,6 +227,32 @@ export function writeResolveResponse(writer: WireWriter, message: ResolveRespons
   writer.string(7, message.cluster);
   writer.string(8, message.gateway);
   writer.bool(9, message.stale);
+}
+
+export interface FollowResponse {
+  readonly followId: number;
+  readonly header: ResponseHeader | undefined;
+  readonly sequence: number;
+  readonly targets: readonly Target[];
+  readonly degraded: boolean;
+  readonly whyEmpty: string;
+  readonly errorStatus: Uint8Array;
+  readonly failOpen: FailOpenMode;
+  readonly staleClusters: readonly string[];
+  readonly excluded: readonly string[];
+}
+
+export function writeFollowResponse(writer: WireWriter, message: FollowResponse): void {
+  writer.uint(1, message.followId);
+  if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(2), message.header); writer.endMessage(); }
+  writer.uint(3, message.sequence);
+  for (const item of message.targets) { writeTarget(writer.beginMessage(4), item); writer.endMessage(); }
+  writer.bool(5, message.degraded);
+  writer.string(6, message.whyEmpty);
+  writer.bytes(7, message.errorStatus);
+  writer.uint(8, numberOfFailOpenMode(message.failOpen));
+  for (const item of message.staleClusters) writer.stringPresent(9, item);
+  for (const item of message.excluded) writer.stringPresent(10, item);
 }
 
 export interface ExplainResponse {
@@ -417,13 +469,13 @@ export function writeListConfigResponse(writer: WireWriter, message: ListConfigR
 
 export interface PutConfigResponse {
   readonly header: ResponseHeader | undefined;
-  readonly version: Uint64;
+  readonly version: number;
   readonly changed: boolean;
 }
 
 export function writePutConfigResponse(writer: WireWriter, message: PutConfigResponse): void {
   if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
-  writer.uint64(2, message.version);
+  writer.uint(2, message.version);
   writer.bool(3, message.changed);
 }
 
@@ -452,7 +504,7 @@ export function writeTxnConfigResponse(writer: WireWriter, message: TxnConfigRes
 export interface WatchConfigResponse {
   readonly header: ResponseHeader | undefined;
   readonly kind: ConfigBatchKind;
-  readonly toRevision: Uint64;
+  readonly toRevision: number;
   readonly entries: readonly ConfigEntry[];
   readonly more: boolean;
 }
@@ -460,7 +512,7 @@ export interface WatchConfigResponse {
 export function writeWatchConfigResponse(writer: WireWriter, message: WatchConfigResponse): void {
   if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
   writer.uint(2, numberOfConfigBatchKind(message.kind));
-  writer.uint64(3, message.toRevision);
+  writer.uint(3, message.toRevision);
   for (const item of message.entries) { writeConfigEntry(writer.beginMessage(4), item); writer.endMessage(); }
   writer.bool(5, message.more);
 }
@@ -479,22 +531,22 @@ export function writeConfigHistoryResponse(writer: WireWriter, message: ConfigHi
 
 export interface RollbackConfigResponse {
   readonly header: ResponseHeader | undefined;
-  readonly version: Uint64;
+  readonly version: number;
 }
 
 export function writeRollbackConfigResponse(writer: WireWriter, message: RollbackConfigResponse): void {
   if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
-  writer.uint64(2, message.version);
+  writer.uint(2, message.version);
 }
 
 export interface LockResponse {
   readonly header: ResponseHeader | undefined;
-  readonly fence: Uint64;
+  readonly fence: number;
 }
 
 export function writeLockResponse(writer: WireWriter, message: LockResponse): void {
   if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
-  writer.uint64(2, message.fence);
+  writer.uint(2, message.fence);
 }
 
 export interface UnlockResponse {
@@ -523,37 +575,37 @@ export interface StatusResponse {
   readonly clusterId: string;
   readonly memberId: string;
   readonly directoryId: string;
-  readonly boot: Uint64;
+  readonly boot: number;
   readonly role: MemberRole;
   readonly leaderId: string;
-  readonly term: Uint64;
-  readonly commitIndex: Uint64;
-  readonly appliedIndex: Uint64;
-  readonly lastIndex: Uint64;
-  readonly durableIndex: Uint64;
-  readonly flushedIndex: Uint64;
-  readonly firstKeptIndex: Uint64;
-  readonly revision: Uint64;
+  readonly term: number;
+  readonly commitIndex: number;
+  readonly appliedIndex: number;
+  readonly lastIndex: number;
+  readonly durableIndex: number;
+  readonly flushedIndex: number;
+  readonly firstKeptIndex: number;
+  readonly revision: number;
   readonly stateHash: string;
   readonly fenced: boolean;
   readonly members: readonly MemberStatus[];
   readonly version: string;
   readonly uptimeMs: number;
-  readonly instances: Uint64;
-  readonly services: Uint64;
-  readonly leases: Uint64;
-  readonly watches: Uint64;
-  readonly diskFreeBytes: Uint64;
-  readonly logBytes: Uint64;
+  readonly instances: number;
+  readonly services: number;
+  readonly leases: number;
+  readonly watches: number;
+  readonly diskFreeBytes: number;
+  readonly logBytes: number;
   readonly waitingFor: string;
-  readonly sessionStreams: Uint64;
-  readonly sessions: Uint64;
-  readonly featureLevel: Uint64;
-  readonly featureLevelMax: Uint64;
+  readonly sessionStreams: number;
+  readonly sessions: number;
+  readonly featureLevel: number;
+  readonly featureLevelMax: number;
   readonly certificateExpiresMs: number;
-  readonly configKeys: Uint64;
-  readonly configBytes: Uint64;
-  readonly lastTerm: Uint64;
+  readonly configKeys: number;
+  readonly configBytes: number;
+  readonly lastTerm: number;
   readonly writesLimited: boolean;
   readonly awaitedMembers: readonly string[];
   readonly splitMembers: readonly string[];
@@ -562,8 +614,8 @@ export interface StatusResponse {
   readonly checkLimitations: readonly string[];
   readonly serviceOutages: readonly ServiceOutage[];
   readonly activity: MemberActivity | undefined;
-  readonly memoryUsedBytes: Uint64;
-  readonly memoryBudgetBytes: Uint64;
+  readonly memoryUsedBytes: number;
+  readonly memoryBudgetBytes: number;
   readonly memoryLimited: boolean;
   readonly certificateValidFromMs: number;
   readonly unenforced: boolean;
@@ -573,37 +625,37 @@ export function writeStatusResponse(writer: WireWriter, message: StatusResponse)
   writer.string(1, message.clusterId);
   writer.string(2, message.memberId);
   writer.string(3, message.directoryId);
-  writer.uint64(4, message.boot);
+  writer.uint(4, message.boot);
   writer.uint(5, numberOfMemberRole(message.role));
   writer.string(6, message.leaderId);
-  writer.uint64(7, message.term);
-  writer.uint64(8, message.commitIndex);
-  writer.uint64(9, message.appliedIndex);
-  writer.uint64(10, message.lastIndex);
-  writer.uint64(11, message.durableIndex);
-  writer.uint64(12, message.flushedIndex);
-  writer.uint64(13, message.firstKeptIndex);
-  writer.uint64(14, message.revision);
+  writer.uint(7, message.term);
+  writer.uint(8, message.commitIndex);
+  writer.uint(9, message.appliedIndex);
+  writer.uint(10, message.lastIndex);
+  writer.uint(11, message.durableIndex);
+  writer.uint(12, message.flushedIndex);
+  writer.uint(13, message.firstKeptIndex);
+  writer.uint(14, message.revision);
   writer.string(15, message.stateHash);
   writer.bool(16, message.fenced);
   for (const item of message.members) { writeMemberStatus(writer.beginMessage(17), item); writer.endMessage(); }
   writer.string(18, message.version);
   writer.uint(19, Math.ceil(message.uptimeMs));
-  writer.uint64(20, message.instances);
-  writer.uint64(21, message.services);
-  writer.uint64(22, message.leases);
-  writer.uint64(23, message.watches);
-  writer.uint64(24, message.diskFreeBytes);
-  writer.uint64(25, message.logBytes);
+  writer.uint(20, message.instances);
+  writer.uint(21, message.services);
+  writer.uint(22, message.leases);
+  writer.uint(23, message.watches);
+  writer.uint(24, message.diskFreeBytes);
+  writer.uint(25, message.logBytes);
   writer.string(26, message.waitingFor);
-  writer.uint64(27, message.sessionStreams);
-  writer.uint64(28, message.sessions);
-  writer.uint64(29, message.featureLevel);
-  writer.uint64(30, message.featureLevelMax);
+  writer.uint(27, message.sessionStreams);
+  writer.uint(28, message.sessions);
+  writer.uint(29, message.featureLevel);
+  writer.uint(30, message.featureLevelMax);
   writer.uint(31, Math.ceil(message.certificateExpiresMs));
-  writer.uint64(32, message.configKeys);
-  writer.uint64(33, message.configBytes);
-  writer.uint64(34, message.lastTerm);
+  writer.uint(32, message.configKeys);
+  writer.uint(33, message.configBytes);
+  writer.uint(34, message.lastTerm);
   writer.bool(35, message.writesLimited);
   for (const item of message.awaitedMembers) writer.stringPresent(36, item);
   for (const item of message.splitMembers) writer.stringPresent(37, item);
@@ -612,8 +664,8 @@ export function writeStatusResponse(writer: WireWriter, message: StatusResponse)
   for (const item of message.checkLimitations) writer.stringPresent(46, item);
   for (const item of message.serviceOutages) { writeServiceOutage(writer.beginMessage(47), item); writer.endMessage(); }
   if (message.activity !== undefined) { writeMemberActivity(writer.beginMessage(50), message.activity); writer.endMessage(); }
-  writer.uint64(60, message.memoryUsedBytes);
-  writer.uint64(61, message.memoryBudgetBytes);
+  writer.uint(60, message.memoryUsedBytes);
+  writer.uint(61, message.memoryBudgetBytes);
   writer.bool(62, message.memoryLimited);
   writer.uint(70, Math.ceil(message.certificateValidFromMs));
   writer.bool(71, message.unenforced);
@@ -668,12 +720,12 @@ export function writeTransferLeadershipResponse(writer: WireWriter, message: Tra
 }
 
 export interface BackupResponse {
-  readonly expectedBytes: Uint64;
+  readonly expectedBytes: number;
   readonly data: Uint8Array;
 }
 
 export function writeBackupResponse(writer: WireWriter, message: BackupResponse): void {
-  writer.uint64(1, message.expectedBytes);
+  writer.uint(1, message.expectedBytes);
   writer.bytes(2, message.data);
 }
 
@@ -753,36 +805,8 @@ export function writeSetEnforcementResponse(writer: WireWriter, message: SetEnfo
   writer.bool(1, message.changed);
 }
 
-export interface ResolvedEndpoint {
-  readonly id: string;
-  readonly address: string;
-  readonly port: number;
-  readonly protocol: string;
-  readonly name: string;
-  readonly weight: number;
-  readonly zone: string;
-  readonly version: string;
-  readonly cluster: string;
-  readonly priority: number;
-  readonly share: number;
-}
-
-export function writeResolvedEndpoint(writer: WireWriter, message: ResolvedEndpoint): void {
-  writer.string(1, message.id);
-  writer.string(2, message.address);
-  writer.uint(3, message.port);
-  writer.string(4, message.protocol);
-  writer.string(5, message.name);
-  writer.uint(6, message.weight);
-  writer.string(7, message.zone);
-  writer.string(8, message.version);
-  writer.string(9, message.cluster);
-  writer.uint(10, message.priority);
-  writer.uint(11, message.share);
-}
-
 export interface ResponseHeader {
-  readonly revision: Uint64;
+  readonly revision: number;
   readonly member: string;
   readonly consistency: Consistency;
   readonly ageMs: number;
@@ -790,7 +814,7 @@ export interface ResponseHeader {
 }
 
 export function writeResponseHeader(writer: WireWriter, message: ResponseHeader): void {
-  writer.uint64(1, message.revision);
+  writer.uint(1, message.revision);
   writer.string(2, message.member);
   writer.uint(3, numberOfConsistency(message.consistency));
   writer.uint(4, Math.ceil(message.ageMs));
@@ -799,26 +823,96 @@ export function writeResponseHeader(writer: WireWriter, message: ResponseHeader)
 
 export interface BatchRegisterResult {
   readonly status: BatchRegisterStatus;
-  readonly incarnation: Uint64;
+  readonly incarnation: number;
 }
 
 export function writeBatchRegisterResult(writer: WireWriter, message: BatchRegisterResult): void {
   writer.uint(1, numberOfBatchRegisterStatus(message.status));
-  writer.uint64(2, message.incarnation);
+  writer.uint(2, message.incarnation);
+}
+
+export interface KeepAliveResult {
+  readonly leaseId: number;
+  readonly status: KeepAliveStatus;
+  readonly ttlMs: number;
+}
+
+export function writeKeepAliveResult(writer: WireWriter, message: KeepAliveResult): void {
+  writer.uint(1, message.leaseId);
+  writer.uint(2, numberOfKeepAliveStatus(message.status));
+  writer.uint(3, Math.ceil(message.ttlMs));
+}
+
+export interface SessionOpened {
+  readonly header: ResponseHeader | undefined;
+  readonly sessionId: number;
+  readonly ttlMs: number;
+  readonly lastSequence: number;
+  readonly instances: number;
+  readonly moreLost: boolean;
+}
+
+export function writeSessionOpened(writer: WireWriter, message: SessionOpened): void {
+  if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
+  writer.uint(2, message.sessionId);
+  writer.uint(3, Math.ceil(message.ttlMs));
+  writer.uint(4, message.lastSequence);
+  writer.uint(5, message.instances);
+  writer.bool(6, message.moreLost);
+}
+
+export interface SessionWritten {
+  readonly header: ResponseHeader | undefined;
+  readonly sequence: number;
+  readonly results: readonly SessionResult[];
+}
+
+export function writeSessionWritten(writer: WireWriter, message: SessionWritten): void {
+  if (message.header !== undefined) { writeResponseHeader(writer.beginMessage(1), message.header); writer.endMessage(); }
+  writer.uint(2, message.sequence);
+  for (const item of message.results) { writeSessionResult(writer.beginMessage(3), item); writer.endMessage(); }
+}
+
+export interface SessionPong {
+  readonly pingId: Uint64;
+  readonly renewed: boolean;
+}
+
+export function writeSessionPong(writer: WireWriter, message: SessionPong): void {
+  writer.uint64(1, message.pingId);
+  writer.bool(2, message.renewed);
+}
+
+export interface SessionLost {
+  readonly key: InstanceKey | undefined;
+  readonly cause: SessionLostCause;
+  readonly incarnation: number;
+}
+
+export function writeSessionLost(writer: WireWriter, message: SessionLost): void {
+  if (message.key !== undefined) { writeInstanceKey(writer.beginMessage(1), message.key); writer.endMessage(); }
+  writer.uint(2, numberOfSessionLostCause(message.cause));
+  writer.uint(3, message.incarnation);
+}
+
+export interface SessionGoing {
+}
+
+export function writeSessionGoing(_writer: WireWriter, _message: SessionGoing): void {
 }
 
 export interface ServiceSummary {
   readonly namespace: string;
   readonly service: string;
   readonly instances: number;
-  readonly modifyRevision: Uint64;
+  readonly modifyRevision: number;
 }
 
 export function writeServiceSummary(writer: WireWriter, message: ServiceSummary): void {
   writer.string(1, message.namespace);
   writer.string(2, message.service);
   writer.uint(3, message.instances);
-  writer.uint64(4, message.modifyRevision);
+  writer.uint(4, message.modifyRevision);
 }
 
 export interface NamespaceSummary {
@@ -832,10 +926,10 @@ export function writeNamespaceSummary(writer: WireWriter, message: NamespaceSumm
 }
 
 export interface Change {
-  readonly revision: Uint64;
+  readonly revision: number;
   readonly kind: ChangeKind;
   readonly key: InstanceKey | undefined;
-  readonly incarnation: Uint64;
+  readonly incarnation: number;
   readonly instance: Uint8Array | undefined;
   readonly cause: RemovalCause;
   readonly reason: string;
@@ -846,10 +940,10 @@ export interface Change {
 }
 
 export function writeChange(writer: WireWriter, message: Change): void {
-  writer.uint64(1, message.revision);
+  writer.uint(1, message.revision);
   writer.uint(2, numberOfChangeKind(message.kind));
   if (message.key !== undefined) { writeInstanceKey(writer.beginMessage(3), message.key); writer.endMessage(); }
-  writer.uint64(4, message.incarnation);
+  writer.uint(4, message.incarnation);
   if (message.instance !== undefined) writer.bytesPresent(5, message.instance);
   writer.uint(6, numberOfRemovalCause(message.cause));
   writer.string(7, message.reason);
@@ -867,6 +961,36 @@ export interface RestoreResult {
 export function writeRestoreResult(writer: WireWriter, message: RestoreResult): void {
   writer.uint(1, numberOfRestoreOutcome(message.outcome));
   if (message.holder !== undefined) { writeInstanceKey(writer.beginMessage(2), message.holder); writer.endMessage(); }
+}
+
+export interface Target {
+  readonly endpoint: ResolvedEndpoint | undefined;
+  readonly priority: number;
+  readonly share: number;
+  readonly group: number;
+  readonly incarnation: number;
+  readonly metadata: readonly Uint8Array[];
+}
+
+export function writeTarget(writer: WireWriter, message: Target): void {
+  if (message.endpoint !== undefined) { writeResolvedEndpoint(writer.beginMessage(1), message.endpoint); writer.endMessage(); }
+  writer.uint(2, message.priority);
+  writer.uint(3, message.share);
+  writer.uint(4, message.group);
+  writer.uint(5, message.incarnation);
+  for (const item of message.metadata) writer.bytesPresent(6, item);
+}
+
+export type FailOpenMode = 'unspecified' | 'off' | 'checks' | 'full' | number;
+
+export function numberOfFailOpenMode(value: FailOpenMode): number {
+  switch (value) {
+    case 'unspecified': return 0;
+    case 'off': return 1;
+    case 'checks': return 2;
+    case 'full': return 3;
+    default: return value;
+  }
 }
 
 export interface InstanceReport {
@@ -921,7 +1045,7 @@ export interface TrafficPolicy {
   readonly failOpen: FailOpen | undefined;
   readonly identity: string;
   readonly timeMs: number;
-  readonly revision: Uint64;
+  readonly revision: number;
 }
 
 export function writeTrafficPolicy(writer: WireWriter, message: TrafficPolicy): void {
@@ -934,7 +1058,7 @@ export function writeTrafficPolicy(writer: WireWriter, message: TrafficPolicy): 
   if (message.failOpen !== undefined) { writeFailOpen(writer.beginMessage(7), message.failOpen); writer.endMessage(); }
   writer.string(10, message.identity);
   writer.uint(11, Math.ceil(message.timeMs));
-  writer.uint64(12, message.revision);
+  writer.uint(12, message.revision);
 }
 
 export interface RemoteReport {
@@ -965,7 +1089,7 @@ export interface Watcher {
   readonly member: string;
   readonly identity: string;
   readonly origin: string;
-  readonly acknowledgedRevision: Uint64;
+  readonly acknowledgedRevision: number;
   readonly obeysRoutes: boolean;
 }
 
@@ -973,7 +1097,7 @@ export function writeWatcher(writer: WireWriter, message: Watcher): void {
   writer.string(1, message.member);
   writer.string(2, message.identity);
   writer.string(3, message.origin);
-  writer.uint64(4, message.acknowledgedRevision);
+  writer.uint(4, message.acknowledgedRevision);
   writer.bool(5, message.obeysRoutes);
 }
 
@@ -997,10 +1121,10 @@ export interface MapArrow {
   readonly target: string;
   readonly programs: number;
   readonly reporting: number;
-  readonly callsPerMinute: Uint64;
-  readonly errorsPerMinute: Uint64;
-  readonly meanUs: Uint64;
-  readonly slowestUs: Uint64;
+  readonly callsPerMinute: number;
+  readonly errorsPerMinute: number;
+  readonly meanUs: number;
+  readonly slowestUs: number;
   readonly versions: readonly VersionFigures[];
 }
 
@@ -1010,10 +1134,10 @@ export function writeMapArrow(writer: WireWriter, message: MapArrow): void {
   writer.string(3, message.target);
   writer.uint(4, message.programs);
   writer.uint(5, message.reporting);
-  writer.uint64(6, message.callsPerMinute);
-  writer.uint64(7, message.errorsPerMinute);
-  writer.uint64(8, message.meanUs);
-  writer.uint64(9, message.slowestUs);
+  writer.uint(6, message.callsPerMinute);
+  writer.uint(7, message.errorsPerMinute);
+  writer.uint(8, message.meanUs);
+  writer.uint(9, message.slowestUs);
   for (const item of message.versions) { writeVersionFigures(writer.beginMessage(10), item); writer.endMessage(); }
 }
 
@@ -1109,9 +1233,9 @@ export interface ConfigEntry {
   readonly key: string;
   readonly value: Uint8Array;
   readonly flags: Uint64;
-  readonly version: Uint64;
-  readonly createRevision: Uint64;
-  readonly modifyRevision: Uint64;
+  readonly version: number;
+  readonly createRevision: number;
+  readonly modifyRevision: number;
   readonly secret: boolean;
   readonly identity: string;
   readonly origin: string;
@@ -1127,9 +1251,9 @@ export function writeConfigEntry(writer: WireWriter, message: ConfigEntry): void
   writer.string(1, message.key);
   writer.bytes(2, message.value);
   writer.uint64(3, message.flags);
-  writer.uint64(4, message.version);
-  writer.uint64(5, message.createRevision);
-  writer.uint64(6, message.modifyRevision);
+  writer.uint(4, message.version);
+  writer.uint(5, message.createRevision);
+  writer.uint(6, message.modifyRevision);
   writer.bool(7, message.secret);
   writer.string(8, message.identity);
   writer.string(9, message.origin);
@@ -1141,13 +1265,22 @@ export function writeConfigEntry(writer: WireWriter, message: ConfigEntry): void
   if (message.held !== undefined) writer.boolPresent(15, message.held);
 }
 
-const valuesOfConfigBatchKind = { unspecified: 0, snapshot: 1, delta: 2, reset: 3, progress: 4 } as const;
-export type ConfigBatchKind = keyof typeof valuesOfConfigBatchKind | number;
-const numberOfConfigBatchKind = (value: ConfigBatchKind): number => (typeof value === 'number' ? value : valuesOfConfigBatchKind[value]);
+export type ConfigBatchKind = 'unspecified' | 'snapshot' | 'delta' | 'reset' | 'progress' | number;
+
+export function numberOfConfigBatchKind(value: ConfigBatchKind): number {
+  switch (value) {
+    case 'unspecified': return 0;
+    case 'snapshot': return 1;
+    case 'delta': return 2;
+    case 'reset': return 3;
+    case 'progress': return 4;
+    default: return value;
+  }
+}
 
 export interface HeldLock {
   readonly name: string;
-  readonly fence: Uint64;
+  readonly fence: number;
   readonly holder: LockOwner | undefined;
   readonly waiters: readonly LockOwner[];
   readonly waiting: number;
@@ -1155,22 +1288,32 @@ export interface HeldLock {
 
 export function writeHeldLock(writer: WireWriter, message: HeldLock): void {
   writer.string(1, message.name);
-  writer.uint64(2, message.fence);
+  writer.uint(2, message.fence);
   if (message.holder !== undefined) { writeLockOwner(writer.beginMessage(3), message.holder); writer.endMessage(); }
   for (const item of message.waiters) { writeLockOwner(writer.beginMessage(4), item); writer.endMessage(); }
   writer.uint(5, message.waiting);
 }
 
-const valuesOfMemberRole = { unspecified: 0, follower: 1, candidate: 2, leader: 3, forming: 4, starting: 5 } as const;
-export type MemberRole = keyof typeof valuesOfMemberRole | number;
-const numberOfMemberRole = (value: MemberRole): number => (typeof value === 'number' ? value : valuesOfMemberRole[value]);
+export type MemberRole = 'unspecified' | 'follower' | 'candidate' | 'leader' | 'forming' | 'starting' | number;
+
+export function numberOfMemberRole(value: MemberRole): number {
+  switch (value) {
+    case 'unspecified': return 0;
+    case 'follower': return 1;
+    case 'candidate': return 2;
+    case 'leader': return 3;
+    case 'forming': return 4;
+    case 'starting': return 5;
+    default: return value;
+  }
+}
 
 export interface MemberStatus {
   readonly memberId: string;
   readonly peerAddress: string;
   readonly clientAddress: string;
   readonly reachable: boolean;
-  readonly matchIndex: Uint64;
+  readonly matchIndex: number;
   readonly replicationState: string;
   readonly lastContactMs: number;
   readonly kind: MemberKind;
@@ -1182,25 +1325,11 @@ export function writeMemberStatus(writer: WireWriter, message: MemberStatus): vo
   writer.string(2, message.peerAddress);
   writer.string(3, message.clientAddress);
   writer.bool(4, message.reachable);
-  writer.uint64(5, message.matchIndex);
+  writer.uint(5, message.matchIndex);
   writer.string(6, message.replicationState);
   writer.uint(7, Math.ceil(message.lastContactMs));
   writer.uint(8, numberOfMemberKind(message.kind));
   writer.bool(9, message.readReplica);
-}
-
-export interface MemberActivity {
-  readonly callers: readonly BusyCaller[];
-  readonly callersPeriodMs: number;
-  readonly flapping: readonly FlappingService[];
-  readonly flappingPeriodMs: number;
-}
-
-export function writeMemberActivity(writer: WireWriter, message: MemberActivity): void {
-  for (const item of message.callers) { writeBusyCaller(writer.beginMessage(1), item); writer.endMessage(); }
-  writer.uint(2, Math.ceil(message.callersPeriodMs));
-  for (const item of message.flapping) { writeFlappingService(writer.beginMessage(3), item); writer.endMessage(); }
-  writer.uint(4, Math.ceil(message.flappingPeriodMs));
 }
 
 export interface ServiceOutage {
@@ -1223,9 +1352,23 @@ export function writeServiceOutage(writer: WireWriter, message: ServiceOutage): 
   writer.bool(7, message.hasDefaultPolicy);
 }
 
+export interface MemberActivity {
+  readonly callers: readonly BusyCaller[];
+  readonly callersPeriodMs: number;
+  readonly flapping: readonly FlappingService[];
+  readonly flappingPeriodMs: number;
+}
+
+export function writeMemberActivity(writer: WireWriter, message: MemberActivity): void {
+  for (const item of message.callers) { writeBusyCaller(writer.beginMessage(1), item); writer.endMessage(); }
+  writer.uint(2, Math.ceil(message.callersPeriodMs));
+  for (const item of message.flapping) { writeFlappingService(writer.beginMessage(3), item); writer.endMessage(); }
+  writer.uint(4, Math.ceil(message.flappingPeriodMs));
+}
+
 export interface Membership {
   readonly clusterId: string;
-  readonly index: Uint64;
+  readonly index: number;
   readonly members: readonly Member[];
   readonly joint: boolean;
   readonly removedIds: readonly string[];
@@ -1233,15 +1376,23 @@ export interface Membership {
 
 export function writeMembership(writer: WireWriter, message: Membership): void {
   writer.string(1, message.clusterId);
-  writer.uint64(2, message.index);
+  writer.uint(2, message.index);
   for (const item of message.members) { writeMember(writer.beginMessage(3), item); writer.endMessage(); }
   writer.bool(4, message.joint);
   for (const item of message.removedIds) writer.stringPresent(5, item);
 }
 
-const valuesOfEnforcement = { unspecified: 0, off: 1, trial: 2, on: 3 } as const;
-export type Enforcement = keyof typeof valuesOfEnforcement | number;
-const numberOfEnforcement = (value: Enforcement): number => (typeof value === 'number' ? value : valuesOfEnforcement[value]);
+export type Enforcement = 'unspecified' | 'off' | 'trial' | 'on' | number;
+
+export function numberOfEnforcement(value: Enforcement): number {
+  switch (value) {
+    case 'unspecified': return 0;
+    case 'off': return 1;
+    case 'trial': return 2;
+    case 'on': return 3;
+    default: return value;
+  }
+}
 
 export interface Role {
   readonly name: string;
@@ -1271,17 +1422,59 @@ export function writeToken(writer: WireWriter, message: Token): void {
   writer.string(5, message.id);
 }
 
-const valuesOfConsistency = { linearizable: 0, stale: 1 } as const;
-export type Consistency = keyof typeof valuesOfConsistency | number;
-const numberOfConsistency = (value: Consistency): number => (typeof value === 'number' ? value : valuesOfConsistency[value]);
+export type Consistency = 'linearizable' | 'stale' | number;
 
-const valuesOfBatchRegisterStatus = { unspecified: 0, registered: 1, replaced: 2, kept: 3 } as const;
-export type BatchRegisterStatus = keyof typeof valuesOfBatchRegisterStatus | number;
-const numberOfBatchRegisterStatus = (value: BatchRegisterStatus): number => (typeof value === 'number' ? value : valuesOfBatchRegisterStatus[value]);
+export function numberOfConsistency(value: Consistency): number {
+  switch (value) {
+    case 'linearizable': return 0;
+    case 'stale': return 1;
+    default: return value;
+  }
+}
 
-const valuesOfChangeKind = { unspecified: 0, registered: 1, updated: 2, removed: 3 } as const;
-export type ChangeKind = keyof typeof valuesOfChangeKind | number;
-const numberOfChangeKind = (value: ChangeKind): number => (typeof value === 'number' ? value : valuesOfChangeKind[value]);
+export type BatchRegisterStatus = 'unspecified' | 'registered' | 'replaced' | 'kept' | number;
+
+export function numberOfBatchRegisterStatus(value: BatchRegisterStatus): number {
+  switch (value) {
+    case 'unspecified': return 0;
+    case 'registered': return 1;
+    case 'replaced': return 2;
+    case 'kept': return 3;
+    default: return value;
+  }
+}
+
+export type KeepAliveStatus = 'unspecified' | 'renewed' | 'unknown' | 'unavailable' | number;
+
+export function numberOfKeepAliveStatus(value: KeepAliveStatus): number {
+  switch (value) {
+    case 'unspecified': return 0;
+    case 'renewed': return 1;
+    case 'unknown': return 2;
+    case 'unavailable': return 3;
+    default: return value;
+  }
+}
+
+export interface SessionResult {
+  readonly status: SessionResultStatus;
+  readonly incarnation: number;
+  readonly errorReason: string;
+  readonly errorMessage: string;
+  readonly errorStatus: Uint8Array;
+  readonly instance: Uint8Array | undefined;
+  readonly unacknowledgedWatchers: number;
+}
+
+export function writeSessionResult(writer: WireWriter, message: SessionResult): void {
+  writer.uint(1, numberOfSessionResultStatus(message.status));
+  writer.uint(2, message.incarnation);
+  writer.string(3, message.errorReason);
+  writer.string(4, message.errorMessage);
+  writer.bytes(5, message.errorStatus);
+  if (message.instance !== undefined) writer.bytesPresent(6, message.instance);
+  writer.uint(7, message.unacknowledgedWatchers);
+}
 
 export interface InstanceKey {
   readonly namespace: string;
@@ -1295,13 +1488,84 @@ export function writeInstanceKey(writer: WireWriter, message: InstanceKey): void
   writer.string(3, message.id);
 }
 
-const valuesOfRemovalCause = { unspecified: 0, deregistered: 1, lease_expired: 2, lease_revoked: 3 } as const;
-export type RemovalCause = keyof typeof valuesOfRemovalCause | number;
-const numberOfRemovalCause = (value: RemovalCause): number => (typeof value === 'number' ? value : valuesOfRemovalCause[value]);
+export type SessionLostCause = 'unspecified' | 'superseded' | 'deregistered' | number;
 
-const valuesOfRestoreOutcome = { unspecified: 0, restored: 1, registered: 2, occupied: 3, leased: 4, managed: 5, denied: 6, unknown: 7 } as const;
-export type RestoreOutcome = keyof typeof valuesOfRestoreOutcome | number;
-const numberOfRestoreOutcome = (value: RestoreOutcome): number => (typeof value === 'number' ? value : valuesOfRestoreOutcome[value]);
+export function numberOfSessionLostCause(value: SessionLostCause): number {
+  switch (value) {
+    case 'unspecified': return 0;
+    case 'superseded': return 1;
+    case 'deregistered': return 2;
+    default: return value;
+  }
+}
+
+export type ChangeKind = 'unspecified' | 'registered' | 'updated' | 'removed' | number;
+
+export function numberOfChangeKind(value: ChangeKind): number {
+  switch (value) {
+    case 'unspecified': return 0;
+    case 'registered': return 1;
+    case 'updated': return 2;
+    case 'removed': return 3;
+    default: return value;
+  }
+}
+
+export type RemovalCause = 'unspecified' | 'deregistered' | 'lease_expired' | 'lease_revoked' | number;
+
+export function numberOfRemovalCause(value: RemovalCause): number {
+  switch (value) {
+    case 'unspecified': return 0;
+    case 'deregistered': return 1;
+    case 'lease_expired': return 2;
+    case 'lease_revoked': return 3;
+    default: return value;
+  }
+}
+
+export type RestoreOutcome = 'unspecified' | 'restored' | 'registered' | 'occupied' | 'leased' | 'managed' | 'denied' | 'unknown' | number;
+
+export function numberOfRestoreOutcome(value: RestoreOutcome): number {
+  switch (value) {
+    case 'unspecified': return 0;
+    case 'restored': return 1;
+    case 'registered': return 2;
+    case 'occupied': return 3;
+    case 'leased': return 4;
+    case 'managed': return 5;
+    case 'denied': return 6;
+    case 'unknown': return 7;
+    default: return value;
+  }
+}
+
+export interface ResolvedEndpoint {
+  readonly id: string;
+  readonly address: string;
+  readonly port: number;
+  readonly protocol: string;
+  readonly name: string;
+  readonly weight: number;
+  readonly zone: string;
+  readonly version: string;
+  readonly cluster: string;
+  readonly priority: number;
+  readonly share: number;
+}
+
+export function writeResolvedEndpoint(writer: WireWriter, message: ResolvedEndpoint): void {
+  writer.string(1, message.id);
+  writer.string(2, message.address);
+  writer.uint(3, message.port);
+  writer.string(4, message.protocol);
+  writer.string(5, message.name);
+  writer.uint(6, message.weight);
+  writer.string(7, message.zone);
+  writer.string(8, message.version);
+  writer.string(9, message.cluster);
+  writer.uint(10, message.priority);
+  writer.uint(11, message.share);
+}
 
 export interface LeaseReport {
   readonly ttlMs: number;
@@ -1405,36 +1669,36 @@ export function writeFailOpen(writer: WireWriter, message: FailOpen): void {
 
 export interface VersionFigures {
   readonly version: string;
-  readonly callsPerMinute: Uint64;
-  readonly errorsPerMinute: Uint64;
-  readonly meanUs: Uint64;
-  readonly slowestUs: Uint64;
+  readonly callsPerMinute: number;
+  readonly errorsPerMinute: number;
+  readonly meanUs: number;
+  readonly slowestUs: number;
 }
 
 export function writeVersionFigures(writer: WireWriter, message: VersionFigures): void {
   writer.string(1, message.version);
-  writer.uint64(2, message.callsPerMinute);
-  writer.uint64(3, message.errorsPerMinute);
-  writer.uint64(4, message.meanUs);
-  writer.uint64(5, message.slowestUs);
+  writer.uint(2, message.callsPerMinute);
+  writer.uint(3, message.errorsPerMinute);
+  writer.uint(4, message.meanUs);
+  writer.uint(5, message.slowestUs);
 }
 
 export interface CallCounts {
-  readonly calls: Uint64;
-  readonly errors: Uint64;
-  readonly totalUs: Uint64;
-  readonly slowestUs: Uint64;
+  readonly calls: number;
+  readonly errors: number;
+  readonly totalUs: number;
+  readonly slowestUs: number;
 }
 
 export function writeCallCounts(writer: WireWriter, message: CallCounts): void {
-  writer.uint64(1, message.calls);
-  writer.uint64(2, message.errors);
-  writer.uint64(3, message.totalUs);
-  writer.uint64(4, message.slowestUs);
+  writer.uint(1, message.calls);
+  writer.uint(2, message.errors);
+  writer.uint(3, message.totalUs);
+  writer.uint(4, message.slowestUs);
 }
 
 export interface LockOwner {
-  readonly leaseId: Uint64;
+  readonly leaseId: number;
   readonly identity: string;
   readonly origin: string;
   readonly reason: string;
@@ -1442,29 +1706,37 @@ export interface LockOwner {
 }
 
 export function writeLockOwner(writer: WireWriter, message: LockOwner): void {
-  writer.uint64(1, message.leaseId);
+  writer.uint(1, message.leaseId);
   writer.string(2, message.identity);
   writer.string(3, message.origin);
   writer.string(4, message.reason);
   writer.uint(5, Math.ceil(message.timeMs));
 }
 
-const valuesOfMemberKind = { unspecified: 0, voter: 1, learner: 2, outgoing: 3 } as const;
-export type MemberKind = keyof typeof valuesOfMemberKind | number;
-const numberOfMemberKind = (value: MemberKind): number => (typeof value === 'number' ? value : valuesOfMemberKind[value]);
+export type MemberKind = 'unspecified' | 'voter' | 'learner' | 'outgoing' | number;
+
+export function numberOfMemberKind(value: MemberKind): number {
+  switch (value) {
+    case 'unspecified': return 0;
+    case 'voter': return 1;
+    case 'learner': return 2;
+    case 'outgoing': return 3;
+    default: return value;
+  }
+}
 
 export interface BusyCaller {
   readonly identity: string;
   readonly address: string;
   readonly via: string;
-  readonly requests: Uint64;
+  readonly requests: number;
 }
 
 export function writeBusyCaller(writer: WireWriter, message: BusyCaller): void {
   writer.string(1, message.identity);
   writer.string(2, message.address);
   writer.string(3, message.via);
-  writer.uint64(4, message.requests);
+  writer.uint(4, message.requests);
 }
 
 export interface FlappingService {
@@ -1472,7 +1744,7 @@ export interface FlappingService {
   readonly service: string;
   readonly id: string;
   readonly instances: number;
-  readonly changes: Uint64;
+  readonly changes: number;
 }
 
 export function writeFlappingService(writer: WireWriter, message: FlappingService): void {
@@ -1480,7 +1752,7 @@ export function writeFlappingService(writer: WireWriter, message: FlappingServic
   writer.string(2, message.service);
   writer.string(3, message.id);
   writer.uint(4, message.instances);
-  writer.uint64(5, message.changes);
+  writer.uint(5, message.changes);
 }
 
 export interface Member {
@@ -1513,13 +1785,51 @@ export function writeRule(writer: WireWriter, message: Rule): void {
   writer.string(4, message.lock);
 }
 
-const valuesOfCheckFailure = { unspecified: 0, refused: 1, timeout: 2, unreachable: 3, name: 4, tls: 5, protocol: 6, status: 7, silent: 8, reported: 9 } as const;
-export type CheckFailure = keyof typeof valuesOfCheckFailure | number;
-const numberOfCheckFailure = (value: CheckFailure): number => (typeof value === 'number' ? value : valuesOfCheckFailure[value]);
+export type SessionResultStatus = 'unspecified' | 'registered' | 'replaced' | 'updated' | 'unchanged' | 'deregistered' | 'absent' | 'refused' | number;
 
-const valuesOfMissingState = { unspecified: 0, unchecked: 1, passing: 2, silent: 3 } as const;
-export type MissingState = keyof typeof valuesOfMissingState | number;
-const numberOfMissingState = (value: MissingState): number => (typeof value === 'number' ? value : valuesOfMissingState[value]);
+export function numberOfSessionResultStatus(value: SessionResultStatus): number {
+  switch (value) {
+    case 'unspecified': return 0;
+    case 'registered': return 1;
+    case 'replaced': return 2;
+    case 'updated': return 3;
+    case 'unchanged': return 4;
+    case 'deregistered': return 5;
+    case 'absent': return 6;
+    case 'refused': return 7;
+    default: return value;
+  }
+}
+
+export type CheckFailure = 'unspecified' | 'refused' | 'timeout' | 'unreachable' | 'name' | 'tls' | 'protocol' | 'status' | 'silent' | 'reported' | number;
+
+export function numberOfCheckFailure(value: CheckFailure): number {
+  switch (value) {
+    case 'unspecified': return 0;
+    case 'refused': return 1;
+    case 'timeout': return 2;
+    case 'unreachable': return 3;
+    case 'name': return 4;
+    case 'tls': return 5;
+    case 'protocol': return 6;
+    case 'status': return 7;
+    case 'silent': return 8;
+    case 'reported': return 9;
+    default: return value;
+  }
+}
+
+export type MissingState = 'unspecified' | 'unchecked' | 'passing' | 'silent' | number;
+
+export function numberOfMissingState(value: MissingState): number {
+  switch (value) {
+    case 'unspecified': return 0;
+    case 'unchecked': return 1;
+    case 'passing': return 2;
+    case 'silent': return 3;
+    default: return value;
+  }
+}
 
 export interface VersionShare {
   readonly version: string;
@@ -1531,10 +1841,16 @@ export function writeVersionShare(writer: WireWriter, message: VersionShare): vo
   writer.uint(2, message.percent);
 }
 
-const valuesOfFailOpenMode = { unspecified: 0, off: 1, checks: 2, full: 3 } as const;
-export type FailOpenMode = keyof typeof valuesOfFailOpenMode | number;
-const numberOfFailOpenMode = (value: FailOpenMode): number => (typeof value === 'number' ? value : valuesOfFailOpenMode[value]);
+export type Verb = 'unspecified' | 'read' | 'register' | 'configure' | 'operate' | 'admin' | number;
 
-const valuesOfVerb = { unspecified: 0, read: 1, register: 2, configure: 3, operate: 4, admin: 5 } as const;
-export type Verb = keyof typeof valuesOfVerb | number;
-const numberOfVerb = (value: Verb): number => (typeof value === 'number' ? value : valuesOfVerb[value]);
+export function numberOfVerb(value: Verb): number {
+  switch (value) {
+    case 'unspecified': return 0;
+    case 'read': return 1;
+    case 'register': return 2;
+    case 'configure': return 3;
+    case 'operate': return 4;
+    case 'admin': return 5;
+    default: return value;
+  }
+}

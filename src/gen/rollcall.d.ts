@@ -1651,6 +1651,1276 @@ export namespace rollcall {
             }
 
             /**
+             * Properties of a ForwardRequest.
+             * @deprecated Use rollcall.raft.v1.ForwardRequest.$Properties instead.
+             */
+            interface IForwardRequest extends rollcall.raft.v1.ForwardRequest.$Properties {
+            }
+
+            /** Represents a ForwardRequest. */
+            class ForwardRequest {
+
+                /**
+                 * Constructs a new ForwardRequest.
+                 * @param [properties] Properties to set
+                 */
+                constructor(properties?: rollcall.raft.v1.ForwardRequest.$Properties);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+
+                /** ForwardRequest execute. */
+                execute?: (rollcall.raft.v1.ExecuteRequest.$Properties|null);
+
+                /** ForwardRequest renew. */
+                renew?: (rollcall.raft.v1.RenewRequest.$Properties|null);
+
+                /** ForwardRequest hashQuery. */
+                hashQuery?: (rollcall.raft.v1.HashRequest.$Properties|null);
+
+                /** ForwardRequest hashVerdict. */
+                hashVerdict?: (rollcall.raft.v1.HashReport.$Properties|null);
+
+                /** ForwardRequest order. */
+                order?: (rollcall.raft.v1.AdminRequest.$Properties|null);
+
+                /** ForwardRequest stateWanted. */
+                stateWanted?: (rollcall.raft.v1.SnapshotRequest.$Properties|null);
+
+                /** ForwardRequest question. */
+                question?: (rollcall.raft.v1.QueryRequest.$Properties|null);
+
+                /** ForwardRequest kind. */
+                kind?: ("execute"|"renew"|"hashQuery"|"hashVerdict"|"order"|"stateWanted"|"question");
+
+                /**
+                 * Creates a new ForwardRequest instance using the specified properties.
+                 * @param [properties] Properties to set
+                 * @returns ForwardRequest instance
+                 */
+                static create(properties: rollcall.raft.v1.ForwardRequest.$Shape): rollcall.raft.v1.ForwardRequest & rollcall.raft.v1.ForwardRequest.$Shape;
+                static create(properties?: rollcall.raft.v1.ForwardRequest.$Properties): rollcall.raft.v1.ForwardRequest;
+
+                /**
+                 * Encodes the specified ForwardRequest message. Does not implicitly {@link rollcall.raft.v1.ForwardRequest.verify|verify} messages.
+                 * @param message ForwardRequest message or plain object to encode
+                 * @param [writer] Writer to encode to
+                 * @returns Writer
+                 */
+                static encode(message: rollcall.raft.v1.ForwardRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+                /**
+                 * Decodes a ForwardRequest message from the specified reader or buffer.
+                 * @param reader Reader or buffer to decode from
+                 * @param [length] Message length if known beforehand
+                 * @returns {rollcall.raft.v1.ForwardRequest & rollcall.raft.v1.ForwardRequest.$Shape} ForwardRequest
+                 * @throws {Error} If the payload is not a reader or valid buffer
+                 * @throws {$protobuf.util.ProtocolError} If required fields are missing
+                 */
+                static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.raft.v1.ForwardRequest & rollcall.raft.v1.ForwardRequest.$Shape;
+            }
+
+            namespace ForwardRequest {
+
+                /** Properties of a ForwardRequest. */
+                interface $Properties {
+
+                    /** ForwardRequest execute */
+                    execute?: (rollcall.raft.v1.ExecuteRequest.$Properties|null);
+
+                    /** ForwardRequest renew */
+                    renew?: (rollcall.raft.v1.RenewRequest.$Properties|null);
+
+                    /** ForwardRequest hashQuery */
+                    hashQuery?: (rollcall.raft.v1.HashRequest.$Properties|null);
+
+                    /** ForwardRequest hashVerdict */
+                    hashVerdict?: (rollcall.raft.v1.HashReport.$Properties|null);
+
+                    /** ForwardRequest order */
+                    order?: (rollcall.raft.v1.AdminRequest.$Properties|null);
+
+                    /** ForwardRequest stateWanted */
+                    stateWanted?: (rollcall.raft.v1.SnapshotRequest.$Properties|null);
+
+                    /** ForwardRequest question */
+                    question?: (rollcall.raft.v1.QueryRequest.$Properties|null);
+
+                    /** ForwardRequest kind */
+                    kind?: ("execute"|"renew"|"hashQuery"|"hashVerdict"|"order"|"stateWanted"|"question");
+
+                    /** Unknown fields preserved while decoding when enabled */
+                    $unknowns?: Uint8Array[];
+                }
+
+                /** Narrowed shape of a ForwardRequest. */
+                type $Shape = {
+                  execute?: rollcall.raft.v1.ExecuteRequest.$Shape|null;
+                  renew?: rollcall.raft.v1.RenewRequest.$Shape|null;
+                  hashQuery?: rollcall.raft.v1.HashRequest.$Shape|null;
+                  hashVerdict?: rollcall.raft.v1.HashReport.$Shape|null;
+                  order?: rollcall.raft.v1.AdminRequest.$Shape|null;
+                  stateWanted?: rollcall.raft.v1.SnapshotRequest.$Shape|null;
+                  question?: rollcall.raft.v1.QueryRequest.$Shape|null;
+                  $unknowns?: Uint8Array[];
+                } & (
+                  ({ kind?: undefined; execute?: null; renew?: null; hashQuery?: null; hashVerdict?: null; order?: null; stateWanted?: null; question?: null }|{ kind?: "execute"; execute: rollcall.raft.v1.ExecuteRequest.$Shape; renew?: null; hashQuery?: null; hashVerdict?: null; order?: null; stateWanted?: null; question?: null }|{ kind?: "renew"; execute?: null; renew: rollcall.raft.v1.RenewRequest.$Shape; hashQuery?: null; hashVerdict?: null; order?: null; stateWanted?: null; question?: null }|{ kind?: "hashQuery"; execute?: null; renew?: null; hashQuery: rollcall.raft.v1.HashRequest.$Shape; hashVerdict?: null; order?: null; stateWanted?: null; question?: null }|{ kind?: "hashVerdict"; execute?: null; renew?: null; hashQuery?: null; hashVerdict: rollcall.raft.v1.HashReport.$Shape; order?: null; stateWanted?: null; question?: null }|{ kind?: "order"; execute?: null; renew?: null; hashQuery?: null; hashVerdict?: null; order: rollcall.raft.v1.AdminRequest.$Shape; stateWanted?: null; question?: null }|{ kind?: "stateWanted"; execute?: null; renew?: null; hashQuery?: null; hashVerdict?: null; order?: null; stateWanted: rollcall.raft.v1.SnapshotRequest.$Shape; question?: null }|{ kind?: "question"; execute?: null; renew?: null; hashQuery?: null; hashVerdict?: null; order?: null; stateWanted?: null; question: rollcall.raft.v1.QueryRequest.$Shape })
+                );
+            }
+
+            /**
+             * Properties of a ForwardResponse.
+             * @deprecated Use rollcall.raft.v1.ForwardResponse.$Properties instead.
+             */
+            interface IForwardResponse extends rollcall.raft.v1.ForwardResponse.$Properties {
+            }
+
+            /** Represents a ForwardResponse. */
+            class ForwardResponse {
+
+                /**
+                 * Constructs a new ForwardResponse.
+                 * @param [properties] Properties to set
+                 */
+                constructor(properties?: rollcall.raft.v1.ForwardResponse.$Properties);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+
+                /** ForwardResponse executed. */
+                executed?: (rollcall.raft.v1.Outcomes.$Properties|null);
+
+                /** ForwardResponse renewed. */
+                renewed?: (rollcall.raft.v1.RenewResponse.$Properties|null);
+
+                /** ForwardResponse hash. */
+                hash?: (rollcall.raft.v1.HashResponse.$Properties|null);
+
+                /** ForwardResponse ordered. */
+                ordered?: (rollcall.raft.v1.Outcomes.$Properties|null);
+
+                /** ForwardResponse answered. */
+                answered?: (rollcall.raft.v1.QueryResponse.$Properties|null);
+
+                /** ForwardResponse kind. */
+                kind?: ("executed"|"renewed"|"hash"|"ordered"|"answered");
+
+                /**
+                 * Creates a new ForwardResponse instance using the specified properties.
+                 * @param [properties] Properties to set
+                 * @returns ForwardResponse instance
+                 */
+                static create(properties: rollcall.raft.v1.ForwardResponse.$Shape): rollcall.raft.v1.ForwardResponse & rollcall.raft.v1.ForwardResponse.$Shape;
+                static create(properties?: rollcall.raft.v1.ForwardResponse.$Properties): rollcall.raft.v1.ForwardResponse;
+
+                /**
+                 * Encodes the specified ForwardResponse message. Does not implicitly {@link rollcall.raft.v1.ForwardResponse.verify|verify} messages.
+                 * @param message ForwardResponse message or plain object to encode
+                 * @param [writer] Writer to encode to
+                 * @returns Writer
+                 */
+                static encode(message: rollcall.raft.v1.ForwardResponse.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+                /**
+                 * Decodes a ForwardResponse message from the specified reader or buffer.
+                 * @param reader Reader or buffer to decode from
+                 * @param [length] Message length if known beforehand
+                 * @returns {rollcall.raft.v1.ForwardResponse & rollcall.raft.v1.ForwardResponse.$Shape} ForwardResponse
+                 * @throws {Error} If the payload is not a reader or valid buffer
+                 * @throws {$protobuf.util.ProtocolError} If required fields are missing
+                 */
+                static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.raft.v1.ForwardResponse & rollcall.raft.v1.ForwardResponse.$Shape;
+            }
+
+            namespace ForwardResponse {
+
+                /** Properties of a ForwardResponse. */
+                interface $Properties {
+
+                    /** ForwardResponse executed */
+                    executed?: (rollcall.raft.v1.Outcomes.$Properties|null);
+
+                    /** ForwardResponse renewed */
+                    renewed?: (rollcall.raft.v1.RenewResponse.$Properties|null);
+
+                    /** ForwardResponse hash */
+                    hash?: (rollcall.raft.v1.HashResponse.$Properties|null);
+
+                    /** ForwardResponse ordered */
+                    ordered?: (rollcall.raft.v1.Outcomes.$Properties|null);
+
+                    /** ForwardResponse answered */
+                    answered?: (rollcall.raft.v1.QueryResponse.$Properties|null);
+
+                    /** ForwardResponse kind */
+                    kind?: ("executed"|"renewed"|"hash"|"ordered"|"answered");
+
+                    /** Unknown fields preserved while decoding when enabled */
+                    $unknowns?: Uint8Array[];
+                }
+
+                /** Narrowed shape of a ForwardResponse. */
+                type $Shape = {
+                  executed?: rollcall.raft.v1.Outcomes.$Shape|null;
+                  renewed?: rollcall.raft.v1.RenewResponse.$Shape|null;
+                  hash?: rollcall.raft.v1.HashResponse.$Shape|null;
+                  ordered?: rollcall.raft.v1.Outcomes.$Shape|null;
+                  answered?: rollcall.raft.v1.QueryResponse.$Shape|null;
+                  $unknowns?: Uint8Array[];
+                } & (
+                  ({ kind?: undefined; executed?: null; renewed?: null; hash?: null; ordered?: null; answered?: null }|{ kind?: "executed"; executed: rollcall.raft.v1.Outcomes.$Shape; renewed?: null; hash?: null; ordered?: null; answered?: null }|{ kind?: "renewed"; executed?: null; renewed: rollcall.raft.v1.RenewResponse.$Shape; hash?: null; ordered?: null; answered?: null }|{ kind?: "hash"; executed?: null; renewed?: null; hash: rollcall.raft.v1.HashResponse.$Shape; ordered?: null; answered?: null }|{ kind?: "ordered"; executed?: null; renewed?: null; hash?: null; ordered: rollcall.raft.v1.Outcomes.$Shape; answered?: null }|{ kind?: "answered"; executed?: null; renewed?: null; hash?: null; ordered?: null; answered: rollcall.raft.v1.QueryResponse.$Shape })
+                );
+            }
+
+            /**
+             * Properties of an ExecuteRequest.
+             * @deprecated Use rollcall.raft.v1.ExecuteRequest.$Properties instead.
+             */
+            interface IExecuteRequest extends rollcall.raft.v1.ExecuteRequest.$Properties {
+            }
+
+            /** Represents an ExecuteRequest. */
+            class ExecuteRequest {
+
+                /**
+                 * Constructs a new ExecuteRequest.
+                 * @param [properties] Properties to set
+                 */
+                constructor(properties?: rollcall.raft.v1.ExecuteRequest.$Properties);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+
+                /** ExecuteRequest commands. */
+                commands: Uint8Array[];
+
+                /** ExecuteRequest remainingMs. */
+                remainingMs: number[];
+
+                /**
+                 * Creates a new ExecuteRequest instance using the specified properties.
+                 * @param [properties] Properties to set
+                 * @returns ExecuteRequest instance
+                 */
+                static create(properties: rollcall.raft.v1.ExecuteRequest.$Shape): rollcall.raft.v1.ExecuteRequest & rollcall.raft.v1.ExecuteRequest.$Shape;
+                static create(properties?: rollcall.raft.v1.ExecuteRequest.$Properties): rollcall.raft.v1.ExecuteRequest;
+
+                /**
+                 * Encodes the specified ExecuteRequest message. Does not implicitly {@link rollcall.raft.v1.ExecuteRequest.verify|verify} messages.
+                 * @param message ExecuteRequest message or plain object to encode
+                 * @param [writer] Writer to encode to
+                 * @returns Writer
+                 */
+                static encode(message: rollcall.raft.v1.ExecuteRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+                /**
+                 * Decodes an ExecuteRequest message from the specified reader or buffer.
+                 * @param reader Reader or buffer to decode from
+                 * @param [length] Message length if known beforehand
+                 * @returns {rollcall.raft.v1.ExecuteRequest & rollcall.raft.v1.ExecuteRequest.$Shape} ExecuteRequest
+                 * @throws {Error} If the payload is not a reader or valid buffer
+                 * @throws {$protobuf.util.ProtocolError} If required fields are missing
+                 */
+                static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.raft.v1.ExecuteRequest & rollcall.raft.v1.ExecuteRequest.$Shape;
+            }
+
+            namespace ExecuteRequest {
+
+                /** Properties of an ExecuteRequest. */
+                interface $Properties {
+
+                    /** ExecuteRequest commands */
+                    commands?: (Uint8Array[]|null);
+
+                    /** ExecuteRequest remainingMs */
+                    remainingMs?: (number[]|null);
+
+                    /** Unknown fields preserved while decoding when enabled */
+                    $unknowns?: Uint8Array[];
+                }
+
+                /** Shape of an ExecuteRequest. */
+                type $Shape = rollcall.raft.v1.ExecuteRequest.$Properties;
+            }
+
+            /**
+             * Properties of an Outcomes.
+             * @deprecated Use rollcall.raft.v1.Outcomes.$Properties instead.
+             */
+            interface IOutcomes extends rollcall.raft.v1.Outcomes.$Properties {
+            }
+
+            /** Represents an Outcomes. */
+            class Outcomes {
+
+                /**
+                 * Constructs a new Outcomes.
+                 * @param [properties] Properties to set
+                 */
+                constructor(properties?: rollcall.raft.v1.Outcomes.$Properties);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+
+                /** Outcomes outcomes. */
+                outcomes: rollcall.raft.v1.Outcome.$Properties[];
+
+                /**
+                 * Creates a new Outcomes instance using the specified properties.
+                 * @param [properties] Properties to set
+                 * @returns Outcomes instance
+                 */
+                static create(properties: rollcall.raft.v1.Outcomes.$Shape): rollcall.raft.v1.Outcomes & rollcall.raft.v1.Outcomes.$Shape;
+                static create(properties?: rollcall.raft.v1.Outcomes.$Properties): rollcall.raft.v1.Outcomes;
+
+                /**
+                 * Encodes the specified Outcomes message. Does not implicitly {@link rollcall.raft.v1.Outcomes.verify|verify} messages.
+                 * @param message Outcomes message or plain object to encode
+                 * @param [writer] Writer to encode to
+                 * @returns Writer
+                 */
+                static encode(message: rollcall.raft.v1.Outcomes.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+                /**
+                 * Decodes an Outcomes message from the specified reader or buffer.
+                 * @param reader Reader or buffer to decode from
+                 * @param [length] Message length if known beforehand
+                 * @returns {rollcall.raft.v1.Outcomes & rollcall.raft.v1.Outcomes.$Shape} Outcomes
+                 * @throws {Error} If the payload is not a reader or valid buffer
+                 * @throws {$protobuf.util.ProtocolError} If required fields are missing
+                 */
+                static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.raft.v1.Outcomes & rollcall.raft.v1.Outcomes.$Shape;
+            }
+
+            namespace Outcomes {
+
+                /** Properties of an Outcomes. */
+                interface $Properties {
+
+                    /** Outcomes outcomes */
+                    outcomes?: (rollcall.raft.v1.Outcome.$Properties[]|null);
+
+                    /** Unknown fields preserved while decoding when enabled */
+                    $unknowns?: Uint8Array[];
+                }
+
+                /** Shape of an Outcomes. */
+                type $Shape = rollcall.raft.v1.Outcomes.$Properties;
+            }
+
+            /**
+             * Properties of an Outcome.
+             * @deprecated Use rollcall.raft.v1.Outcome.$Properties instead.
+             */
+            interface IOutcome extends rollcall.raft.v1.Outcome.$Properties {
+            }
+
+            /** Represents an Outcome. */
+            class Outcome {
+
+                /**
+                 * Constructs a new Outcome.
+                 * @param [properties] Properties to set
+                 */
+                constructor(properties?: rollcall.raft.v1.Outcome.$Properties);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+
+                /** Outcome result. */
+                result?: (Uint8Array|null);
+
+                /** Outcome reason. */
+                reason: string;
+
+                /** Outcome message. */
+                message: string;
+
+                /** Outcome retryAfterMs. */
+                retryAfterMs: number;
+
+                /** Outcome facts. */
+                facts: rollcall.raft.v1.ErrorFact.$Properties[];
+
+                /**
+                 * Creates a new Outcome instance using the specified properties.
+                 * @param [properties] Properties to set
+                 * @returns Outcome instance
+                 */
+                static create(properties: rollcall.raft.v1.Outcome.$Shape): rollcall.raft.v1.Outcome & rollcall.raft.v1.Outcome.$Shape;
+                static create(properties?: rollcall.raft.v1.Outcome.$Properties): rollcall.raft.v1.Outcome;
+
+                /**
+                 * Encodes the specified Outcome message. Does not implicitly {@link rollcall.raft.v1.Outcome.verify|verify} messages.
+                 * @param message Outcome message or plain object to encode
+                 * @param [writer] Writer to encode to
+                 * @returns Writer
+                 */
+                static encode(message: rollcall.raft.v1.Outcome.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+                /**
+                 * Decodes an Outcome message from the specified reader or buffer.
+                 * @param reader Reader or buffer to decode from
+                 * @param [length] Message length if known beforehand
+                 * @returns {rollcall.raft.v1.Outcome & rollcall.raft.v1.Outcome.$Shape} Outcome
+                 * @throws {Error} If the payload is not a reader or valid buffer
+                 * @throws {$protobuf.util.ProtocolError} If required fields are missing
+                 */
+                static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.raft.v1.Outcome & rollcall.raft.v1.Outcome.$Shape;
+            }
+
+            namespace Outcome {
+
+                /** Properties of an Outcome. */
+                interface $Properties {
+
+                    /** Outcome result */
+                    result?: (Uint8Array|null);
+
+                    /** Outcome reason */
+                    reason?: (string|null);
+
+                    /** Outcome message */
+                    message?: (string|null);
+
+                    /** Outcome retryAfterMs */
+                    retryAfterMs?: (number|null);
+
+                    /** Outcome facts */
+                    facts?: (rollcall.raft.v1.ErrorFact.$Properties[]|null);
+
+                    /** Unknown fields preserved while decoding when enabled */
+                    $unknowns?: Uint8Array[];
+                }
+
+                /** Shape of an Outcome. */
+                type $Shape = rollcall.raft.v1.Outcome.$Properties;
+            }
+
+            /**
+             * Properties of an ErrorFact.
+             * @deprecated Use rollcall.raft.v1.ErrorFact.$Properties instead.
+             */
+            interface IErrorFact extends rollcall.raft.v1.ErrorFact.$Properties {
+            }
+
+            /** Represents an ErrorFact. */
+            class ErrorFact {
+
+                /**
+                 * Constructs a new ErrorFact.
+                 * @param [properties] Properties to set
+                 */
+                constructor(properties?: rollcall.raft.v1.ErrorFact.$Properties);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+
+                /** ErrorFact name. */
+                name: string;
+
+                /** ErrorFact value. */
+                value: string;
+
+                /**
+                 * Creates a new ErrorFact instance using the specified properties.
+                 * @param [properties] Properties to set
+                 * @returns ErrorFact instance
+                 */
+                static create(properties: rollcall.raft.v1.ErrorFact.$Shape): rollcall.raft.v1.ErrorFact & rollcall.raft.v1.ErrorFact.$Shape;
+                static create(properties?: rollcall.raft.v1.ErrorFact.$Properties): rollcall.raft.v1.ErrorFact;
+
+                /**
+                 * Encodes the specified ErrorFact message. Does not implicitly {@link rollcall.raft.v1.ErrorFact.verify|verify} messages.
+                 * @param message ErrorFact message or plain object to encode
+                 * @param [writer] Writer to encode to
+                 * @returns Writer
+                 */
+                static encode(message: rollcall.raft.v1.ErrorFact.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+                /**
+                 * Decodes an ErrorFact message from the specified reader or buffer.
+                 * @param reader Reader or buffer to decode from
+                 * @param [length] Message length if known beforehand
+                 * @returns {rollcall.raft.v1.ErrorFact & rollcall.raft.v1.ErrorFact.$Shape} ErrorFact
+                 * @throws {Error} If the payload is not a reader or valid buffer
+                 * @throws {$protobuf.util.ProtocolError} If required fields are missing
+                 */
+                static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.raft.v1.ErrorFact & rollcall.raft.v1.ErrorFact.$Shape;
+            }
+
+            namespace ErrorFact {
+
+                /** Properties of an ErrorFact. */
+                interface $Properties {
+
+                    /** ErrorFact name */
+                    name?: (string|null);
+
+                    /** ErrorFact value */
+                    value?: (string|null);
+
+                    /** Unknown fields preserved while decoding when enabled */
+                    $unknowns?: Uint8Array[];
+                }
+
+                /** Shape of an ErrorFact. */
+                type $Shape = rollcall.raft.v1.ErrorFact.$Properties;
+            }
+
+            /**
+             * Properties of a RenewRequest.
+             * @deprecated Use rollcall.raft.v1.RenewRequest.$Properties instead.
+             */
+            interface IRenewRequest extends rollcall.raft.v1.RenewRequest.$Properties {
+            }
+
+            /** Represents a RenewRequest. */
+            class RenewRequest {
+
+                /**
+                 * Constructs a new RenewRequest.
+                 * @param [properties] Properties to set
+                 */
+                constructor(properties?: rollcall.raft.v1.RenewRequest.$Properties);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+
+                /** RenewRequest leaseIds. */
+                leaseIds: number[];
+
+                /**
+                 * Creates a new RenewRequest instance using the specified properties.
+                 * @param [properties] Properties to set
+                 * @returns RenewRequest instance
+                 */
+                static create(properties: rollcall.raft.v1.RenewRequest.$Shape): rollcall.raft.v1.RenewRequest & rollcall.raft.v1.RenewRequest.$Shape;
+                static create(properties?: rollcall.raft.v1.RenewRequest.$Properties): rollcall.raft.v1.RenewRequest;
+
+                /**
+                 * Encodes the specified RenewRequest message. Does not implicitly {@link rollcall.raft.v1.RenewRequest.verify|verify} messages.
+                 * @param message RenewRequest message or plain object to encode
+                 * @param [writer] Writer to encode to
+                 * @returns Writer
+                 */
+                static encode(message: rollcall.raft.v1.RenewRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+                /**
+                 * Decodes a RenewRequest message from the specified reader or buffer.
+                 * @param reader Reader or buffer to decode from
+                 * @param [length] Message length if known beforehand
+                 * @returns {rollcall.raft.v1.RenewRequest & rollcall.raft.v1.RenewRequest.$Shape} RenewRequest
+                 * @throws {Error} If the payload is not a reader or valid buffer
+                 * @throws {$protobuf.util.ProtocolError} If required fields are missing
+                 */
+                static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.raft.v1.RenewRequest & rollcall.raft.v1.RenewRequest.$Shape;
+            }
+
+            namespace RenewRequest {
+
+                /** Properties of a RenewRequest. */
+                interface $Properties {
+
+                    /** RenewRequest leaseIds */
+                    leaseIds?: (number[]|null);
+
+                    /** Unknown fields preserved while decoding when enabled */
+                    $unknowns?: Uint8Array[];
+                }
+
+                /** Shape of a RenewRequest. */
+                type $Shape = rollcall.raft.v1.RenewRequest.$Properties;
+            }
+
+            /**
+             * Properties of a RenewResponse.
+             * @deprecated Use rollcall.raft.v1.RenewResponse.$Properties instead.
+             */
+            interface IRenewResponse extends rollcall.raft.v1.RenewResponse.$Properties {
+            }
+
+            /** Represents a RenewResponse. */
+            class RenewResponse {
+
+                /**
+                 * Constructs a new RenewResponse.
+                 * @param [properties] Properties to set
+                 */
+                constructor(properties?: rollcall.raft.v1.RenewResponse.$Properties);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+
+                /** RenewResponse results. */
+                results: rollcall.raft.v1.RenewResult.$Properties[];
+
+                /**
+                 * Creates a new RenewResponse instance using the specified properties.
+                 * @param [properties] Properties to set
+                 * @returns RenewResponse instance
+                 */
+                static create(properties: rollcall.raft.v1.RenewResponse.$Shape): rollcall.raft.v1.RenewResponse & rollcall.raft.v1.RenewResponse.$Shape;
+                static create(properties?: rollcall.raft.v1.RenewResponse.$Properties): rollcall.raft.v1.RenewResponse;
+
+                /**
+                 * Encodes the specified RenewResponse message. Does not implicitly {@link rollcall.raft.v1.RenewResponse.verify|verify} messages.
+                 * @param message RenewResponse message or plain object to encode
+                 * @param [writer] Writer to encode to
+                 * @returns Writer
+                 */
+                static encode(message: rollcall.raft.v1.RenewResponse.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+                /**
+                 * Decodes a RenewResponse message from the specified reader or buffer.
+                 * @param reader Reader or buffer to decode from
+                 * @param [length] Message length if known beforehand
+                 * @returns {rollcall.raft.v1.RenewResponse & rollcall.raft.v1.RenewResponse.$Shape} RenewResponse
+                 * @throws {Error} If the payload is not a reader or valid buffer
+                 * @throws {$protobuf.util.ProtocolError} If required fields are missing
+                 */
+                static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.raft.v1.RenewResponse & rollcall.raft.v1.RenewResponse.$Shape;
+            }
+
+            namespace RenewResponse {
+
+                /** Properties of a RenewResponse. */
+                interface $Properties {
+
+                    /** RenewResponse results */
+                    results?: (rollcall.raft.v1.RenewResult.$Properties[]|null);
+
+                    /** Unknown fields preserved while decoding when enabled */
+                    $unknowns?: Uint8Array[];
+                }
+
+                /** Shape of a RenewResponse. */
+                type $Shape = rollcall.raft.v1.RenewResponse.$Properties;
+            }
+
+            /**
+             * Properties of a RenewResult.
+             * @deprecated Use rollcall.raft.v1.RenewResult.$Properties instead.
+             */
+            interface IRenewResult extends rollcall.raft.v1.RenewResult.$Properties {
+            }
+
+            /** Represents a RenewResult. */
+            class RenewResult {
+
+                /**
+                 * Constructs a new RenewResult.
+                 * @param [properties] Properties to set
+                 */
+                constructor(properties?: rollcall.raft.v1.RenewResult.$Properties);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+
+                /** RenewResult leaseId. */
+                leaseId: number;
+
+                /** RenewResult status. */
+                status: rollcall.raft.v1.RenewStatus;
+
+                /** RenewResult ttlMs. */
+                ttlMs: number;
+
+                /**
+                 * Creates a new RenewResult instance using the specified properties.
+                 * @param [properties] Properties to set
+                 * @returns RenewResult instance
+                 */
+                static create(properties: rollcall.raft.v1.RenewResult.$Shape): rollcall.raft.v1.RenewResult & rollcall.raft.v1.RenewResult.$Shape;
+                static create(properties?: rollcall.raft.v1.RenewResult.$Properties): rollcall.raft.v1.RenewResult;
+
+                /**
+                 * Encodes the specified RenewResult message. Does not implicitly {@link rollcall.raft.v1.RenewResult.verify|verify} messages.
+                 * @param message RenewResult message or plain object to encode
+                 * @param [writer] Writer to encode to
+                 * @returns Writer
+                 */
+                static encode(message: rollcall.raft.v1.RenewResult.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+                /**
+                 * Decodes a RenewResult message from the specified reader or buffer.
+                 * @param reader Reader or buffer to decode from
+                 * @param [length] Message length if known beforehand
+                 * @returns {rollcall.raft.v1.RenewResult & rollcall.raft.v1.RenewResult.$Shape} RenewResult
+                 * @throws {Error} If the payload is not a reader or valid buffer
+                 * @throws {$protobuf.util.ProtocolError} If required fields are missing
+                 */
+                static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.raft.v1.RenewResult & rollcall.raft.v1.RenewResult.$Shape;
+            }
+
+            namespace RenewResult {
+
+                /** Properties of a RenewResult. */
+                interface $Properties {
+
+                    /** RenewResult leaseId */
+                    leaseId?: (number|null);
+
+                    /** RenewResult status */
+                    status?: (rollcall.raft.v1.RenewStatus|null);
+
+                    /** RenewResult ttlMs */
+                    ttlMs?: (number|null);
+
+                    /** Unknown fields preserved while decoding when enabled */
+                    $unknowns?: Uint8Array[];
+                }
+
+                /** Shape of a RenewResult. */
+                type $Shape = rollcall.raft.v1.RenewResult.$Properties;
+            }
+
+            /** RenewStatus enum. */
+            enum RenewStatus {
+
+                /** RENEW_STATUS_RENEWED value */
+                RENEW_STATUS_RENEWED = 0,
+
+                /** RENEW_STATUS_UNKNOWN value */
+                RENEW_STATUS_UNKNOWN = 1,
+
+                /** RENEW_STATUS_UNAVAILABLE value */
+                RENEW_STATUS_UNAVAILABLE = 2
+            }
+
+            /**
+             * Properties of a HashRequest.
+             * @deprecated Use rollcall.raft.v1.HashRequest.$Properties instead.
+             */
+            interface IHashRequest extends rollcall.raft.v1.HashRequest.$Properties {
+            }
+
+            /** Represents a HashRequest. */
+            class HashRequest {
+
+                /**
+                 * Constructs a new HashRequest.
+                 * @param [properties] Properties to set
+                 */
+                constructor(properties?: rollcall.raft.v1.HashRequest.$Properties);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+
+                /** HashRequest index. */
+                index: number;
+
+                /**
+                 * Creates a new HashRequest instance using the specified properties.
+                 * @param [properties] Properties to set
+                 * @returns HashRequest instance
+                 */
+                static create(properties: rollcall.raft.v1.HashRequest.$Shape): rollcall.raft.v1.HashRequest & rollcall.raft.v1.HashRequest.$Shape;
+                static create(properties?: rollcall.raft.v1.HashRequest.$Properties): rollcall.raft.v1.HashRequest;
+
+                /**
+                 * Encodes the specified HashRequest message. Does not implicitly {@link rollcall.raft.v1.HashRequest.verify|verify} messages.
+                 * @param message HashRequest message or plain object to encode
+                 * @param [writer] Writer to encode to
+                 * @returns Writer
+                 */
+                static encode(message: rollcall.raft.v1.HashRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+                /**
+                 * Decodes a HashRequest message from the specified reader or buffer.
+                 * @param reader Reader or buffer to decode from
+                 * @param [length] Message length if known beforehand
+                 * @returns {rollcall.raft.v1.HashRequest & rollcall.raft.v1.HashRequest.$Shape} HashRequest
+                 * @throws {Error} If the payload is not a reader or valid buffer
+                 * @throws {$protobuf.util.ProtocolError} If required fields are missing
+                 */
+                static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.raft.v1.HashRequest & rollcall.raft.v1.HashRequest.$Shape;
+            }
+
+            namespace HashRequest {
+
+                /** Properties of a HashRequest. */
+                interface $Properties {
+
+                    /** HashRequest index */
+                    index?: (number|null);
+
+                    /** Unknown fields preserved while decoding when enabled */
+                    $unknowns?: Uint8Array[];
+                }
+
+                /** Shape of a HashRequest. */
+                type $Shape = rollcall.raft.v1.HashRequest.$Properties;
+            }
+
+            /**
+             * Properties of a HashResponse.
+             * @deprecated Use rollcall.raft.v1.HashResponse.$Properties instead.
+             */
+            interface IHashResponse extends rollcall.raft.v1.HashResponse.$Properties {
+            }
+
+            /** Represents a HashResponse. */
+            class HashResponse {
+
+                /**
+                 * Constructs a new HashResponse.
+                 * @param [properties] Properties to set
+                 */
+                constructor(properties?: rollcall.raft.v1.HashResponse.$Properties);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+
+                /** HashResponse hash. */
+                hash: string;
+
+                /**
+                 * Creates a new HashResponse instance using the specified properties.
+                 * @param [properties] Properties to set
+                 * @returns HashResponse instance
+                 */
+                static create(properties: rollcall.raft.v1.HashResponse.$Shape): rollcall.raft.v1.HashResponse & rollcall.raft.v1.HashResponse.$Shape;
+                static create(properties?: rollcall.raft.v1.HashResponse.$Properties): rollcall.raft.v1.HashResponse;
+
+                /**
+                 * Encodes the specified HashResponse message. Does not implicitly {@link rollcall.raft.v1.HashResponse.verify|verify} messages.
+                 * @param message HashResponse message or plain object to encode
+                 * @param [writer] Writer to encode to
+                 * @returns Writer
+                 */
+                static encode(message: rollcall.raft.v1.HashResponse.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+                /**
+                 * Decodes a HashResponse message from the specified reader or buffer.
+                 * @param reader Reader or buffer to decode from
+                 * @param [length] Message length if known beforehand
+                 * @returns {rollcall.raft.v1.HashResponse & rollcall.raft.v1.HashResponse.$Shape} HashResponse
+                 * @throws {Error} If the payload is not a reader or valid buffer
+                 * @throws {$protobuf.util.ProtocolError} If required fields are missing
+                 */
+                static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.raft.v1.HashResponse & rollcall.raft.v1.HashResponse.$Shape;
+            }
+
+            namespace HashResponse {
+
+                /** Properties of a HashResponse. */
+                interface $Properties {
+
+                    /** HashResponse hash */
+                    hash?: (string|null);
+
+                    /** Unknown fields preserved while decoding when enabled */
+                    $unknowns?: Uint8Array[];
+                }
+
+                /** Shape of a HashResponse. */
+                type $Shape = rollcall.raft.v1.HashResponse.$Properties;
+            }
+
+            /**
+             * Properties of a HashReport.
+             * @deprecated Use rollcall.raft.v1.HashReport.$Properties instead.
+             */
+            interface IHashReport extends rollcall.raft.v1.HashReport.$Properties {
+            }
+
+            /** Represents a HashReport. */
+            class HashReport {
+
+                /**
+                 * Constructs a new HashReport.
+                 * @param [properties] Properties to set
+                 */
+                constructor(properties?: rollcall.raft.v1.HashReport.$Properties);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+
+                /** HashReport index. */
+                index: number;
+
+                /** HashReport hashes. */
+                hashes: rollcall.raft.v1.MemberHash.$Properties[];
+
+                /**
+                 * Creates a new HashReport instance using the specified properties.
+                 * @param [properties] Properties to set
+                 * @returns HashReport instance
+                 */
+                static create(properties: rollcall.raft.v1.HashReport.$Shape): rollcall.raft.v1.HashReport & rollcall.raft.v1.HashReport.$Shape;
+                static create(properties?: rollcall.raft.v1.HashReport.$Properties): rollcall.raft.v1.HashReport;
+
+                /**
+                 * Encodes the specified HashReport message. Does not implicitly {@link rollcall.raft.v1.HashReport.verify|verify} messages.
+                 * @param message HashReport message or plain object to encode
+                 * @param [writer] Writer to encode to
+                 * @returns Writer
+                 */
+                static encode(message: rollcall.raft.v1.HashReport.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+                /**
+                 * Decodes a HashReport message from the specified reader or buffer.
+                 * @param reader Reader or buffer to decode from
+                 * @param [length] Message length if known beforehand
+                 * @returns {rollcall.raft.v1.HashReport & rollcall.raft.v1.HashReport.$Shape} HashReport
+                 * @throws {Error} If the payload is not a reader or valid buffer
+                 * @throws {$protobuf.util.ProtocolError} If required fields are missing
+                 */
+                static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.raft.v1.HashReport & rollcall.raft.v1.HashReport.$Shape;
+            }
+
+            namespace HashReport {
+
+                /** Properties of a HashReport. */
+                interface $Properties {
+
+                    /** HashReport index */
+                    index?: (number|null);
+
+                    /** HashReport hashes */
+                    hashes?: (rollcall.raft.v1.MemberHash.$Properties[]|null);
+
+                    /** Unknown fields preserved while decoding when enabled */
+                    $unknowns?: Uint8Array[];
+                }
+
+                /** Shape of a HashReport. */
+                type $Shape = rollcall.raft.v1.HashReport.$Properties;
+            }
+
+            /**
+             * Properties of a MemberHash.
+             * @deprecated Use rollcall.raft.v1.MemberHash.$Properties instead.
+             */
+            interface IMemberHash extends rollcall.raft.v1.MemberHash.$Properties {
+            }
+
+            /** Represents a MemberHash. */
+            class MemberHash {
+
+                /**
+                 * Constructs a new MemberHash.
+                 * @param [properties] Properties to set
+                 */
+                constructor(properties?: rollcall.raft.v1.MemberHash.$Properties);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+
+                /** MemberHash memberId. */
+                memberId: string;
+
+                /** MemberHash hash. */
+                hash: string;
+
+                /**
+                 * Creates a new MemberHash instance using the specified properties.
+                 * @param [properties] Properties to set
+                 * @returns MemberHash instance
+                 */
+                static create(properties: rollcall.raft.v1.MemberHash.$Shape): rollcall.raft.v1.MemberHash & rollcall.raft.v1.MemberHash.$Shape;
+                static create(properties?: rollcall.raft.v1.MemberHash.$Properties): rollcall.raft.v1.MemberHash;
+
+                /**
+                 * Encodes the specified MemberHash message. Does not implicitly {@link rollcall.raft.v1.MemberHash.verify|verify} messages.
+                 * @param message MemberHash message or plain object to encode
+                 * @param [writer] Writer to encode to
+                 * @returns Writer
+                 */
+                static encode(message: rollcall.raft.v1.MemberHash.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+                /**
+                 * Decodes a MemberHash message from the specified reader or buffer.
+                 * @param reader Reader or buffer to decode from
+                 * @param [length] Message length if known beforehand
+                 * @returns {rollcall.raft.v1.MemberHash & rollcall.raft.v1.MemberHash.$Shape} MemberHash
+                 * @throws {Error} If the payload is not a reader or valid buffer
+                 * @throws {$protobuf.util.ProtocolError} If required fields are missing
+                 */
+                static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.raft.v1.MemberHash & rollcall.raft.v1.MemberHash.$Shape;
+            }
+
+            namespace MemberHash {
+
+                /** Properties of a MemberHash. */
+                interface $Properties {
+
+                    /** MemberHash memberId */
+                    memberId?: (string|null);
+
+                    /** MemberHash hash */
+                    hash?: (string|null);
+
+                    /** Unknown fields preserved while decoding when enabled */
+                    $unknowns?: Uint8Array[];
+                }
+
+                /** Shape of a MemberHash. */
+                type $Shape = rollcall.raft.v1.MemberHash.$Properties;
+            }
+
+            /**
+             * Properties of an AdminRequest.
+             * @deprecated Use rollcall.raft.v1.AdminRequest.$Properties instead.
+             */
+            interface IAdminRequest extends rollcall.raft.v1.AdminRequest.$Properties {
+            }
+
+            /** Represents an AdminRequest. */
+            class AdminRequest {
+
+                /**
+                 * Constructs a new AdminRequest.
+                 * @param [properties] Properties to set
+                 */
+                constructor(properties?: rollcall.raft.v1.AdminRequest.$Properties);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+
+                /** AdminRequest order. */
+                order?: (Uint8Array|null);
+
+                /**
+                 * Creates a new AdminRequest instance using the specified properties.
+                 * @param [properties] Properties to set
+                 * @returns AdminRequest instance
+                 */
+                static create(properties: rollcall.raft.v1.AdminRequest.$Shape): rollcall.raft.v1.AdminRequest & rollcall.raft.v1.AdminRequest.$Shape;
+                static create(properties?: rollcall.raft.v1.AdminRequest.$Properties): rollcall.raft.v1.AdminRequest;
+
+                /**
+                 * Encodes the specified AdminRequest message. Does not implicitly {@link rollcall.raft.v1.AdminRequest.verify|verify} messages.
+                 * @param message AdminRequest message or plain object to encode
+                 * @param [writer] Writer to encode to
+                 * @returns Writer
+                 */
+                static encode(message: rollcall.raft.v1.AdminRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+                /**
+                 * Decodes an AdminRequest message from the specified reader or buffer.
+                 * @param reader Reader or buffer to decode from
+                 * @param [length] Message length if known beforehand
+                 * @returns {rollcall.raft.v1.AdminRequest & rollcall.raft.v1.AdminRequest.$Shape} AdminRequest
+                 * @throws {Error} If the payload is not a reader or valid buffer
+                 * @throws {$protobuf.util.ProtocolError} If required fields are missing
+                 */
+                static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.raft.v1.AdminRequest & rollcall.raft.v1.AdminRequest.$Shape;
+            }
+
+            namespace AdminRequest {
+
+                /** Properties of an AdminRequest. */
+                interface $Properties {
+
+                    /** AdminRequest order */
+                    order?: (Uint8Array|null);
+
+                    /** Unknown fields preserved while decoding when enabled */
+                    $unknowns?: Uint8Array[];
+                }
+
+                /** Shape of an AdminRequest. */
+                type $Shape = rollcall.raft.v1.AdminRequest.$Properties;
+            }
+
+            /**
+             * Properties of a SnapshotRequest.
+             * @deprecated Use rollcall.raft.v1.SnapshotRequest.$Properties instead.
+             */
+            interface ISnapshotRequest extends rollcall.raft.v1.SnapshotRequest.$Properties {
+            }
+
+            /** Represents a SnapshotRequest. */
+            class SnapshotRequest {
+
+                /**
+                 * Constructs a new SnapshotRequest.
+                 * @param [properties] Properties to set
+                 */
+                constructor(properties?: rollcall.raft.v1.SnapshotRequest.$Properties);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+
+                /**
+                 * Creates a new SnapshotRequest instance using the specified properties.
+                 * @param [properties] Properties to set
+                 * @returns SnapshotRequest instance
+                 */
+                static create(properties: rollcall.raft.v1.SnapshotRequest.$Shape): rollcall.raft.v1.SnapshotRequest & rollcall.raft.v1.SnapshotRequest.$Shape;
+                static create(properties?: rollcall.raft.v1.SnapshotRequest.$Properties): rollcall.raft.v1.SnapshotRequest;
+
+                /**
+                 * Encodes the specified SnapshotRequest message. Does not implicitly {@link rollcall.raft.v1.SnapshotRequest.verify|verify} messages.
+                 * @param message SnapshotRequest message or plain object to encode
+                 * @param [writer] Writer to encode to
+                 * @returns Writer
+                 */
+                static encode(message: rollcall.raft.v1.SnapshotRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+                /**
+                 * Decodes a SnapshotRequest message from the specified reader or buffer.
+                 * @param reader Reader or buffer to decode from
+                 * @param [length] Message length if known beforehand
+                 * @returns {rollcall.raft.v1.SnapshotRequest & rollcall.raft.v1.SnapshotRequest.$Shape} SnapshotRequest
+                 * @throws {Error} If the payload is not a reader or valid buffer
+                 * @throws {$protobuf.util.ProtocolError} If required fields are missing
+                 */
+                static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.raft.v1.SnapshotRequest & rollcall.raft.v1.SnapshotRequest.$Shape;
+            }
+
+            namespace SnapshotRequest {
+
+                /** Properties of a SnapshotRequest. */
+                interface $Properties {
+
+                    /** Unknown fields preserved while decoding when enabled */
+                    $unknowns?: Uint8Array[];
+                }
+
+                /** Shape of a SnapshotRequest. */
+                type $Shape = rollcall.raft.v1.SnapshotRequest.$Properties;
+            }
+
+            /**
+             * Properties of a QueryRequest.
+             * @deprecated Use rollcall.raft.v1.QueryRequest.$Properties instead.
+             */
+            interface IQueryRequest extends rollcall.raft.v1.QueryRequest.$Properties {
+            }
+
+            /** Represents a QueryRequest. */
+            class QueryRequest {
+
+                /**
+                 * Constructs a new QueryRequest.
+                 * @param [properties] Properties to set
+                 */
+                constructor(properties?: rollcall.raft.v1.QueryRequest.$Properties);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+
+                /** QueryRequest topic. */
+                topic: number;
+
+                /** QueryRequest question. */
+                question?: (Uint8Array|null);
+
+                /**
+                 * Creates a new QueryRequest instance using the specified properties.
+                 * @param [properties] Properties to set
+                 * @returns QueryRequest instance
+                 */
+                static create(properties: rollcall.raft.v1.QueryRequest.$Shape): rollcall.raft.v1.QueryRequest & rollcall.raft.v1.QueryRequest.$Shape;
+                static create(properties?: rollcall.raft.v1.QueryRequest.$Properties): rollcall.raft.v1.QueryRequest;
+
+                /**
+                 * Encodes the specified QueryRequest message. Does not implicitly {@link rollcall.raft.v1.QueryRequest.verify|verify} messages.
+                 * @param message QueryRequest message or plain object to encode
+                 * @param [writer] Writer to encode to
+                 * @returns Writer
+                 */
+                static encode(message: rollcall.raft.v1.QueryRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+                /**
+                 * Decodes a QueryRequest message from the specified reader or buffer.
+                 * @param reader Reader or buffer to decode from
+                 * @param [length] Message length if known beforehand
+                 * @returns {rollcall.raft.v1.QueryRequest & rollcall.raft.v1.QueryRequest.$Shape} QueryRequest
+                 * @throws {Error} If the payload is not a reader or valid buffer
+                 * @throws {$protobuf.util.ProtocolError} If required fields are missing
+                 */
+                static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.raft.v1.QueryRequest & rollcall.raft.v1.QueryRequest.$Shape;
+            }
+
+            namespace QueryRequest {
+
+                /** Properties of a QueryRequest. */
+                interface $Properties {
+
+                    /** QueryRequest topic */
+                    topic?: (number|null);
+
+                    /** QueryRequest question */
+                    question?: (Uint8Array|null);
+
+                    /** Unknown fields preserved while decoding when enabled */
+                    $unknowns?: Uint8Array[];
+                }
+
+                /** Shape of a QueryRequest. */
+                type $Shape = rollcall.raft.v1.QueryRequest.$Properties;
+            }
+
+            /**
+             * Properties of a QueryResponse.
+             * @deprecated Use rollcall.raft.v1.QueryResponse.$Properties instead.
+             */
+            interface IQueryResponse extends rollcall.raft.v1.QueryResponse.$Properties {
+            }
+
+            /** Represents a QueryResponse. */
+            class QueryResponse {
+
+                /**
+                 * Constructs a new QueryResponse.
+                 * @param [properties] Properties to set
+                 */
+                constructor(properties?: rollcall.raft.v1.QueryResponse.$Properties);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+
+                /** QueryResponse answer. */
+                answer?: (Uint8Array|null);
+
+                /**
+                 * Creates a new QueryResponse instance using the specified properties.
+                 * @param [properties] Properties to set
+                 * @returns QueryResponse instance
+                 */
+                static create(properties: rollcall.raft.v1.QueryResponse.$Shape): rollcall.raft.v1.QueryResponse & rollcall.raft.v1.QueryResponse.$Shape;
+                static create(properties?: rollcall.raft.v1.QueryResponse.$Properties): rollcall.raft.v1.QueryResponse;
+
+                /**
+                 * Encodes the specified QueryResponse message. Does not implicitly {@link rollcall.raft.v1.QueryResponse.verify|verify} messages.
+                 * @param message QueryResponse message or plain object to encode
+                 * @param [writer] Writer to encode to
+                 * @returns Writer
+                 */
+                static encode(message: rollcall.raft.v1.QueryResponse.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+                /**
+                 * Decodes a QueryResponse message from the specified reader or buffer.
+                 * @param reader Reader or buffer to decode from
+                 * @param [length] Message length if known beforehand
+                 * @returns {rollcall.raft.v1.QueryResponse & rollcall.raft.v1.QueryResponse.$Shape} QueryResponse
+                 * @throws {Error} If the payload is not a reader or valid buffer
+                 * @throws {$protobuf.util.ProtocolError} If required fields are missing
+                 */
+                static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.raft.v1.QueryResponse & rollcall.raft.v1.QueryResponse.$Shape;
+            }
+
+            namespace QueryResponse {
+
+                /** Properties of a QueryResponse. */
+                interface $Properties {
+
+                    /** QueryResponse answer */
+                    answer?: (Uint8Array|null);
+
+                    /** Unknown fields preserved while decoding when enabled */
+                    $unknowns?: Uint8Array[];
+                }
+
+                /** Shape of a QueryResponse. */
+                type $Shape = rollcall.raft.v1.QueryResponse.$Properties;
+            }
+
+            /**
              * Properties of a LogEntry.
              * @deprecated Use rollcall.raft.v1.LogEntry.$Properties instead.
              */

@@ -9,7 +9,7 @@ import {
 import { responses } from '../../../scripts/generate/responses.ts';
 import { methodPaths, serviceDescriptors } from '../../../scripts/generate/services.ts';
 import { encode } from '../../../src/registry/api/methods/encode.ts';
-import { writeLockResponse, writeTxnConfigResponse } from '../../../src/gen/responses.ts';
+import { writeSessionPong, writeTxnConfigResponse } from '../../../src/gen/responses.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { root } from '../../kit/project/project.ts';
 
@@ -32,9 +32,9 @@ describe('a generated response writer', () => {
   });
 
   it('omits defaults, and writes all 64 bits', () => {
-    const hex = (fence: number | bigint): string =>
-      encode(writeLockResponse, { header: undefined, fence }).toString('hex');
-    expect([hex(0), hex(2n ** 64n - 1n)]).toEqual(['', '10ffffffffffffffffff01']);
+    const hex = (pingId: number | bigint): string =>
+      encode(writeSessionPong, { pingId, renewed: false }).toString('hex');
+    expect([hex(0), hex(2n ** 64n - 1n)]).toEqual(['', '08ffffffffffffffffff01']);
   });
 });
 
