@@ -7,7 +7,8 @@ import type { RollcallError } from '../../base/errors.ts';
 import type { CallContext } from './call-context.ts';
 import { callerOfStream, outcomeOf, StreamRecord, toCallerError } from './call-context.ts';
 import { asBuffer } from './method-table.ts';
-import { renderKeepAlive } from './render-keep-alive.ts';
+import { writeKeepAliveResponse } from '../../gen/responses.ts';
+import { encode } from '../../registry/api/methods/encode.ts';
 import { callStatusOf } from './status-errors.ts';
 
 /** One request, and its response once available. */
@@ -81,7 +82,7 @@ export class KeepAliveCall {
     if (this.#registry.isOfAnother(clusterId)) {
       // Ids count from 1 in every cluster: here they may belong to leases of other clients.
       const results = leaseIds.map((leaseId) => ({ leaseId, status: 'unknown', ttlMs: 0 }) as const);
-      renewal.answer = renderKeepAlive(results, 0, results.length);
+      renewal.answer = encode(writeKeepAliveResponse, { results });
       this.#sendInOrder();
       return;
     }
@@ -129,7 +130,7 @@ export class KeepAliveCall {
     let at = 0;
     for (const renewal of batch) {
       const to = at + renewal.leaseIds.length;
-      renewal.answer = renderKeepAlive(results, at, to);
+      renewal.answer = encode(writeKeepAliveResponse, { results: results.slice(at, to) });
       at = to;
     }
     this.#sendInOrder();
