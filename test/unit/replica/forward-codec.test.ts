@@ -70,6 +70,19 @@ describe('forwarded calls', () => {
     ]);
   });
 
+  it.each([
+    ['an unknown kind', decodeRequest, '4200'],
+    ['two kinds', decodeRequest, '32003200'],
+    ['an unknown field', decodeRequest, '1a021001'],
+    ['an unknown topic', decodeRequest, '3a02087f'],
+    ['a timeout without a command', decodeRequest, '0a021001'],
+    ['an unknown renewal status', decodeResponse, '12040a021003'],
+    ['an outcome without a result or reason', decodeResponse, '0a020a00'],
+    ['an admin response without an outcome', decodeResponse, '2200'],
+  ])('rejects %s', (_what, decode, hex) => {
+    expect(() => decode(Buffer.from(hex, 'hex'))).toThrow(WireError);
+  });
+
   it('rejects every truncation, and every bit flip that does not yield another valid message', () => {
     for (const bytes of [...requests.map(encodeRequest), ...answers.map(encodeResponse)]) {
       for (let length = 0; length < bytes.length; length++) expectTypedRefusal(bytes.subarray(0, length), true);
