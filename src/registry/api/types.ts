@@ -21,6 +21,7 @@ import type {
 } from '../../core/state-machine/types.ts';
 import type { WatchSink, WatchSpec } from '../../core/watch/types.ts';
 import type { ServiceOutage } from '../../base/instances/service-outage.ts';
+import type * as wire from '../../gen/responses.ts';
 
 /** Who calls and from where, as the front end saw it. */
 export interface Caller extends Identity {
@@ -50,13 +51,12 @@ export interface CheckedSpec {
 
 export type Consistency = 'linearizable' | 'stale';
 
-export interface Header {
-  readonly revision: number;
-  readonly member: string;
-  readonly clusterId: string;
+export interface Header extends wire.ResponseHeader {
   readonly consistency: Consistency;
-  readonly ageMs: number;
 }
+
+/** A generated response whose header is present. The proto files describe its fields. */
+export type WithHeader<Response> = Omit<Response, 'header'> & { readonly header: Header };
 
 export interface RegisterRequest {
   readonly spec: CheckedSpec;
@@ -67,12 +67,7 @@ export interface RegisterRequest {
   readonly ifIncarnation: number;
   readonly requestId: string;
 }
-export interface RegisterResponse {
-  readonly header: Header;
-  readonly incarnation: number;
-  readonly leaseId: number;
-  readonly ttlMs: number;
-  readonly replaced: boolean;
+export interface RegisterResponse extends Omit<WithHeader<wire.RegisterResponse>, 'instance'> {
   /** The registered spec, if defaults were added here. */
   readonly chosen?: Uint8Array;
 }
@@ -87,10 +82,7 @@ export interface BatchRegisterRequest {
   readonly lifetime: Lifetime;
   readonly requestId: string;
 }
-export interface BatchRegisterResponse {
-  readonly header: Header;
-  readonly leaseId: number;
-  readonly ttlMs: number;
+export interface BatchRegisterResponse extends Omit<WithHeader<wire.BatchRegisterResponse>, 'results'> {
   readonly results: readonly BatchOutcome[];
 }
 export interface UpdateRequest {
@@ -107,39 +99,25 @@ export interface SetStatusRequest {
   readonly incarnation: number;
   readonly requestId: string;
 }
-export interface UpdateResponse {
-  readonly header: Header;
-  readonly changed: boolean;
-}
+export type UpdateResponse = WithHeader<wire.UpdateResponse>;
 export interface DeregisterRequest {
   readonly name: InstanceName;
   readonly incarnation: number;
   readonly requestId: string;
   readonly reason: string;
 }
-export interface DeregisterResponse {
-  readonly header: Header;
-  readonly existed: boolean;
-}
+export type DeregisterResponse = WithHeader<wire.DeregisterResponse>;
 export interface GrantLeaseRequest {
   readonly ttlMs: number;
   readonly requestId: string;
 }
-export interface GrantLeaseResponse {
-  readonly header: Header;
-  readonly leaseId: number;
-  readonly ttlMs: number;
-}
+export type GrantLeaseResponse = WithHeader<wire.GrantLeaseResponse>;
 export interface RevokeLeaseRequest {
   readonly leaseId: number;
   readonly requestId: string;
   readonly reason: string;
 }
-export interface RevokeLeaseResponse {
-  readonly header: Header;
-  readonly existed: boolean;
-  readonly instances: number;
-}
+export type RevokeLeaseResponse = WithHeader<wire.RevokeLeaseResponse>;
 export interface RenewLeaseRequest {
   readonly leaseId: number;
   /** The cluster of the lease; '' if the client does not know it. */
@@ -150,16 +128,11 @@ export interface GetLeaseRequest {
   readonly consistency: Consistency;
   readonly minRevision: number;
 }
-export interface GetLeaseResponse {
-  readonly header: Header;
-  readonly ttlMs: number;
-  readonly instances: number;
+export interface GetLeaseResponse extends Omit<WithHeader<wire.GetLeaseResponse>, 'session'> {
   readonly isSession: boolean;
 }
-export interface RenewResponse {
-  readonly leaseId: number;
+export interface RenewResponse extends wire.KeepAliveResult {
   readonly status: 'renewed' | 'unknown' | 'unavailable';
-  readonly ttlMs: number;
 }
 export interface DiscoverRequest {
   readonly namespace: string;
@@ -171,13 +144,9 @@ export interface DiscoverRequest {
   readonly pageToken: string;
   readonly matcher: ViewMatcher;
 }
-export interface DiscoverResponse {
-  readonly header: Header;
-  readonly known: boolean;
+export interface DiscoverResponse extends Omit<WithHeader<wire.DiscoverResponse>, 'instances'> {
   /** Encoded InstanceViews, in byte order of ids. They belong to the state: do not change them. */
   readonly views: readonly Uint8Array[];
-  readonly nextPageToken: string;
-  readonly firstRevision: number;
 }
 export interface ListServicesRequest {
   readonly namespace: string;
@@ -187,18 +156,12 @@ export interface ListServicesRequest {
   readonly pageSize: number;
   readonly pageToken: string;
 }
-export interface ListServicesResponse {
-  readonly header: Header;
+export interface ListServicesResponse extends Omit<WithHeader<wire.ListServicesResponse>, 'services'> {
   readonly services: readonly ServiceSummary[];
-  readonly nextPageToken: string;
-  readonly firstRevision: number;
 }
 export type ListNamespacesRequest = Omit<ListServicesRequest, 'namespace'>;
-export interface ListNamespacesResponse {
-  readonly header: Header;
+export interface ListNamespacesResponse extends Omit<WithHeader<wire.ListNamespacesResponse>, 'namespaces'> {
   readonly namespaces: readonly NamespaceSummary[];
-  readonly nextPageToken: string;
-  readonly firstRevision: number;
 }
 export interface ListChangesRequest {
   readonly namespace: string;
@@ -212,14 +175,9 @@ export interface ListChangesRequest {
   /** 0: the latest. */
   readonly beforeRevision: number;
 }
-export interface ListChangesResponse {
-  readonly header: Header;
+export interface ListChangesResponse extends Omit<WithHeader<wire.ListChangesResponse>, 'changes'> {
   /** The latest first. */
   readonly changes: readonly ChangeEvent[];
-  /** 0: there is nothing before. */
-  readonly nextBeforeRevision: number;
-  readonly compactedRevision: number;
-  readonly oldestTimeMs: number;
 }
 
 export interface WatchCreateRequest extends Omit<WatchSpec, 'linearizable' | 'replaces'> {
@@ -305,22 +263,14 @@ export type CheckedOperation =
 
 /** A message to a session's client. */
 export type SessionResponse =
-  | {
-      readonly kind: 'opened';
-      readonly header: Header;
-      readonly sessionId: number;
-      readonly ttlMs: number;
-      readonly lastSequence: number;
-      readonly instances: number;
-      readonly moreLost: boolean;
-    }
+  | ({ readonly kind: 'opened' } & WithHeader<wire.SessionOpened>)
   | {
       readonly kind: 'written';
       readonly header: Header;
       readonly sequence: number;
       readonly results: readonly SessionResult[];
     }
-  | { readonly kind: 'pong'; readonly pingId: Uint64; readonly renewed: boolean }
+  | ({ readonly kind: 'pong' } & wire.SessionPong)
   | { readonly kind: 'lost'; readonly lost: LostInstance }
   /** The member is about to stop, or has no leader. */
   | { readonly kind: 'going' };
@@ -383,17 +333,7 @@ export interface RegistryApi {
 }
 
 /** One member as the responding one sees it. */
-export interface MemberStatus {
-  readonly memberId: string;
-  readonly peerAddress: string;
-  /** '' where not known. */
-  readonly clientAddress: string;
-  readonly reachable: boolean;
-  /** Set only if the responding member is the leader. */
-  readonly matchIndex: number;
-  readonly replicationState: string;
-  /** Time since its last message; 0 for the responding member, and that member's uptime if there was none. */
-  readonly lastContactMs: number;
+export interface MemberStatus extends Omit<wire.MemberStatus, 'kind' | 'readReplica'> {
   /** Undefined before the member knows of a cluster. */
   readonly kind: RecordedMember['kind'] | undefined;
   readonly readReplica?: boolean;
@@ -452,14 +392,9 @@ export interface WhoAmIRequest {
   readonly right: ({ readonly verb: Verb } & Pick<Rule, 'kind' | 'name'>) | undefined;
 }
 
-export interface WhoAmIResponse {
-  readonly clusterId: string;
+export interface WhoAmIResponse extends Omit<wire.WhoAmIResponse, 'identity'> {
   readonly actor: string;
-  /** Unix ms; 0: never. */
-  readonly expiresMs: number;
   readonly enforcement: Enforcement;
-  readonly allowed: boolean;
-  readonly problem: string;
 }
 
 export interface CreateTokenRequest {

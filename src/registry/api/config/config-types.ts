@@ -1,7 +1,8 @@
 import type { ConfigComparison, ConfigKey, ConfigOperation } from '../../../core/state-machine/tables/config-table.ts';
 import type { Freshness } from '../fresh-state.ts';
 import type { ResumedWatch, TableBatch } from './table-watch-hub.ts';
-import type { Header } from '../types.ts';
+import type { Header, WithHeader } from '../types.ts';
+import type * as wire from '../../../gen/responses.ts';
 
 export interface KeyName {
   readonly namespace: string;
@@ -69,14 +70,6 @@ export interface KeysResponse {
 
 export type ConfigBatch = TableBatch<ConfigKey>;
 
-export interface PutConfigResponse {
-  readonly header: Header;
-  readonly version: number;
-  readonly changed: boolean;
-}
+export type PutConfigResponse = WithHeader<wire.PutConfigResponse>;
 
-export interface TxnConfigResponse {
-  readonly header: Header;
-  readonly succeeded: boolean;
-  readonly versions: readonly number[];
-}
+export type TxnConfigResponse = WithHeader<wire.TxnConfigResponse>;

@@ -1,6 +1,7 @@
 import type { HeldLock, LockName, LockOwner } from '../../../core/state-machine/tables/lock-table.ts';
 import type { Freshness } from '../fresh-state.ts';
-import type { Header } from '../types.ts';
+import type { Header, WithHeader } from '../types.ts';
+import type * as wire from '../../../gen/responses.ts';
 
 export interface LockRequest extends LockName {
   readonly leaseId: number;
@@ -20,15 +21,9 @@ export interface ListLocksRequest extends Freshness {
   readonly afterName: string;
 }
 
-export interface LockResponse {
-  readonly header: Header;
-  readonly fence: number;
-}
+export type LockResponse = WithHeader<wire.LockResponse>;
 
-export interface UnlockResponse {
-  readonly header: Header;
-  readonly held: boolean;
-}
+export type UnlockResponse = WithHeader<wire.UnlockResponse>;
 
 export interface ListedLock extends HeldLock {
   /** The head of the queue. */

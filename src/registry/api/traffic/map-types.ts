@@ -1,5 +1,6 @@
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
-import type { Header } from '../types.ts';
+import type { WithHeader } from '../types.ts';
+import type * as wire from '../../../gen/responses.ts';
 
 /** The calls of one program to one version of a service, since its last report. */
 export interface CallDigest {
@@ -28,38 +29,14 @@ export interface GetMapRequest extends ServiceName {
 
 export type GetCallStatsRequest = Required<GetMapRequest>;
 
-export interface CallFigures {
-  readonly callsPerMinute: number;
-  readonly errorsPerMinute: number;
-  readonly meanUs: number;
-  readonly slowestUs: number;
-}
+export type CallFigures = Omit<VersionFigures, 'version'>;
 
-export interface VersionFigures extends CallFigures {
-  readonly version: string;
-}
+export type VersionFigures = wire.VersionFigures;
 
-/** All programs of one caller that follow one service: rollcall.v1.MapArrow. */
-export interface MapEdge extends CallFigures {
-  /** `namespace/service`; '': only `identity` is known. */
-  readonly caller: string;
-  readonly identity: string;
-  /** `namespace/service`. */
-  readonly target: string;
-  readonly programs: number;
-  /** The number of those programs that report their calls. */
-  readonly reporting: number;
-  /** Calls without a version count only in the totals. */
-  readonly versions: readonly VersionFigures[];
-}
+/** All programs of one caller that follow one service. */
+export type MapEdge = wire.MapArrow;
 
-export interface GetMapResponse {
-  readonly header: Header;
-  readonly arrows: readonly MapEdge[];
-  /** Edges with few calls are left out. */
-  readonly truncated: boolean;
-  readonly silentMembers: readonly string[];
-}
+export type GetMapResponse = WithHeader<wire.GetMapResponse>;
 
 /** A connection that follows a service. */
 export interface Follower {

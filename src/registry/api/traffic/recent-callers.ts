@@ -8,16 +8,14 @@ import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import { serviceTarget } from '../allowed-commands.ts';
 import type { Caller } from '../types.ts';
 import { requestAll } from './request-all.ts';
+import type * as wire from '../../../gen/responses.ts';
 
-/** rollcall.v1.RecentCaller. */
-interface RecentCaller {
+/** Lists its fields, since members exchange it as a positional record. */
+interface RecentCaller extends Pick<wire.RecentCaller, 'identity' | 'address' | 'ageMs'> {
   readonly via: (typeof lookupInterfaces)[number];
-  readonly identity: string;
-  readonly address: string;
-  readonly ageMs: number;
 }
 
-export interface RecentCallersListed {
+interface RecentCallersListed {
   readonly recentCallers: readonly RecentCaller[];
   readonly recentCallersComplete: boolean;
 }

@@ -1,4 +1,5 @@
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
+import type * as wire from '../../../gen/responses.ts';
 
 /** A service in another cluster, and who requests it. */
 export interface RemoteRequest extends ServiceName {
@@ -30,19 +31,7 @@ export interface RemoteService {
 }
 
 /** The status of this member's connection to a remote cluster. */
-export interface RemoteReport {
-  readonly name: string;
-  readonly servers: readonly string[];
-  readonly gateway: string;
-  /** The remote cluster's id; '': it has never responded. */
-  readonly clusterId: string;
-  /** A human-readable error; '': none. */
-  readonly problem: string;
-  /** This member's identity in the remote cluster. */
-  readonly identity: string;
-  /** When its token and the last CA certificate expire, Unix ms; 0: never. */
-  readonly tokenExpiresMs: number;
-  readonly caExpiresMs: number;
+export interface RemoteReport extends Omit<wire.RemoteReport, 'services'> {
   /** The services that this member watches there. */
   readonly services: readonly ServiceName[];
 }

@@ -4,10 +4,9 @@ import type { Drain, DrainSelector } from '../../../core/state-machine/codecs/co
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import type { Policy, PolicyRecord } from '../../../core/state-machine/tables/policy-table.ts';
 import type { Freshness } from '../fresh-state.ts';
-import type { RecentCallersListed } from './recent-callers.ts';
 import type { RemoteReport } from './remote-types.ts';
-import type { Header } from '../types.ts';
-import type { ExpiryReport } from '../../../gen/responses.ts';
+import type { Header, WithHeader } from '../types.ts';
+import type * as wire from '../../../gen/responses.ts';
 
 export interface ResolveRequest extends ServiceName, Freshness {
   /** Name of the endpoint; '': any. */
@@ -25,26 +24,12 @@ export interface ResolveRequest extends ServiceName, Freshness {
 }
 
 /** An instance with the endpoint at which to call it. */
-export interface ResolvedEndpoint {
-  /** The instance id. */
-  readonly id: string;
-  readonly address: string;
-  readonly port: number;
-  readonly protocol: string;
-  readonly name: string;
-  readonly weight: number;
-  readonly zone: string;
-  readonly version: string;
+export interface ResolvedEndpoint extends Omit<RoutedEndpoint, 'cluster' | 'priority' | 'share'> {
   /** Absent: the local cluster. */
   readonly cluster?: string;
 }
 
-/** rollcall.v1.ResolvedEndpoint. */
-export interface RoutedEndpoint extends Required<ResolvedEndpoint> {
-  readonly priority: number;
-  /** Millionths. */
-  readonly share: number;
-}
+export type RoutedEndpoint = wire.ResolvedEndpoint;
 
 export interface ResolveResult {
   readonly header: Header;
@@ -60,18 +45,8 @@ export interface ResolveResult {
   readonly place?: { readonly cluster: string; readonly gateway: string; readonly isStale: boolean };
 }
 
-/** Where the calls to a service with a fallback go: rollcall.v1.FallbackReport. */
-export interface FallbackReport extends ServiceName {
-  readonly atLeast: number;
-  readonly callable: number;
-  readonly places: readonly {
-    readonly cluster: string;
-    readonly percent: number;
-    readonly callable: number;
-    readonly problem: string;
-    readonly hasGateway: boolean;
-  }[];
-}
+/** Where the calls to a service with a fallback go. */
+export type FallbackReport = wire.FallbackReport;
 
 export interface ListRemotesResult {
   readonly header: Header;
@@ -87,11 +62,9 @@ export interface ExplainRequest extends ServiceName, Freshness {
   readonly afterId: string;
 }
 
-export interface InstanceReport {
+export interface InstanceReport extends Omit<wire.InstanceReport, 'instance' | 'checks'> {
   /** Encoded InstanceView. It belongs to the state: do not change it. */
   readonly view: Uint8Array;
-  readonly callable: boolean;
-  readonly lease: { readonly ttlMs: number; readonly ageMs: number } | undefined;
   readonly checks: readonly (CheckReport & { readonly member: string })[];
 }
 
@@ -103,7 +76,7 @@ export interface ExplainResult {
   readonly degraded: boolean;
   readonly drains: readonly Drain[];
   readonly fallback?: FallbackReport;
-  readonly expiry?: ExpiryReport;
+  readonly expiry?: wire.ExpiryReport;
 }
 
 export interface DrainRequest extends ServiceName {
@@ -113,19 +86,11 @@ export interface DrainRequest extends ServiceName {
   readonly ttlMs: number;
 }
 
-export interface DrainResponse {
-  /** Has the revision of the last change: a watcher that acknowledged it no longer calls the instances. */
-  readonly header: Header;
-  /** The number of instances that the drain covers now. */
-  readonly instances: number;
-}
+export type DrainResponse = WithHeader<wire.DrainResponse>;
 
 export type UndrainRequest = Omit<DrainRequest, 'ttlMs'>;
 
-export interface UndrainResponse {
-  readonly header: Header;
-  readonly existed: boolean;
-}
+export type UndrainResponse = WithHeader<wire.UndrainResponse>;
 
 export interface SetPolicyRequest extends ServiceName {
   /** An empty one removes the policy of its kind. */
@@ -140,8 +105,7 @@ export interface ListPoliciesRequest extends ServiceName, Freshness {
   readonly history: boolean;
 }
 
-export interface ListPoliciesResponse {
-  readonly header: Header;
+export interface ListPoliciesResponse extends Omit<WithHeader<wire.ListPoliciesResponse>, 'policies'> {
   readonly policies: readonly PolicyRecord[];
 }
 
@@ -150,24 +114,12 @@ export interface ListWatchersRequest extends ServiceName {
   readonly behindRevision: number;
 }
 
-export interface Watcher {
-  /** Who watches, as `cert:web`. */
-  readonly identity: string;
-  /** Its address and port. */
-  readonly origin: string;
-  /** 0: it has acknowledged nothing. */
-  readonly acknowledgedRevision: number;
-  readonly obeysRoutes: boolean;
-}
+/** Lists its fields, since members exchange it as a positional record. */
+export type Watcher = Pick<wire.Watcher, 'identity' | 'origin' | 'acknowledgedRevision' | 'obeysRoutes'>;
 
 /** A front end whose clients cache the instances of services. */
 export interface WatcherSource {
   progressOf(namespace: string, service: string): Iterable<Watcher>;
 }
 
-export interface ListWatchersResponse extends RecentCallersListed {
-  readonly header: Header;
-  readonly watchers: readonly (Watcher & { readonly member: string })[];
-  /** Members that did not respond. */
-  readonly silentMembers: readonly string[];
-}
+export type ListWatchersResponse = WithHeader<wire.ListWatchersResponse>;
