@@ -100,6 +100,8 @@ export const featureLevels = {
   'kept-secrets': 10,
   /** The leader limits the histories while a voter reports that it is short of memory. */
   'history-limit': 10,
+  /** Members exchange the edges of the map as protobuf. */
+  'map-edges': 10,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof featureLevels;

@@ -6,13 +6,16 @@ import { WireError } from './wire-reader.ts';
 /** Codec for a request or response between members. */
 export interface PeerMessage<T> {
   encode(value: T): Uint8Array;
-  /** Throws WireError for anything that `encode` does not write. */
+  /** Throws WireError for malformed bytes. */
   decode(bytes: Uint8Array): T;
   /** Decodes a response; undefined if it is missing or this version cannot read it. */
   answerIn(bytes: Uint8Array | undefined): T | undefined;
 }
 
-/** Builds the codec for a shape. Malformed bytes from a peer throw WireError, never InvariantError. */
+/**
+ * Builds a codec from a writer and reader of src/gen/peer-queries.ts, or from the positional shape of an older topic.
+ * Malformed bytes from a peer throw WireError, never InvariantError.
+ */
 export function peerMessage<T>(what: string, shape: Shape<T>): PeerMessage<T> {
   const decode = (bytes: Uint8Array): T => {
     try {

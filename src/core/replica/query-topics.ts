@@ -19,6 +19,8 @@ export const peerQueryTopics = [
   'call-history',
   'explain-status',
   'memory',
+  // From here on, the bodies are messages of queries.proto.
+  'map-edges',
 ] as const;
 
 export type PeerQueryTopic = (typeof peerQueryTopics)[number];

@@ -43,22 +43,25 @@ describe('the service map', () => {
     for (const name of ['shop', 'pay']) expect((await map(name)).arrows).toMatchObject([{ target: 'default/pay' }]);
   });
 
-  it.each([8, 9])('has figures for each version from level 9, and counts a program once: level %i', async (level) => {
-    const { map, report } = open(level);
-    const canary = digest('pay', { version: 'v2', calls: 1, errors: 1, totalUs: 700 });
-    await report(1, 'shop', [digest('pay', { version: 'v1', calls: 7 }), canary]);
-    await report(2, 'shop', [digest('pay', { calls: 1 }), canary]);
-    const versions = [
-      { version: 'v2', callsPerMinute: 24, errorsPerMinute: 24, meanUs: 700 },
-      { version: 'v1', callsPerMinute: 84, errorsPerMinute: 0 },
-    ];
-    expect((await map()).arrows).toMatchObject([
-      { programs: 2, reporting: 2, callsPerMinute: 120, versions: level === 9 ? versions : [] },
-    ]);
-  });
+  it.each([8, 9, 10])(
+    'has figures for each version from level 9, and counts a program once: level %i',
+    async (level) => {
+      const { map, report } = open(level);
+      const canary = digest('pay', { version: 'v2', calls: 1, errors: 1, totalUs: 700 });
+      await report(1, 'shop', [digest('pay', { version: 'v1', calls: 7 }), canary]);
+      await report(2, 'shop', [digest('pay', { calls: 1 }), canary]);
+      const versions = [
+        { version: 'v2', callsPerMinute: 24, errorsPerMinute: 24, meanUs: 700 },
+        { version: 'v1', callsPerMinute: 84, errorsPerMinute: 0 },
+      ];
+      expect((await map()).arrows).toMatchObject([
+        { programs: 2, reporting: 2, callsPerMinute: 120, versions: level >= 9 ? versions : [] },
+      ]);
+    },
+  );
 
-  it('lists 16 versions of an edge, and fits into one response', async () => {
-    const { map, report } = open(9);
+  it.each([9, 10])('lists 16 versions of an edge, and fits into one response: level %i', async (level) => {
+    const { map, report } = open(level);
     const digests = Array.from({ length: 17 }, (_, i) => digest('pay', { version: `${i}`.padEnd(128, '.'), calls: 1 }));
     for (let port = 0; port < 2_000; port++) await report(port, `c${port}`, digests);
     const response = await map();

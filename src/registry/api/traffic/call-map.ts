@@ -1,37 +1,15 @@
 import type { Clock } from '../../../base/clock.ts';
-import { type PeerMessage, peerMessage } from '../../../base/encoding/peer-message.ts';
-import { fields, flag, listOf, type Shape, text, varint } from '../../../base/encoding/record-shape.ts';
-import { levelAllows } from '../../../base/feature-levels.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import { requestAll } from './request-all.ts';
 import { apiLimits } from '../../../base/limits/api-limits.ts';
 import type { LocalCallers } from './local-callers.ts';
-import type { CallFigures, GetMapResponse, MapEdge, VersionFigures } from './map-types.ts';
+import { mapMessages, mapTopicAt, mapTopics, versionsMax } from './map-messages.ts';
+import type { CallFigures, GetMapResponse, MapEdge } from './map-types.ts';
 
 type WholeMap = Omit<GetMapResponse, 'header'>;
 type Arrows = Pick<GetMapResponse, 'arrows' | 'truncated'>;
 
-/** Versions per edge. Those with the fewest errors and calls count only in its totals. */
-const versionsMax = 16;
-
-const figures = { callsPerMinute: varint, errorsPerMinute: varint, meanUs: varint, slowestUs: varint };
 const noFigures = { callsPerMinute: 0, errorsPerMinute: 0, meanUs: 0, slowestUs: 0, versions: [] };
-const totals = { caller: text, identity: text, target: text, programs: varint, reporting: varint, ...figures };
-const question = peerMessage('question for the map', text);
-
-/** Peer requests for the edges from and to a service; '' requests all edges. Older members know no versions. */
-const messages = {
-  map: { question, answer: responseWith({ write: () => undefined, read: () => [] }) },
-  'version-map': {
-    question,
-    answer: responseWith(listOf(fields<VersionFigures>({ version: text, ...figures }), versionsMax)),
-  },
-} as const;
-
-function responseWith(versions: Shape<readonly VersionFigures[]>): PeerMessage<Arrows> {
-  const arrows = listOf(fields<MapEdge>({ ...totals, versions }), apiLimits.mapArrowsMax);
-  return peerMessage('map', fields<Arrows>({ arrows, truncated: flag }));
-}
 
 /** How long a member caches its own edges. */
 const keptMs = 1_000;
@@ -47,16 +25,16 @@ export class CallMap {
 
   constructor(replica: Replica, callers: Pick<LocalCallers, 'arrows'>, clock: Clock) {
     this.#replica = replica;
-    for (const topic of ['map', 'version-map'] as const) {
+    for (const topic of mapTopics) {
       replica.onQuestion(topic, async (_from, bytes) => {
-        const name = question.decode(bytes);
+        const { name } = mapMessages[topic].question.decode(bytes);
         const atMs = clock.monotonicMs();
         if (this.#own === undefined || atMs - this.#own.atMs >= keptMs) {
           this.#own = { atMs, arrows: merged(callers.arrows()) };
         }
         const { arrows } = this.#own;
         const asked = name === '' ? arrows : arrows.filter(({ caller, target }) => caller === name || target === name);
-        return messages[topic].answer.encode(fitting(asked));
+        return mapMessages[topic].answer.encode(fitting(asked));
       });
     }
   }
@@ -66,8 +44,11 @@ export class CallMap {
    * @param past Its figures replace those of the last reports.
    */
   async read(name: string, sees: (target: string) => boolean, past?: Promise<WholeMap>): Promise<WholeMap> {
-    const topic = levelAllows(this.#replica.state.featureLevel, 'version-map') ? 'version-map' : 'map';
-    const [answers, history] = await Promise.all([requestAll(this.#replica, topic, messages[topic], name), past]);
+    const topic = mapTopicAt(this.#replica.state.featureLevel);
+    const [answers, history] = await Promise.all([
+      requestAll(this.#replica, topic, mapMessages[topic], { name }),
+      past,
+    ]);
     const present = answers.flatMap(({ answer }) => answer?.arrows ?? []);
     const all = merged(history ? [...present.map((edge) => ({ ...edge, ...noFigures })), ...history.arrows] : present);
     const silent = answers.filter(({ answer }) => answer === undefined).map(({ member }) => member);

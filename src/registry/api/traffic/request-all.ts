@@ -3,6 +3,12 @@ import type { MemberId } from '../../../core/raft/types.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { PeerMessage } from '../../../base/encoding/peer-message.ts';
 
+/** The codecs of one topic. */
+export interface PeerQuery<Question, Answer> {
+  readonly question: PeerMessage<Question>;
+  readonly answer: PeerMessage<Answer>;
+}
+
 /** One member's response; undefined if there was none. */
 export interface MemberResponse<Answer> {
   readonly member: MemberId;
@@ -13,7 +19,7 @@ export interface MemberResponse<Answer> {
 export function requestAll<Question, Answer>(
   replica: Replica,
   topic: PeerQueryTopic,
-  messages: { readonly question: PeerMessage<Question>; readonly answer: PeerMessage<Answer> },
+  messages: PeerQuery<Question, Answer>,
   question: Question,
 ): Promise<readonly MemberResponse<Answer>[]> {
   const members = [replica.memberId, ...replica.status().peers.map(({ memberId }) => memberId)].toSorted();
