@@ -2,9 +2,9 @@
 // class. It bundles a private protobufjs, whose settings do not affect the application's.
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { dirname, join, posix, relative } from 'node:path';
 import { build, type Metafile } from 'esbuild';
-import { publicModules } from './public-modules.ts';
+import { movedDeclarations, publicModules } from './public-modules.ts';
 
 /** The package's entry points. Each has type declarations in the library's folder. */
 const entries = ['src/client/index.ts', 'src/client/grpc.ts', 'src/testkit/index.ts'];
@@ -83,10 +83,10 @@ function declarations(root: string, target: string): readonly string[] {
     if (path === name || !files.has(join(target, `client/${path}.d.ts`))) continue;
     files.set(join(target, `client/${name}.d.ts`), `export * from './${path}.js';\n`);
   }
-  // Released paths of two modules that are now in src/base.
-  mkdirSync(join(target, 'balance'), { recursive: true });
-  for (const name of ['balancer', 'load-report']) {
-    files.set(join(target, `balance/${name}.d.ts`), `export * from '../base/balance/${name}.js';\n`);
+  for (const [released, source] of Object.entries(movedDeclarations)) {
+    read(join(target, `${source}.d.ts`));
+    mkdirSync(join(target, dirname(released)), { recursive: true });
+    files.set(join(target, `${released}.d.ts`), `export * from '${posix.relative(dirname(released), source)}.js';\n`);
   }
   files.set(join(target, 'package.json'), '{ "type": "commonjs" }\n');
   for (const [path, text] of files) writeFileSync(path, text);

@@ -98,3 +98,16 @@ export const publicModules: Readonly<Record<string, string>> = {
   'watch-stream': 'watch/watch-stream.ts',
   'watched-set': 'watch/watched-set.ts',
 };
+
+/** Released paths below dist/client/types, each with its source in src. */
+export const movedDeclarations: Readonly<Record<string, string>> = {
+  'balance/balancer': 'domain/balance/balancer',
+  'balance/load-report': 'domain/balance/load-report',
+  'base/balance/balancer': 'domain/balance/balancer',
+  'base/balance/load-report': 'domain/balance/load-report',
+  'base/errors': 'domain/errors',
+  'base/instances/callable-set': 'domain/routing/callable-set',
+  'base/instances/service-outage': 'domain/instances/service-outage',
+  'base/instances/shared-addresses': 'domain/routing/shared-addresses',
+  'base/route-parts': 'domain/routing/route-parts',
+};

@@ -28,7 +28,7 @@ export function forwarding(peer: Interface): string {
     ({ name }) => name !== 'ExecuteRequest',
   );
   return [
-    "import { type ExecuteRequest, readExecuteRequest, writeExecuteRequest } from '../base/encoding/execute-request.ts';",
+    "import { type ExecuteRequest, readExecuteRequest, writeExecuteRequest } from '../domain/execute-request.ts';",
     imports,
     ...generated.flatMap((type) => [writerCode(type, types, 'closed'), readerCode(type, types, 'closed')]),
   ].join('\n');

@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
-import { SharedQuota } from '../base/limits/shared-quota.ts';
+import { SharedQuota } from '../domain/limits/shared-quota.ts';
 import { FileError } from '../base/text/file-text.ts';
 import { type Page, textType } from '../daemon/http/routes.ts';
 import { bodyOf, TooLarge } from '../frontends/consul/body.ts';

@@ -21,7 +21,7 @@ import { LocalAgent } from './local-agent.ts';
 import { type AgentLog, messageOf } from './log.ts';
 import { HttpTransport } from './members/transport.ts';
 import { StateFile } from './node/state-file.ts';
-import { Quotas } from '../base/limits/shared-quota.ts';
+import { Quotas } from '../domain/limits/shared-quota.ts';
 
 /** Subscribes to the signals of the process. */
 type OnSignal = (listener: (signal: string) => void) => unknown;

@@ -1,5 +1,5 @@
-import { failOpenModes } from '../base/instances/callable-set.ts';
-import { policies } from '../base/balance/balancer.ts';
+import { failOpenModes } from '../domain/routing/callable-set.ts';
+import { policies } from '../domain/balance/balancer.ts';
 import { misspelt } from '../base/text/nearest-name.ts';
 import { ClientError } from './client-error.ts';
 import { fieldPath } from './input-checks.ts';

@@ -1,7 +1,7 @@
 import type { ServiceError } from '@grpc/grpc-js';
 import { status } from '@grpc/grpc-js';
-import type { Reason } from '../base/errors.ts';
-import { isReason, reasonCodes } from '../base/errors.ts';
+import type { Reason } from '../domain/errors.ts';
+import { isReason, reasonCodes } from '../domain/errors.ts';
 import { connectFailure } from '../base/net/connect-failure.ts';
 import { google } from '../gen/rollcall.js';
 
@@ -9,7 +9,7 @@ import { google } from '../gen/rollcall.js';
 export type ClientCode = Exclude<keyof typeof status, number>;
 
 /**
- * What went wrong: the reason of a member (src/base/errors.ts), or one of the client.
+ * What went wrong: the reason of a member (src/domain/errors.ts), or one of the client.
  *
  * - UNREACHABLE: no connection; nothing was sent.
  * - BROKEN: the connection ended during the call.

@@ -1,6 +1,6 @@
 import type { HealthCheck, InstanceCondition, Elsewhere } from './traffic/condition-types.ts';
 import type { ClientError } from './client-error.ts';
-import type { RouteMark } from '../base/route-parts.ts';
+import type { RouteMark } from '../domain/routing/route-parts.ts';
 
 /** Options that every method accepts. */
 export interface CallOptions {

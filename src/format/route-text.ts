@@ -1,5 +1,5 @@
-import { callableSet, type Choosable, type FailOpen, isCallable } from '../base/instances/callable-set.ts';
-import { priorities, routingAnswer } from '../base/instances/routing.ts';
+import { callableSet, type Choosable, type FailOpen, isCallable } from '../domain/routing/callable-set.ts';
+import { priorities, routingAnswer } from '../domain/routing/routing.ts';
 import { formatAge } from '../base/text/duration.ts';
 import type { Route, TrafficPolicy } from '../client/traffic/policy-types.ts';
 

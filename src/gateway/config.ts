@@ -1,7 +1,7 @@
 import { hostname } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import * as z from 'zod';
-import { policies } from '../base/balance/balancer.ts';
+import { policies } from '../domain/balance/balancer.ts';
 import { listOf } from '../base/checked-list.ts';
 import { FileError } from '../base/text/file-text.ts';
 import { problemsOf, readConfigText, readGroup } from '../daemon/config/config-document.ts';

@@ -1,5 +1,5 @@
 import type { ClientRequest } from 'node:http';
-import { retryBounds } from '../base/balance/retries.ts';
+import { retryBounds } from '../domain/balance/retries.ts';
 import type { Clock, Timer } from '../base/clock.ts';
 import { forgive } from '../client/resolve/forgiving-socket.ts';
 

@@ -3,7 +3,7 @@ import type { EventEmitter } from 'node:events';
 import type { ServerHttp2Session } from 'node:http2';
 import type { AddressInfo, Socket } from 'node:net';
 import { hostname } from 'node:os';
-import { RetryBudget } from '../base/balance/retries.ts';
+import { RetryBudget } from '../domain/balance/retries.ts';
 import { type Clock, nextTurn } from '../base/clock.ts';
 import { FileError } from '../base/text/file-text.ts';
 import type { Random } from '../base/random.ts';
@@ -30,7 +30,7 @@ import { GrpcProxy } from './grpc/grpc-proxy.ts';
 import { createHttp2Server } from './listener/http2-server.ts';
 import { PlainRoutes } from './routes/plain-routes.ts';
 import { resolverOptions } from './selection.ts';
-import { Quotas } from '../base/limits/shared-quota.ts';
+import { Quotas } from '../domain/limits/shared-quota.ts';
 
 /** How long a gateway that starts waits for the registry or its cache files. */
 const knownMsMax = clientLimits.cacheAfterMs + 100;

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { Clock } from '../base/clock.ts';
-import { TokenBucket } from '../base/limits/token-bucket.ts';
+import { TokenBucket } from '../base/token-bucket.ts';
 import { Problem, retrySoonHeaders } from './problem.ts';
 
 /** A caller and its rate limit. */

@@ -1,4 +1,4 @@
-import { callFailure } from '../base/call-failure.ts';
+import { callFailure } from '../domain/call-failure.ts';
 import { httpStatuses } from '../base/net/http-statuses.ts';
 import type { ClientCode, ClientError } from '../client/client-error.ts';
 import type { ResolvedEndpoint } from '../client/types.ts';

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { jwtAlgorithms } from '../registry/auth/jwt-verifier.ts';
-import { clientIn, clientUri } from '../base/security/certificate-names.ts';
+import { clientIn, clientUri } from '../domain/security/certificate-names.ts';
 import { listOf } from '../base/checked-list.ts';
 import { choice, file, flag, needsQuotes } from '../daemon/config/config-fields.ts';
 import { addressProblem, type ConfiguredIssuer, keysAddress } from './jwt-keys.ts';

@@ -1,4 +1,4 @@
-import { expiryWarning, renewalMs, type Validity } from '../base/security/certificate-age.ts';
+import { expiryWarning, renewalMs, type Validity } from '../domain/security/certificate-age.ts';
 import type { Clock } from '../base/clock.ts';
 import type { MemberMetrics } from './telemetry/metrics.ts';
 import type { LogLine } from './replica-log.ts';

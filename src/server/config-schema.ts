@@ -5,7 +5,7 @@ import { wireNames } from '../frontends/grpc/client-wire.ts';
 import { grpcLimits } from '../frontends/grpc/limits.ts';
 import { parseNetwork } from '../daemon/net/targets.ts';
 import { authSchema } from './auth-config.ts';
-import { apiLimits } from '../base/limits/api-limits.ts';
+import { apiLimits } from '../domain/limits/api-limits.ts';
 import { raftDefaults } from '../core/raft/config.ts';
 import { segmentBytesDefault } from '../core/storage/log/segment.ts';
 import { watchHubLimits } from '../core/watch/watch-limits.ts';

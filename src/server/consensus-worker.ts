@@ -1,7 +1,7 @@
 // The thread of the consensus side. consensus-thread.ts starts it and sends all its settings.
 import { type MessagePort, parentPort } from 'node:worker_threads';
 import { must } from '../base/assert.ts';
-import type { LevelRange } from '../base/feature-levels.ts';
+import type { LevelRange } from '../domain/feature-levels.ts';
 import { SystemClock } from '../base/system-clock.ts';
 import { SystemRandom } from '../base/system-random.ts';
 import { ConsensusHost } from '../core/replica/consensus/consensus-host.ts';

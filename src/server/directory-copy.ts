@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { constants, cp, mkdir, mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { StorageError } from '../base/errors.ts';
+import { StorageError } from '../domain/errors.ts';
 import { type DirectoryLock, lockDirectory } from '../core/storage/directory/directory-lock.ts';
 import { memberParts, newDirectory } from '../core/storage/directory/new-directory.ts';
 

@@ -1,6 +1,6 @@
 import { access, constants, readdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { StorageError } from '../base/errors.ts';
+import { StorageError } from '../domain/errors.ts';
 import { memberParts, newDirectory } from '../core/storage/directory/new-directory.ts';
 
 /**

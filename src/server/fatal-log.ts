@@ -1,4 +1,4 @@
-import { StorageError } from '../base/errors.ts';
+import { StorageError } from '../domain/errors.ts';
 import { isListenError, listenErrorText } from '../base/net/listen-error.ts';
 import { SnapshotNeedsRestart } from '../core/replica/serving/memory-guard.ts';
 import { UnappliedEntryError } from '../core/replica/serving/skipped-entries.ts';

@@ -1,5 +1,5 @@
 import { createReadStream } from 'node:fs';
-import { StorageError } from '../base/errors.ts';
+import { StorageError } from '../domain/errors.ts';
 import { isVoter, keepsQuorum, type MemberRecord, type Membership, membersOf } from '../core/raft/membership.ts';
 import { forState } from '../core/replica/serving/apply-loop.ts';
 import { type EntryName, formatEntryName, UnappliedEntryError } from '../core/replica/serving/skipped-entries.ts';

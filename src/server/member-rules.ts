@@ -1,5 +1,5 @@
 import { checkSpec } from '../registry/api/registry/parse-spec.ts';
-import { RollcallError } from '../base/errors.ts';
+import { RollcallError } from '../domain/errors.ts';
 
 const specPath = 'instance';
 

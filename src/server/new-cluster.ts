@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Clock } from '../base/clock.ts';
-import { StorageError } from '../base/errors.ts';
-import { supportedLevels } from '../base/feature-levels.ts';
+import { StorageError } from '../domain/errors.ts';
+import { supportedLevels } from '../domain/feature-levels.ts';
 import type { Random } from '../base/random.ts';
 import { type Membership, sortedById, votersOnly } from '../core/raft/membership.ts';
 import { loadRegistry } from '../core/replica/recovery.ts';

@@ -1,5 +1,5 @@
 import type { Clock } from '../base/clock.ts';
-import { StorageError } from '../base/errors.ts';
+import { StorageError } from '../domain/errors.ts';
 import type { LogOpening, OpenedLog } from '../core/replica/storage.ts';
 import type { Disk } from '../core/storage/disk/disk.ts';
 import { DiskNote } from '../core/storage/disk/disk-note.ts';

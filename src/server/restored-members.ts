@@ -1,5 +1,5 @@
-import { StorageError } from '../base/errors.ts';
-import { configuredIdOf } from '../base/member-ids.ts';
+import { StorageError } from '../domain/errors.ts';
+import { configuredIdOf } from '../domain/member-ids.ts';
 import { type MemberRecord, type Membership, membersOf } from '../core/raft/membership.ts';
 import type { InitialMember } from '../core/storage/directory/directory-identity.ts';
 

@@ -1,6 +1,6 @@
 import { remoteCounts } from '../registry/api/traffic/fallback-reports.ts';
 import { countOverdueRoutes } from '../registry/api/traffic/policies.ts';
-import { supportedLevels } from '../base/feature-levels.ts';
+import { supportedLevels } from '../domain/feature-levels.ts';
 import { formatFileProblem } from '../base/text/file-text.ts';
 import type { JwtVerifier } from '../registry/auth/credentials.ts';
 import { SystemClock } from '../base/system-clock.ts';
@@ -45,7 +45,7 @@ import { priorityText } from './thread-priority.ts';
 import { configTableName } from '../core/state-machine/tables/config-table.ts';
 import { sizeOfKeys } from '../core/state-machine/tables/key-sessions.ts';
 import { webServer, type WebServerOptions } from './web-server.ts';
-import { Quotas } from '../base/limits/shared-quota.ts';
+import { Quotas } from '../domain/limits/shared-quota.ts';
 
 export interface RunOptions {
   /** The program version, shown by `cluster status`. */

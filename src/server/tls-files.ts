@@ -1,10 +1,10 @@
-import { memberIn, memberUri } from '../base/security/certificate-names.ts';
+import { memberIn, memberUri } from '../domain/security/certificate-names.ts';
 import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
-import type { Validity } from '../base/security/certificate-age.ts';
+import type { Validity } from '../domain/security/certificate-age.ts';
 import type { Clock } from '../base/clock.ts';
-import { StorageError } from '../base/errors.ts';
-import { pemParts } from '../base/security/pem.ts';
+import { StorageError } from '../domain/errors.ts';
+import { pemParts } from '../base/text/pem.ts';
 import type { TlsMaterial, TlsSource } from '../daemon/net/tls.ts';
 
 /** Absolute paths of PEM files. */

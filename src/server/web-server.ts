@@ -6,7 +6,7 @@ import { ViewCache } from '../registry/api/views/view-cache.ts';
 import { ClientIdentities } from '../registry/auth/connections.ts';
 import { Credentials, type JwtVerifier } from '../registry/auth/credentials.ts';
 import type { Clock } from '../base/clock.ts';
-import { quotaKeyOf } from '../base/limits/shared-quota.ts';
+import { quotaKeyOf } from '../domain/limits/shared-quota.ts';
 import { TimeSlices } from '../base/time-slices.ts';
 import type { ConsulFrontEnd, ConsulOptions } from '../frontends/consul/consul-front-end.ts';
 import { consulToken } from '../frontends/consul/consul-token.ts';

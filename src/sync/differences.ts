@@ -1,4 +1,4 @@
-import { originOf } from '../base/instances/copy-marks.ts';
+import { originOf } from '../domain/instances/copy-marks.ts';
 import {
   type Copy,
   type SourceRecord,

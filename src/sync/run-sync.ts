@@ -9,7 +9,7 @@ import { openLog } from '../daemon/telemetry/logger.ts';
 import type { SyncConfig } from './config.ts';
 import { Link } from './link.ts';
 import { SyncMetrics } from './sync-metrics.ts';
-import { Quotas } from '../base/limits/shared-quota.ts';
+import { Quotas } from '../domain/limits/shared-quota.ts';
 
 const graceMs = 1_000;
 

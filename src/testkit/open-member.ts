@@ -1,6 +1,6 @@
-import { apiLimits } from '../base/limits/api-limits.ts';
+import { apiLimits } from '../domain/limits/api-limits.ts';
 import type { Clock } from '../base/clock.ts';
-import { supportedLevels } from '../base/feature-levels.ts';
+import { supportedLevels } from '../domain/feature-levels.ts';
 import { SystemRandom } from '../base/system-random.ts';
 import type { GrpcObserver } from '../frontends/grpc/observer.ts';
 import { grpcLimits } from '../frontends/grpc/limits.ts';

@@ -1,6 +1,6 @@
 import { allMethods, type Method } from '../../../src/registry/api/methods/all.ts';
 import { commonErrors } from '../../../src/registry/api/methods/errors.ts';
-import { reasonCodes } from '../../../src/base/errors.ts';
+import { reasonCodes } from '../../../src/domain/errors.ts';
 import type { EnumText, FieldText, Interface, MessageText, MethodText, TypeText } from './interface.ts';
 import { layOut } from './sections.ts';
 

@@ -1,7 +1,7 @@
 import http, { type ClientRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import { checkServerIdentity } from 'node:tls';
-import { memberIn } from '../../base/security/certificate-names.ts';
+import { memberIn } from '../../domain/security/certificate-names.ts';
 import { agentLimits } from '../limits.ts';
 
 export interface MemberRequest {

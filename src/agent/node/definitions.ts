@@ -1,4 +1,4 @@
-import { nodeService } from '../../base/instances/placed-id.ts';
+import { nodeService } from '../../domain/instances/placed-id.ts';
 import { scopedId } from '../../frontends/consul/agent-protocol.ts';
 import { Fields } from '../../frontends/consul/body.ts';
 import { BadRequest } from '../../frontends/consul/parameters.ts';

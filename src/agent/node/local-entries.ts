@@ -1,6 +1,6 @@
 import { must } from '../../base/assert.ts';
-import { RollcallError } from '../../base/errors.ts';
-import { placedId } from '../../base/instances/placed-id.ts';
+import { RollcallError } from '../../domain/errors.ts';
+import { placedId } from '../../domain/instances/placed-id.ts';
 import { Fields } from '../../frontends/consul/body.ts';
 import { defaultNodeMeta, maintenanceReason } from '../../frontends/consul/nodes/agent-shapes.ts';
 import { BadRequest } from '../../frontends/consul/parameters.ts';

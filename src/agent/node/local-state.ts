@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../base/clock.ts';
-import { nodeService } from '../../base/instances/placed-id.ts';
+import { nodeService } from '../../domain/instances/placed-id.ts';
 import { nodeLimits, type SyncRequest } from '../../frontends/consul/agent-protocol.ts';
 import { BadRequest } from '../../frontends/consul/parameters.ts';
 import type { CheckResult } from '../checks/check-result.ts';

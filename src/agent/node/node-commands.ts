@@ -1,4 +1,4 @@
-import { nodeService } from '../../base/instances/placed-id.ts';
+import { nodeService } from '../../domain/instances/placed-id.ts';
 import { agentPaths } from '../../frontends/consul/agent-protocol.ts';
 import { BadRequest } from '../../frontends/consul/parameters.ts';
 import type { KnownPermissions } from '../members/known-permissions.ts';

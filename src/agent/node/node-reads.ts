@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
-import { nodeService } from '../../base/instances/placed-id.ts';
+import { nodeService } from '../../domain/instances/placed-id.ts';
 import { jsonType, textType } from '../../daemon/http/routes.ts';
 import { filterFor } from '../../frontends/consul/filter.ts';
 import { healthOf, healthStatusCodes, serviceOf } from '../../frontends/consul/nodes/agent-shapes.ts';

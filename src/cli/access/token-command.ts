@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { hashOfToken, tokenProblem } from '../../base/security/token-text.ts';
+import { hashOfToken, tokenProblem } from '../../domain/security/token-text.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { CreateTokenOptions } from '../../client/admin/access-types.ts';

@@ -1,5 +1,5 @@
-import { memoryThresholds } from '../../base/limits/memory-limits.ts';
-import { expiryWarning } from '../../base/security/certificate-age.ts';
+import { memoryThresholds } from '../../domain/limits/memory-limits.ts';
+import { expiryWarning } from '../../domain/security/certificate-age.ts';
 import type { MemberReport } from '../../client/types.ts';
 import type { SurveyedMember, ClusterView, FoundCluster } from './cluster-status.ts';
 import { isReadReplica, mostUpToDate, kindOf, lagOf, peerOf, reportsOf } from './cluster-status.ts';

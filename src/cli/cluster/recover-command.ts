@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { configuredIdOf } from '../../base/member-ids.ts';
+import { configuredIdOf } from '../../domain/member-ids.ts';
 import type { OwnState } from '../../server/former-state.ts';
 import type { MemberConfig } from '../../server/config.ts';
 import type { StoppedMember } from '../../server/stopped-member.ts';

@@ -5,7 +5,7 @@ import type { JsonFields } from '../output/json-documents.ts';
 import { fallbackLines, remoteProblems } from '../../format/remote-text.ts';
 import { isOverdue, reviewText } from '../../format/route-text.ts';
 import { serviceText } from '../registry/policy-list.ts';
-import type { ServiceOutage } from '../../base/instances/service-outage.ts';
+import type { ServiceOutage } from '../../domain/instances/service-outage.ts';
 import { counted } from '../output/render.ts';
 
 /** A warning for the operator that does not affect cluster health. */

@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import type { FileProblem } from '../../base/text/file-text.ts';
-import { isLockFlags } from '../../base/key-flags.ts';
+import { isLockFlags } from '../../domain/settings/key-flags.ts';
 import type { Path, YamlDocument } from '../../base/text/yaml-text.ts';
 import { bytesOf, flagsOf, isGroup, type PlacedKey } from './key-parts.ts';
 import { counted } from '../output/render.ts';

@@ -1,4 +1,4 @@
-import { isKey, keyBytesMax } from '../../base/key-names.ts';
+import { isKey, keyBytesMax } from '../../domain/settings/key-names.ts';
 import type { FileProblem } from '../../base/text/file-text.ts';
 import { FileError } from '../../base/text/file-text.ts';
 import type { Path, YamlDocument } from '../../base/text/yaml-text.ts';

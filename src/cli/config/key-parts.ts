@@ -1,5 +1,5 @@
 import type { FileProblem } from '../../base/text/file-text.ts';
-import { flagsMax } from '../../base/key-flags.ts';
+import { flagsMax } from '../../domain/settings/key-flags.ts';
 import type { Uint64 } from '../../base/encoding/wire-writer.ts';
 
 /** A key as a file declares it. */

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { missingStates } from '../../base/instances/callable-set.ts';
+import { missingStates } from '../../domain/routing/callable-set.ts';
 import { count, flag, list, part, text } from './json-parts.ts';
 
 export const serviceOutage = part('service-outage', {

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { checkFailures } from '../../base/instances/check-failures.ts';
+import { checkFailures } from '../../domain/instances/check-failures.ts';
 
 // Shared building blocks for the schemas in json-documents.ts.
 

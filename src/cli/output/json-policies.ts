@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { failOpenModes } from '../../base/instances/callable-set.ts';
+import { failOpenModes } from '../../domain/routing/callable-set.ts';
 import {
   recentCaller,
   responseFields,

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { checkLimits } from '../../base/limits/check-limits.ts';
+import { checkLimits } from '../../domain/limits/check-limits.ts';
 import { listOf } from '../../base/checked-list.ts';
 import type { FileProblem } from '../../base/text/file-text.ts';
 import { FileError } from '../../base/text/file-text.ts';

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
-import { expiryWarning } from '../../base/security/certificate-age.ts';
-import { StorageError } from '../../base/errors.ts';
+import { expiryWarning } from '../../domain/security/certificate-age.ts';
+import { StorageError } from '../../domain/errors.ts';
 import type { FileProblem } from '../../base/text/file-text.ts';
 import { FileError, textOf } from '../../base/text/file-text.ts';
 import { SystemClock } from '../../base/system-clock.ts';

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
-import { apiLimits } from '../../base/limits/api-limits.ts';
-import { inspectingCaller } from '../../base/recent-caller.ts';
+import { apiLimits } from '../../domain/limits/api-limits.ts';
+import { inspectingCaller } from '../../domain/recent-caller.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { DrainScope, WatchersListed } from '../../client/types.ts';

@@ -1,4 +1,4 @@
-import { everyService, isEveryService } from '../../base/instances/host.ts';
+import { everyService, isEveryService } from '../../domain/instances/host.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { ServiceMatch } from '../../client/types.ts';

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Command } from 'commander';
-import { originOf } from '../../base/instances/copy-marks.ts';
-import { downReasonKey } from '../../base/instances/host.ts';
+import { originOf } from '../../domain/instances/copy-marks.ts';
+import { downReasonKey } from '../../domain/instances/host.ts';
 import { formatAge } from '../../base/text/duration.ts';
 import { printable } from '../../base/text/printable.ts';
 import { SystemClock } from '../../base/system-clock.ts';

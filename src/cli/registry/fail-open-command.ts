@@ -1,5 +1,5 @@
 import { Argument, type Command, Option } from 'commander';
-import { type FailOpenMode, failOpenModes } from '../../base/instances/callable-set.ts';
+import { type FailOpenMode, failOpenModes } from '../../domain/routing/callable-set.ts';
 import { type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { type PolicyKind, showPolicies, showPolicySet } from './policy-list.ts';

@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { inspectingCaller } from '../../base/recent-caller.ts';
+import { inspectingCaller } from '../../domain/recent-caller.ts';
 import { formatAge } from '../../base/text/duration.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import type { RollcallClient } from '../../client/client.ts';

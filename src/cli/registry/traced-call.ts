@@ -4,7 +4,7 @@ import { type IncomingMessage, request } from 'node:http';
 import { connect as connectHttp2, type IncomingHttpHeaders } from 'node:http2';
 import { connect, isIP, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import { callFailure } from '../../base/call-failure.ts';
+import { callFailure } from '../../domain/call-failure.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { ResolvedEndpoint } from '../../client/types.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';

@@ -1,5 +1,5 @@
-import { downReasonKey } from '../../base/instances/host.ts';
-import { apiLimits } from '../../base/limits/api-limits.ts';
+import { downReasonKey } from '../../domain/instances/host.ts';
+import { apiLimits } from '../../domain/limits/api-limits.ts';
 import type { Check } from './local-check.ts';
 
 type Metadata = Readonly<Record<string, string>>;

@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
-import { retireLimits } from '../../base/limits/retire-limits.ts';
+import { retireLimits } from '../../domain/limits/retire-limits.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { pause } from '../../client/connection/backoff.ts';

@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { ConfigEntry } from '../../client/config/config-types.ts';
-import { isSettingKey, valuesFor } from '../../base/settings/releases.ts';
+import { isSettingKey, valuesFor } from '../../domain/settings/releases.ts';
 import { isText } from '../config/config-text.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 

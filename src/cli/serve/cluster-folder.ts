@@ -1,8 +1,8 @@
-import { clientIn, clientUri, memberIn, memberUri } from '../../base/security/certificate-names.ts';
+import { clientIn, clientUri, memberIn, memberUri } from '../../domain/security/certificate-names.ts';
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { pemParts } from '../../base/security/pem.ts';
+import { pemParts } from '../../base/text/pem.ts';
 import { type Issued, issue, createCa } from './certificate-authority.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { MemberFiles } from './member-files.ts';

@@ -4,7 +4,7 @@ import type { ClientOptions } from '../../client/client-options.ts';
 import { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { ClusterMember, Membership } from '../../client/types.ts';
-import { isReason, RollcallError } from '../../base/errors.ts';
+import { isReason, RollcallError } from '../../domain/errors.ts';
 import { SystemRandom } from '../../base/system-random.ts';
 import { failureSummary } from '../output/retry-text.ts';
 

@@ -1,4 +1,4 @@
-import { StorageError } from '../../base/errors.ts';
+import { StorageError } from '../../domain/errors.ts';
 import type { MemberConfig } from '../../server/config.ts';
 import type { StoppedMember } from '../../server/stopped-member.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { semaphoreFlags } from '../../base/key-flags.ts';
+import { semaphoreFlags } from '../../domain/settings/key-flags.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { ConfigEntry } from '../../client/config/config-types.ts';

@@ -1,4 +1,4 @@
-import { levelProblem, supportedLevels } from '../../base/feature-levels.ts';
+import { levelProblem, supportedLevels } from '../../domain/feature-levels.ts';
 import { accessTableName } from '../../core/state-machine/tables/access-table.ts';
 import { configTableName } from '../../core/state-machine/tables/config-table.ts';
 import { parseKey } from '../../core/state-machine/keys.ts';

@@ -1,5 +1,5 @@
-import { originOf, syncKey } from '../../base/instances/copy-marks.ts';
-import { hostKey, hostName } from '../../base/instances/host.ts';
+import { originOf, syncKey } from '../../domain/instances/copy-marks.ts';
+import { hostKey, hostName } from '../../domain/instances/host.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { DrainScope } from '../../client/types.ts';

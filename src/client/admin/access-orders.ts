@@ -1,4 +1,4 @@
-import { hashOfToken, tokenPrefix, tokenProblem, tokenSecretBytes } from '../../base/security/token-text.ts';
+import { hashOfToken, tokenPrefix, tokenProblem, tokenSecretBytes } from '../../domain/security/token-text.ts';
 import type { Random } from '../../base/random.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import type {

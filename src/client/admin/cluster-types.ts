@@ -1,5 +1,5 @@
 import type { CallOptions, Consistency } from '../registry-types.ts';
-import type { ServiceOutage } from '../../base/instances/service-outage.ts';
+import type { ServiceOutage } from '../../domain/instances/service-outage.ts';
 
 export type MemberRole = 'follower' | 'candidate' | 'leader' | 'forming' | 'starting' | 'unrecognised';
 

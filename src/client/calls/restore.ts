@@ -1,4 +1,4 @@
-import { restoreLimits } from '../../base/limits/restore-limits.ts';
+import { restoreLimits } from '../../domain/limits/restore-limits.ts';
 import type { RestoreOptions, RestoreResult } from '../admin/access-types.ts';
 import { checkArguments } from '../arguments.ts';
 import { fromKey } from '../convert.ts';

@@ -1,4 +1,4 @@
-import type { CallSpan } from '../../base/call-span.ts';
+import type { CallSpan } from '../../domain/call-span.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { backoffMs } from '../connection/backoff.ts';

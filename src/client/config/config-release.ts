@@ -1,2 +1,2 @@
 /** @internal */
-export { isReached, valuesFor } from '../../base/settings/releases.ts';
+export { isReached, valuesFor } from '../../domain/settings/releases.ts';

@@ -1,2 +1,2 @@
 /** @internal */
-export { nextKeyOf, releasedKeyOf } from '../../base/settings/special-keys.ts';
+export { nextKeyOf, releasedKeyOf } from '../../domain/settings/special-keys.ts';

@@ -1,5 +1,5 @@
 import type { OutputUnit, Schema, SchemaDraft, Validator } from '@cfworker/json-schema';
-import { isSchemaKey, releasedKeyOf, schemaName } from '../../base/settings/special-keys.ts';
+import { isSchemaKey, releasedKeyOf, schemaName } from '../../domain/settings/special-keys.ts';
 
 // The web UI checks by the same rules, so nothing here needs Node.js or gRPC.
 

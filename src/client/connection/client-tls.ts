@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 import { ChannelCredentials, credentials } from '@grpc/grpc-js';
-import { memberIn } from '../../base/security/certificate-names.ts';
+import { memberIn } from '../../domain/security/certificate-names.ts';
 import { environmentValue } from '../../base/system-environment.ts';
 import { hostOf } from './addresses.ts';
 import { ClientError } from '../client-error.ts';

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '../../base/clock.ts';
-import { priorities } from '../../base/instances/routing.ts';
-import { addressKeyOf } from '../../base/instances/shared-addresses.ts';
+import { priorities } from '../../domain/routing/routing.ts';
+import { addressKeyOf } from '../../domain/routing/shared-addresses.ts';
 import { clientLimits } from '../limits.ts';
 import type { InstanceFilter } from '../types.ts';
 import type { RoutedEndpoint, RoutingAnswer } from './routing-answer.ts';

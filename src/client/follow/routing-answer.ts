@@ -1,4 +1,4 @@
-import type { GroupTarget } from '../../base/balance/routed-balancer.ts';
+import type { GroupTarget } from '../../domain/balance/routed-balancer.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import { fromHeader } from '../convert.ts';
 import type { ResolvedEndpoint } from '../types.ts';

@@ -1,5 +1,5 @@
-import { callableSet } from '../../base/instances/callable-set.ts';
-import { millionths, routingAnswer } from '../../base/instances/routing.ts';
+import { callableSet } from '../../domain/routing/callable-set.ts';
+import { millionths, routingAnswer } from '../../domain/routing/routing.ts';
 import { type Candidate, candidateOf, endpointOf, leftOutOf } from '../resolve/choosable.ts';
 import { placesOf } from '../resolve/fallback-places.ts';
 import { type FallbackParts, FallbackWatch } from '../resolve/fallback-watch.ts';

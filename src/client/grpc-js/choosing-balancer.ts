@@ -1,6 +1,6 @@
 import type { experimental, Metadata } from '@grpc/grpc-js';
 import { isDeepStrictEqual } from 'node:util';
-import type { Outcome } from '../../base/balance/balancer.ts';
+import type { Outcome } from '../../domain/balance/balancer.ts';
 import { must } from '../../base/assert.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { connectFailure } from '../../base/net/connect-failure.ts';

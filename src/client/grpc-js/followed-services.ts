@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Metadata } from '@grpc/grpc-js';
-import type { Outcome } from '../../base/balance/balancer.ts';
+import type { Outcome } from '../../domain/balance/balancer.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { SystemRandom } from '../../base/system-random.ts';
 import type { RollcallClient } from '../client.ts';

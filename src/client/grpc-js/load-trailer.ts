@@ -1,5 +1,5 @@
 import type { Metadata } from '@grpc/grpc-js';
-import type { LoadReport } from '../../base/balance/load-report.ts';
+import type { LoadReport } from '../../domain/balance/load-report.ts';
 import { WireError, WireReader } from '../../base/encoding/wire-reader.ts';
 
 /** The ORCA load report trailer of gRPC and Envoy: an encoded `xds.data.orca.v3.OrcaLoadReport`. */

@@ -1,5 +1,5 @@
 import type { experimental, Metadata } from '@grpc/grpc-js';
-import type { CallSpan, TraceContext } from '../../base/call-span.ts';
+import type { CallSpan, TraceContext } from '../../domain/call-span.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { ServiceResolver } from '../resolve/service-resolver.ts';
 import type { ResolvedEndpoint } from '../traffic/traffic-types.ts';

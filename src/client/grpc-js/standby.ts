@@ -1,5 +1,5 @@
-import { chooseFrom } from '../../base/instances/choose-instances.ts';
-import { priorities } from '../../base/instances/routing.ts';
+import { chooseFrom } from '../../domain/routing/choose-instances.ts';
+import { priorities } from '../../domain/routing/routing.ts';
 import type { RoutedEndpoint } from '../follow/routing-answer.ts';
 
 /** `standby`: connected, and called if others fail. `unused`: a standby target without a connection. */

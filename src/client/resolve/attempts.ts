@@ -1,6 +1,6 @@
 import type { ClientSpans } from '../tracing/client-spans.ts';
-import { retryBounds, type RetryBudget } from '../../base/balance/retries.ts';
-import type { CallSpan } from '../../base/call-span.ts';
+import { retryBounds, type RetryBudget } from '../../domain/balance/retries.ts';
+import type { CallSpan } from '../../domain/call-span.ts';
 import type { ResolvedEndpoint } from '../traffic/traffic-types.ts';
 import { gatewayProtocol } from './fallback-places.ts';
 import type { PickedEndpoint, PickOptions } from './resolver-types.ts';

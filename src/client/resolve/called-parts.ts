@@ -1,7 +1,7 @@
-import { type GroupTarget, groupsOf, type TargetGroup } from '../../base/balance/routed-balancer.ts';
-import type { CallableSet, Choosable } from '../../base/instances/callable-set.ts';
-import { type RoutingOptions, routingAnswer } from '../../base/instances/routing.ts';
-import { routeParts } from '../../base/route-parts.ts';
+import { type GroupTarget, groupsOf, type TargetGroup } from '../../domain/balance/routed-balancer.ts';
+import type { CallableSet, Choosable } from '../../domain/routing/callable-set.ts';
+import { type RoutingOptions, routingAnswer } from '../../domain/routing/routing.ts';
+import { routeParts } from '../../domain/routing/route-parts.ts';
 
 export interface Called<Instance> extends GroupTarget {
   readonly instance: Instance;

@@ -1,7 +1,7 @@
-import type { Choosable } from '../../base/instances/callable-set.ts';
-import { idHashOf } from '../../base/instances/choose-instances.ts';
-import { originOf } from '../../base/instances/copy-marks.ts';
-import { sourceFields } from '../../base/instances/registration-source.ts';
+import type { Choosable } from '../../domain/routing/callable-set.ts';
+import { idHashOf } from '../../domain/routing/choose-instances.ts';
+import { originOf } from '../../domain/instances/copy-marks.ts';
+import { sourceFields } from '../../domain/instances/registration-source.ts';
 import type { Endpoint, Instance, ResolvedEndpoint } from '../types.ts';
 import type { ResolverOptions } from './resolver-types.ts';
 

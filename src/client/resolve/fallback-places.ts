@@ -1,5 +1,5 @@
-import { callableSet } from '../../base/instances/callable-set.ts';
-import { countCallable, gatewayInstance, gatewayProtocol, type RemoteSet } from '../../base/instances/fallback.ts';
+import { callableSet } from '../../domain/routing/callable-set.ts';
+import { countCallable, gatewayInstance, gatewayProtocol, type RemoteSet } from '../../domain/routing/fallback.ts';
 import type { Instance } from '../types.ts';
 import { type Candidate, candidateOf } from './choosable.ts';
 import type { ResolverOptions } from './resolver-types.ts';

@@ -1,6 +1,6 @@
-import type { CallableSet } from '../../base/instances/callable-set.ts';
+import type { CallableSet } from '../../domain/routing/callable-set.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
-import { countCallable, type RemoteSet, Recovery, withFallback } from '../../base/instances/fallback.ts';
+import { countCallable, type RemoteSet, Recovery, withFallback } from '../../domain/routing/fallback.ts';
 import { ClientError } from '../client-error.ts';
 import { clientLimits } from '../limits.ts';
 import type { WatchedSetOptions } from '../types.ts';

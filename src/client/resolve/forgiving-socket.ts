@@ -1,7 +1,7 @@
 import { subscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
 import type * as Undici from 'undici';
-import { retryBounds } from '../../base/balance/retries.ts';
+import { retryBounds } from '../../domain/balance/retries.ts';
 import type { Clock } from '../../base/clock.ts';
 
 /** The size limit for response headers. Matches the gateway's limit for request headers. */

@@ -1,4 +1,4 @@
-import type { Outcome, Policy, Wish } from '../../base/balance/balancer.ts';
+import type { Outcome, Policy, Wish } from '../../domain/balance/balancer.ts';
 import type { ResolvedEndpoint, ResolveOptions } from '../traffic/traffic-types.ts';
 import type { ClientError } from '../client-error.ts';
 

@@ -1,8 +1,8 @@
 import { isErrored } from 'node:stream';
 import type { Agent } from 'undici';
-import { isIdempotent, isUnavailable, RetryBudget } from '../../base/balance/retries.ts';
-import { callFailure } from '../../base/call-failure.ts';
-import { type CallSpan, tracedMethod } from '../../base/call-span.ts';
+import { isIdempotent, isUnavailable, RetryBudget } from '../../domain/balance/retries.ts';
+import { callFailure } from '../../domain/call-failure.ts';
+import { type CallSpan, tracedMethod } from '../../domain/call-span.ts';
 import { SystemClock } from '../../base/system-clock.ts';
 import { Attempts, type Picking } from './attempts.ts';
 import { ClientError } from '../client-error.ts';

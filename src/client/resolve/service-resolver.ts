@@ -1,10 +1,10 @@
 import { setMaxListeners } from 'node:events';
-import type { Outcome } from '../../base/balance/balancer.ts';
-import { RoutedBalancer } from '../../base/balance/routed-balancer.ts';
-import type { CallSpan } from '../../base/call-span.ts';
+import type { Outcome } from '../../domain/balance/balancer.ts';
+import { RoutedBalancer } from '../../domain/balance/routed-balancer.ts';
+import type { CallSpan } from '../../domain/call-span.ts';
 import type { Timer } from '../../base/clock.ts';
-import { gatewayProtocol } from '../../base/instances/fallback.ts';
-import { priorities } from '../../base/instances/routing.ts';
+import { gatewayProtocol } from '../../domain/routing/fallback.ts';
+import { priorities } from '../../domain/routing/routing.ts';
 import { checkArguments } from '../arguments.ts';
 import { ClientError } from '../client-error.ts';
 import { KeptTargets } from '../follow/kept-targets.ts';

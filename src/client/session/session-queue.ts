@@ -1,5 +1,5 @@
 import { assert, must } from '../../base/assert.ts';
-import { retireLimits } from '../../base/limits/retire-limits.ts';
+import { retireLimits } from '../../domain/limits/retire-limits.ts';
 import { ClientError } from '../client-error.ts';
 import { clientLimits } from '../limits.ts';
 import type { Operation } from './session-operations.ts';

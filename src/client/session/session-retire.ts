@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
-import { waitForDrain } from '../../base/instances/drain-wait.ts';
-import { retireLimits } from '../../base/limits/retire-limits.ts';
+import { waitForDrain } from '../../domain/instances/drain-wait.ts';
+import { retireLimits } from '../../domain/limits/retire-limits.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import { checkArguments } from '../arguments.ts';
 import { ClientError } from '../client-error.ts';

@@ -1,4 +1,4 @@
-import { CallSpan, spanKinds, type SpanTools, type TraceContext } from '../../base/call-span.ts';
+import { CallSpan, spanKinds, type SpanTools, type TraceContext } from '../../domain/call-span.ts';
 import type { Clock } from '../../base/clock.ts';
 import { ClientError } from '../client-error.ts';
 import { type MethodName, methods } from '../connection/methods.ts';

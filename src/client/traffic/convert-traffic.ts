@@ -1,4 +1,4 @@
-import { checkFailures } from '../../base/instances/check-failures.ts';
+import { checkFailures } from '../../domain/instances/check-failures.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import { fieldsOf } from '../calls/answers.ts';
 import type { Instance, InstanceInput } from '../types.ts';

@@ -1,4 +1,4 @@
-import { defaultFailOpen, type FailOpen } from '../../base/instances/callable-set.ts';
+import { defaultFailOpen, type FailOpen } from '../../domain/routing/callable-set.ts';
 import type { TrafficPolicy } from './policy-types.ts';
 
 /** The fail-open policy that applies to a service, among the policies of its namespace. */

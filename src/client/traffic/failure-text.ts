@@ -1,1 +1,1 @@
-export { failureText } from '../../base/instances/check-failures.ts';
+export { failureText } from '../../domain/instances/check-failures.ts';

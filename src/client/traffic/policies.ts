@@ -1,4 +1,4 @@
-import { failOpenModes } from '../../base/instances/callable-set.ts';
+import { failOpenModes } from '../../domain/routing/callable-set.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import { checkArguments } from '../arguments.ts';
 import { fieldsOf, type SendOrder } from '../calls/answers.ts';

@@ -1,9 +1,9 @@
-import type { FailOpenMode } from '../../base/instances/callable-set.ts';
+import type { FailOpenMode } from '../../domain/routing/callable-set.ts';
 import type { CallOptions, Consistency, Header } from '../registry-types.ts';
 import type { Fallback } from './remote-types.ts';
 
 export type { FailOpenMode };
-export type { RouteMark } from '../../base/route-parts.ts';
+export type { RouteMark } from '../../domain/routing/route-parts.ts';
 
 /** Gives the named versions their percentages of the calls to a service. All other versions share the rest. */
 export interface Route {

@@ -1,7 +1,7 @@
 import type { CheckFailure, DrainScope, Drain } from './condition-types.ts';
 import type { CallOptions, Header, Instance, InstanceFilter, InstanceKey, ReadOptions } from '../registry-types.ts';
 import type { FallbackReport } from './remote-types.ts';
-import type { MissingState } from '../../base/instances/callable-set.ts';
+import type { MissingState } from '../../domain/routing/callable-set.ts';
 
 export type {
   HealthCheck,

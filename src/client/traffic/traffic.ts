@@ -8,7 +8,7 @@ import { withWholeNumbers } from '../input-checks.ts';
 import { clientLimits } from '../limits.ts';
 import { fromFallbackReport } from './remotes.ts';
 import type * as types from './traffic-types.ts';
-import { missingStates } from '../../base/instances/callable-set.ts';
+import { missingStates } from '../../domain/routing/callable-set.ts';
 
 // The calls of rollcall.v1.Traffic: which instances can be called, and why.
 

@@ -1,4 +1,4 @@
-import { type LevelRange, supportedLevels } from '../../base/feature-levels.ts';
+import { type LevelRange, supportedLevels } from '../../domain/feature-levels.ts';
 import type { Random } from '../../base/random.ts';
 import type { Membership } from './membership.ts';
 import type { Entry, HardState, LogBase, MemberId } from './types.ts';

@@ -1,5 +1,5 @@
 import { assert, InvariantError, must } from '../../base/assert.ts';
-import { supportedLevels } from '../../base/feature-levels.ts';
+import { supportedLevels } from '../../domain/feature-levels.ts';
 import type { Membership, MembershipCause } from './membership.ts';
 import {
   checkFeatureLevel,

@@ -13,7 +13,7 @@
  * Counts and numbers are varints; texts have their length before them; a directory id is its 16 bytes.
  */
 import { assert } from '../../base/assert.ts';
-import { checkLevel, firstLevel } from '../../base/feature-levels.ts';
+import { checkLevel, firstLevel } from '../../domain/feature-levels.ts';
 import { decodeStrictly, readFlag } from '../../base/encoding/strict-decode.ts';
 import { WireError, type WireReader } from '../../base/encoding/wire-reader.ts';
 import { WireWriter } from '../../base/encoding/wire-writer.ts';

@@ -1,6 +1,6 @@
 import { assert, must } from '../../base/assert.ts';
-import { StorageError } from '../../base/errors.ts';
-import { configuredIdOf, rejoinedId } from '../../base/member-ids.ts';
+import { StorageError } from '../../domain/errors.ts';
+import { configuredIdOf, rejoinedId } from '../../domain/member-ids.ts';
 import type { MemberId } from '../raft/types.ts';
 import type { MembershipRecord } from '../storage/log/entry-log.ts';
 import type { Identity } from '../storage/directory/directory-identity.ts';

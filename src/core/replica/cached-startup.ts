@@ -1,6 +1,6 @@
 // The startup cache, which speeds up the start after a clean shutdown: see docs/architecture/storage.md.
 import type { Clock } from '../../base/clock.ts';
-import { StorageError } from '../../base/errors.ts';
+import { StorageError } from '../../domain/errors.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 import { RunJoiner } from '../state-machine/persistence/run-joiner.ts';
 import { StateHash } from '../state-machine/persistence/state-hash.ts';

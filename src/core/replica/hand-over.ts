@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '../../base/clock.ts';
-import { RollcallError } from '../../base/errors.ts';
+import { RollcallError } from '../../domain/errors.ts';
 import type { AdminOperations } from './membership/admin-operations.ts';
 
 /** Transfers leadership to another member. Resolves when that leads, or after `msMax`. */

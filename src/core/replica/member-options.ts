@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
-import type { LevelRange } from '../../base/feature-levels.ts';
+import type { LevelRange } from '../../domain/feature-levels.ts';
 import type { Random } from '../../base/random.ts';
 import type { MemberId } from '../raft/types.ts';
 import type { Registry } from '../state-machine/interfaces.ts';

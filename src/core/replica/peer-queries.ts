@@ -1,5 +1,5 @@
 import type { PeerQueryTopic, PeerQueryHandler } from './query-topics.ts';
-import { RollcallError } from '../../base/errors.ts';
+import { RollcallError } from '../../domain/errors.ts';
 import { WireError } from '../../base/encoding/wire-reader.ts';
 import type { MemberId } from '../raft/types.ts';
 import type { Forwarder } from './forwarding/forwarder.ts';

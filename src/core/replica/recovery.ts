@@ -1,4 +1,4 @@
-import { StorageError } from '../../base/errors.ts';
+import { StorageError } from '../../domain/errors.ts';
 import type { LogBase, MemberId } from '../raft/types.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 import { loadState } from '../storage/state/state-loader.ts';

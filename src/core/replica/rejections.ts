@@ -1,5 +1,5 @@
-import { RollcallError } from '../../base/errors.ts';
-import { fitsReserve } from '../../base/limits/reserve.ts';
+import { RollcallError } from '../../domain/errors.ts';
+import { fitsReserve } from '../../domain/limits/reserve.ts';
 import { commandWeightMax, weightOf } from './entry-weight.ts';
 import { addsData } from './growth.ts';
 import { drainTableName } from '../state-machine/tables/drain-table.ts';

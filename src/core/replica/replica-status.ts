@@ -1,4 +1,4 @@
-import type { LevelRange } from '../../base/feature-levels.ts';
+import type { LevelRange } from '../../domain/feature-levels.ts';
 import type { MemberId } from '../raft/types.ts';
 import type { MembershipRecord } from '../storage/log/entry-log.ts';
 import type { Identity } from '../storage/directory/directory-identity.ts';

@@ -1,6 +1,6 @@
 import type { PeerQueryTopic, PeerQueryHandler } from './query-topics.ts';
-import type { RollcallError } from '../../base/errors.ts';
-import type { LevelRange } from '../../base/feature-levels.ts';
+import type { RollcallError } from '../../domain/errors.ts';
+import type { LevelRange } from '../../domain/feature-levels.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 import type { Command, CommandResult, SessionChange } from '../state-machine/types.ts';
 import type { MemberId, Role } from '../raft/types.ts';

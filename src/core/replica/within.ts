@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '../../base/clock.ts';
-import { StorageError } from '../../base/errors.ts';
+import { StorageError } from '../../domain/errors.ts';
 
 /** Rejects if `work` takes longer than `ms`. The work itself continues. The message names the whole grace period. */
 export async function within(clock: Clock, ms: number, graceMs: number, work: Promise<void>): Promise<void> {

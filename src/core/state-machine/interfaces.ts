@@ -115,7 +115,7 @@ export interface NamespaceSummary {
  */
 export interface Registry {
   readonly position: StatePosition;
-  /** The cluster's feature level as of `position`: see base/feature-levels.ts. */
+  /** The cluster's feature level as of `position`: see domain/feature-levels.ts. */
   readonly featureLevel: number;
   /** Set if the cluster was restored from another cluster's state: see restored-state.ts. */
   readonly restored: Restored | undefined;

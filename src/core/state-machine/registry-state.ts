@@ -1,7 +1,7 @@
 import { assert, assertEqual } from '../../base/assert.ts';
 import { configTable } from './tables/config-commands.ts';
 import { accessRevision, accessTable, accessTableName } from './tables/access-table.ts';
-import { checkLevel, type LevelRange, supportedLevels, tablesLevel } from '../../base/feature-levels.ts';
+import { checkLevel, type LevelRange, supportedLevels, tablesLevel } from '../../domain/feature-levels.ts';
 import { ArenaTable } from './collections/arena-table.ts';
 import { ApplyTurn, type StateParts } from './apply/apply-turn.ts';
 import { drainTable, drainTableName } from './tables/drain-table.ts';

@@ -286,7 +286,7 @@ export type CommandResult =
   | CommandRejection;
 
 /**
- * A rejected command changes nothing and opens no revision. `reason` comes from the closed list in base/errors.ts.
+ * A rejected command changes nothing and opens no revision. `reason` comes from the closed list in domain/errors.ts.
  * api/rejection.ts builds the message from the facts and the command. Below the feature level `refusal-facts`, the
  * message itself is stored.
  */
@@ -352,7 +352,7 @@ export interface SessionOutcome {
   readonly reason: RejectionReason | '';
 }
 
-/** Rejection reasons, a subset of the closed list in base/errors.ts. */
+/** Rejection reasons, a subset of the closed list in domain/errors.ts. */
 export type RejectionReason =
   | 'ALREADY_REGISTERED'
   | 'SUPERSEDED'
@@ -432,7 +432,7 @@ export type LeaseChange =
 
 /**
  * These limits affect how the log is applied, so they are implicitly part of the replicated state: a build with other
- * values diverges and is fenced. Changing one needs a feature level (base/feature-levels.ts), and the old value must
+ * values diverges and is fenced. Changing one needs a feature level (domain/feature-levels.ts), and the old value must
  * still apply below that level.
  */
 export const stateMachineLimits = {

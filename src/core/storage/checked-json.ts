@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { assert } from '../../base/assert.ts';
-import { StorageError } from '../../base/errors.ts';
+import { StorageError } from '../../domain/errors.ts';
 import { parsedJson } from './strict-json.ts';
 
 // A small human-readable file: indented JSON, followed by a line with its SHA-256.

@@ -1,4 +1,4 @@
-import { memberIn } from '../../base/security/certificate-names.ts';
+import { memberIn } from '../../domain/security/certificate-names.ts';
 import {
   type ChannelOptions,
   Client,
@@ -14,7 +14,7 @@ import {
 import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import { connectFailure } from '../../base/net/connect-failure.ts';
-import { certifies } from '../../base/member-ids.ts';
+import { certifies } from '../../domain/member-ids.ts';
 import type { MemberId } from '../raft/types.ts';
 import { HeldConnection } from './held-connection.ts';
 import type { TransportLimits } from './transport-limits.ts';

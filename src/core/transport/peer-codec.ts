@@ -1,7 +1,7 @@
 // Encodes and decodes the messages of proto/rollcall/raft/v1/peer.proto. Decoders throw WireError for invalid bytes and
 // skip unknown fields.
 import { assert } from '../../base/assert.ts';
-import { firstLevel, type LevelRange } from '../../base/feature-levels.ts';
+import { firstLevel, type LevelRange } from '../../domain/feature-levels.ts';
 import { bool, bytes, list, type ProtoField, protoMessage, uint } from '../../base/encoding/proto-message.ts';
 import { WireError, WireReader } from '../../base/encoding/wire-reader.ts';
 import { WireWriter } from '../../base/encoding/wire-writer.ts';

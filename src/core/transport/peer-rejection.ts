@@ -1,4 +1,4 @@
-import type { StatusCode } from '../../base/errors.ts';
+import type { StatusCode } from '../../domain/errors.ts';
 
 /**
  * Why a member ends a stream or call of a peer. The status message begins with the reason, so that the peer can read

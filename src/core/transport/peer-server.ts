@@ -1,4 +1,4 @@
-import { memberIn } from '../../base/security/certificate-names.ts';
+import { memberIn } from '../../domain/security/certificate-names.ts';
 import { createServer, type Server as NetServer, type Socket } from 'node:net';
 import {
   type ChannelOptions,

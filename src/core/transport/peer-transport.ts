@@ -1,6 +1,6 @@
 import { assert, InvariantError, must } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
-import { certifies } from '../../base/member-ids.ts';
+import { certifies } from '../../domain/member-ids.ts';
 import type { Random } from '../../base/random.ts';
 import { WireError } from '../../base/encoding/wire-reader.ts';
 import { connectFailure } from '../../base/net/connect-failure.ts';

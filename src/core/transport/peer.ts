@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
-import type { LevelRange } from '../../base/feature-levels.ts';
+import type { LevelRange } from '../../domain/feature-levels.ts';
 import type { IncomingBatches } from './incoming-batches.ts';
 import type { PeerLink } from './peer-link.ts';
 import type { OutgoingSnapshot } from './peer-wire.ts';

@@ -1,7 +1,7 @@
 // Sends and receives snapshots between members.
 import { assert } from '../../base/assert.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
-import { RollcallError } from '../../base/errors.ts';
+import { RollcallError } from '../../domain/errors.ts';
 import { WireError } from '../../base/encoding/wire-reader.ts';
 import type { TransportLimits } from './transport-limits.ts';
 import {

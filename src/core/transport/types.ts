@@ -1,4 +1,4 @@
-import type { LevelRange } from '../../base/feature-levels.ts';
+import type { LevelRange } from '../../domain/feature-levels.ts';
 import type { LogBase, MemberId, Message } from '../raft/types.ts';
 
 /** The identity of this member, sent with each batch. See PeerIdentity in proto/rollcall/raft/v1/peer.proto. */

@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts';
-import type { RollcallError } from '../../base/errors.ts';
-import { encodeRpcStatus, shortened } from '../../base/encoding/rpc-status.ts';
+import type { RollcallError } from '../../domain/errors.ts';
+import { encodeRpcStatus, shortened } from '../../domain/rpc-status.ts';
 import { type Uint64, WireWriter } from '../../base/encoding/wire-writer.ts';
 import type { ChangeEvent, InstanceName, RemovalCause } from '../state-machine/types.ts';
 import type { EventKind } from './classify-event.ts';

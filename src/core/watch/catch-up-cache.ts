@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts';
-import { type FreeMemory, limitWithin } from '../../base/limits/memory-limits.ts';
+import { type FreeMemory, limitWithin } from '../../domain/limits/memory-limits.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 import type { ChangeEvent } from '../state-machine/types.ts';
 import { envelopeBytesMax } from './batch-encoder.ts';

@@ -1,5 +1,5 @@
 import type { DueWheel } from '../../base/due-wheel.ts';
-import type { RollcallError } from '../../base/errors.ts';
+import type { RollcallError } from '../../domain/errors.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 import type { BacklogBudget } from './backlog-budget.ts';
 import type { BatchHeader } from './batch-encoder.ts';

@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts';
-import { invalidField, RollcallError } from '../../base/errors.ts';
+import { invalidField, RollcallError } from '../../domain/errors.ts';
 import type { Uint64 } from '../../base/encoding/wire-writer.ts';
 import { matchAll } from '../filter/compile-filter.ts';
 import { encodeBody, encodeEnded, encodeHead, joined } from './batch-encoder.ts';

@@ -1,4 +1,4 @@
-import type { RollcallError } from '../../base/errors.ts';
+import type { RollcallError } from '../../domain/errors.ts';
 import type { Uint64 } from '../../base/encoding/wire-writer.ts';
 import type { ViewMatcher } from '../filter/types.ts';
 import type { ChangeEvent } from '../state-machine/types.ts';

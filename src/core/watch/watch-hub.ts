@@ -1,8 +1,8 @@
 import { assert, assertEqual } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
-import type { FreeMemory } from '../../base/limits/memory-limits.ts';
+import type { FreeMemory } from '../../domain/limits/memory-limits.ts';
 import { DueWheel } from '../../base/due-wheel.ts';
-import { internalError, RollcallError } from '../../base/errors.ts';
+import { internalError, RollcallError } from '../../domain/errors.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 import type { ChangeEvent } from '../state-machine/types.ts';
 import { BacklogBudget } from './backlog-budget.ts';

@@ -3,14 +3,14 @@ import { createServer } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
-import { internalError, RollcallError, type StatusCode } from '../../base/errors.ts';
+import { internalError, RollcallError, type StatusCode } from '../../domain/errors.ts';
 import { httpStatuses } from '../../base/net/http-statuses.ts';
 import { firstBytes, TlsAcceptor, tlsHandshake, type ClientTlsOptions, mayBePlaintext } from '../net/tls.ts';
 import { discardBody } from './early-response.ts';
 import { IdleConnections } from './idle-connections.ts';
 import { type Page, type Route, textType } from './routes.ts';
 import { sendPage } from './send-page.ts';
-import type { Quotas } from '../../base/limits/shared-quota.ts';
+import type { Quotas } from '../../domain/limits/shared-quota.ts';
 
 export interface HttpServerOptions {
   readonly routes: readonly Route[];

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import type { Holding } from '../../base/limits/shared-quota.ts';
+import type { Holding } from '../../domain/limits/shared-quota.ts';
 
 /** Tracks the connections that have no running handler. One whose client reads its response slowly counts as idle. */
 export class IdleConnections {

@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http';
-import type { RollcallError } from '../../base/errors.ts';
+import type { RollcallError } from '../../domain/errors.ts';
 
 /** An HTTP response. */
 export interface Page {

@@ -3,10 +3,10 @@ import { W3CTraceContextPropagator } from '@opentelemetry/core';
 import { OTLPTraceExporter } from '@opentelemetry/exporter-trace-otlp-proto';
 import { detectResources, envDetector, resourceFromAttributes } from '@opentelemetry/resources';
 import { AlwaysOffSampler, AlwaysOnSampler, type Sampler, TracerProvider } from '@opentelemetry/sdk-trace';
-import { CallSpan, spanKinds, type SpanSource, type SpanTools, type IncomingCall } from '../../base/call-span.ts';
+import { CallSpan, spanKinds, type SpanSource, type SpanTools, type IncomingCall } from '../../domain/call-span.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
-import { TokenBucket } from '../../base/limits/token-bucket.ts';
+import { TokenBucket } from '../../base/token-bucket.ts';
 import { spanLimits, SpanQueue } from './span-queue.ts';
 
 /** The key `tracing` of members and gateways. */

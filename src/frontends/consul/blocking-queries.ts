@@ -1,8 +1,8 @@
 import type { Access } from '../../registry/auth/access.ts';
 import { checkCredential } from '../../registry/auth/current-credential.ts';
 import type { Clock } from '../../base/clock.ts';
-import { RollcallError } from '../../base/errors.ts';
-import { quotaKeyOf, type Quotas, type SharedQuota } from '../../base/limits/shared-quota.ts';
+import { RollcallError } from '../../domain/errors.ts';
+import { quotaKeyOf, type Quotas, type SharedQuota } from '../../domain/limits/shared-quota.ts';
 import type { Replica } from '../../core/replica/types.ts';
 import type { ConsulRequest } from './request.ts';
 import { type Hold, indexOf, type Subject, untilChanged } from './blocking.ts';

@@ -1,4 +1,4 @@
-import { nodeService } from '../../base/instances/placed-id.ts';
+import { nodeService } from '../../domain/instances/placed-id.ts';
 import { type ConsulResponse, type PathHandler, type ConsulRequest, missingName, requireMethod } from './request.ts';
 import type { CatalogWrites } from './registrations/catalog-writes.ts';
 import { filterFor } from './filter.ts';

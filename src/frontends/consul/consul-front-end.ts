@@ -1,11 +1,11 @@
 import type { IncomingMessage } from 'node:http';
 import { needFeature } from '../../registry/api/caught-up.ts';
-import { checkedNamespace } from '../../base/limits/field-checks.ts';
+import { checkedNamespace } from '../../domain/limits/field-checks.ts';
 import { leaderLost, retried } from '../../registry/api/retried-writes.ts';
 import type { Caller } from '../../registry/api/types.ts';
 import { checkCredential } from '../../registry/auth/current-credential.ts';
-import { RollcallError } from '../../base/errors.ts';
-import { quotaKeyOf } from '../../base/limits/shared-quota.ts';
+import { RollcallError } from '../../domain/errors.ts';
+import { quotaKeyOf } from '../../domain/limits/shared-quota.ts';
 import { type Page, textType } from '../../daemon/http/routes.ts';
 import type { Network } from '../../daemon/net/targets.ts';
 import { Agent } from './agent.ts';

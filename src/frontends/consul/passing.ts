@@ -1,6 +1,6 @@
-import { type CallableSet, filteredSet } from '../../base/instances/callable-set.ts';
-import { consulWeightUnit } from '../../base/instances/registration-source.ts';
-import { priorities, routingAnswer } from '../../base/instances/routing.ts';
+import { type CallableSet, filteredSet } from '../../domain/routing/callable-set.ts';
+import { consulWeightUnit } from '../../domain/instances/registration-source.ts';
+import { priorities, routingAnswer } from '../../domain/routing/routing.ts';
 import type { Candidate } from '../../registry/api/traffic/candidate.ts';
 import type { ServiceEntry } from './shapes.ts';
 

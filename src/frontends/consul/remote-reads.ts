@@ -1,4 +1,4 @@
-import type { CallableSet } from '../../base/instances/callable-set.ts';
+import type { CallableSet } from '../../domain/routing/callable-set.ts';
 import type { Candidate } from '../../registry/api/traffic/candidate.ts';
 import type { ClusterView } from '../../registry/api/traffic/cluster-view.ts';
 import { assertKnown } from '../../registry/api/registry/remote-watches.ts';

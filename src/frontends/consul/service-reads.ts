@@ -1,15 +1,15 @@
-import type { CallableSet } from '../../base/instances/callable-set.ts';
+import type { CallableSet } from '../../domain/routing/callable-set.ts';
 import type { Candidate } from '../../registry/api/traffic/candidate.ts';
 import { serviceTarget } from '../../registry/api/allowed-commands.ts';
 import type { ClusterView } from '../../registry/api/traffic/cluster-view.ts';
-import { checkService } from '../../base/limits/field-checks.ts';
+import { checkService } from '../../domain/limits/field-checks.ts';
 import type { ServiceCounts } from '../../registry/api/registry/service-counts.ts';
 import type { SetQuery } from '../../registry/api/traffic/service-sets.ts';
 import type { NoteLookup } from '../../registry/api/traffic/recent-callers.ts';
 import type { ServiceView } from '../../registry/api/traffic/service-view.ts';
 import type { Caller } from '../../registry/api/types.ts';
 import type { Access } from '../../registry/auth/access.ts';
-import { isImported } from '../../base/instances/copy-marks.ts';
+import { isImported } from '../../domain/instances/copy-marks.ts';
 import type { Clock } from '../../base/clock.ts';
 import { untilCalled } from '../../base/until-called.ts';
 import { matchAll } from '../../core/filter/compile-filter.ts';

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { isIPv4, isIPv6 } from 'node:net';
-import { nodeService } from '../../base/instances/placed-id.ts';
-import { consulWeightUnit } from '../../base/instances/registration-source.ts';
+import { nodeService } from '../../domain/instances/placed-id.ts';
+import { consulWeightUnit } from '../../domain/instances/registration-source.ts';
 import { type VisibleCheck, visibleChecks } from './visible-checks.ts';
 import {
   type Instance,

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import type { Clock, Timer } from '../../base/clock.ts';
-import type { SharedQuota, Quotas } from '../../base/limits/shared-quota.ts';
+import type { SharedQuota, Quotas } from '../../domain/limits/shared-quota.ts';
 import type { Network } from '../../daemon/net/targets.ts';
 import type { QuerySource, DnsResult, DnsResponder } from './responder.ts';
 import { NetworkLimits } from './network-limits.ts';

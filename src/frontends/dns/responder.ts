@@ -3,7 +3,7 @@ import { assertKnown } from '../../registry/api/registry/remote-watches.ts';
 import { type NamedService, queryOf } from '../../registry/api/traffic/service-names.ts';
 import type { NoteLookup } from '../../registry/api/traffic/recent-callers.ts';
 import type { ServiceSet } from '../../registry/api/traffic/service-sets.ts';
-import { RollcallError } from '../../base/errors.ts';
+import { RollcallError } from '../../domain/errors.ts';
 import type { Clock } from '../../base/clock.ts';
 import { addressBytes } from '../../base/net/ip-address.ts';
 import type { Random } from '../../base/random.ts';

@@ -1,8 +1,8 @@
 import type { Candidate } from '../../registry/api/traffic/candidate.ts';
 import type { ServiceSet } from '../../registry/api/traffic/service-sets.ts';
 import { must } from '../../base/assert.ts';
-import { chooseFrom, idHashOf } from '../../base/instances/choose-instances.ts';
-import { priorities, routingAnswer, type RoutingOptions, type RoutingTarget } from '../../base/instances/routing.ts';
+import { chooseFrom, idHashOf } from '../../domain/routing/choose-instances.ts';
+import { priorities, routingAnswer, type RoutingOptions, type RoutingTarget } from '../../domain/routing/routing.ts';
 import { addressBytes } from '../../base/net/ip-address.ts';
 import { hostProblem, type ResolvedHosts } from './hosts/host-resolver.ts';
 import { normalizedName } from './names.ts';

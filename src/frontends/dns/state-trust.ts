@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
-import { levelAllows } from '../../base/feature-levels.ts';
+import { levelAllows } from '../../domain/feature-levels.ts';
 import type { Replica } from '../../core/replica/types.ts';
 import { ClusterAge } from '../../registry/api/cluster-age.ts';
 

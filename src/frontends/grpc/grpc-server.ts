@@ -6,9 +6,9 @@ import { ClientIdentities } from '../../registry/auth/connections.ts';
 import { Credentials, type JwtVerifier } from '../../registry/auth/credentials.ts';
 import { guardedName, type Permissions } from '../../registry/auth/permissions.ts';
 import { assert } from '../../base/assert.ts';
-import type { SpanSource } from '../../base/call-span.ts';
+import type { SpanSource } from '../../domain/call-span.ts';
 import type { Clock } from '../../base/clock.ts';
-import { RollcallError } from '../../base/errors.ts';
+import { RollcallError } from '../../domain/errors.ts';
 import { isLoopback } from '../../base/net/loopback.ts';
 import type { CallContext, UnaryMethod } from './call-context.ts';
 import { Callers } from './callers.ts';
@@ -25,7 +25,7 @@ import type { EndableStream, MovableStream, OpenStreams } from './open-streams.t
 import { reflectionServices } from './reflection-service.ts';
 import { WireServer } from './wire/wire-server.ts';
 import type { CountRequest } from '../../registry/api/cluster/activity.ts';
-import type { Quotas } from '../../base/limits/shared-quota.ts';
+import type { Quotas } from '../../domain/limits/shared-quota.ts';
 
 export interface GrpcServerOptions {
   /** Makes all services except health and reflection, which every member has. */

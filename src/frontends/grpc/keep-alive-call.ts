@@ -3,7 +3,7 @@ import { type KeepAliveRequest, parseKeepAlive } from '../../registry/api/regist
 import type { Caller, RegistryApi, RenewResponse } from '../../registry/api/types.ts';
 import { assertEqual, must } from '../../base/assert.ts';
 import type { Timer } from '../../base/clock.ts';
-import type { RollcallError } from '../../base/errors.ts';
+import type { RollcallError } from '../../domain/errors.ts';
 import type { CallContext } from './call-context.ts';
 import { callerOfStream, outcomeOf, StreamRecord, toCallerError } from './call-context.ts';
 import { asBuffer } from './method-table.ts';

@@ -1,4 +1,4 @@
-import { apiLimits } from '../../base/limits/api-limits.ts';
+import { apiLimits } from '../../domain/limits/api-limits.ts';
 
 const kib = 1024;
 

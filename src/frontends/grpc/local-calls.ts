@@ -1,5 +1,5 @@
 import type { Caller } from '../../registry/api/types.ts';
-import { RollcallError } from '../../base/errors.ts';
+import { RollcallError } from '../../domain/errors.ts';
 import type { CallContext, EndingCall, UnaryMethod } from './call-context.ts';
 import { toCallerError } from './call-context.ts';
 import type { MethodName } from './observer.ts';

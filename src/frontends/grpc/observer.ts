@@ -1,5 +1,5 @@
 import type { MethodName } from '../../registry/auth/permissions.ts';
-import type { StatusCode } from '../../base/errors.ts';
+import type { StatusCode } from '../../domain/errors.ts';
 
 export type { MethodName };
 

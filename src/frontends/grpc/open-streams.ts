@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import type { Caller } from '../../registry/api/types.ts';
-import type { RollcallError } from '../../base/errors.ts';
+import type { RollcallError } from '../../domain/errors.ts';
 
 /** A stream that a member can end by itself. */
 export interface EndableStream {

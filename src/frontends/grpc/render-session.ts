@@ -1,5 +1,5 @@
 import type { SessionResponse, SessionResult } from '../../registry/api/types.ts';
-import { encodeRpcStatus, statusFactsOf } from '../../base/encoding/rpc-status.ts';
+import { encodeRpcStatus, statusFactsOf } from '../../domain/rpc-status.ts';
 import * as wire from '../../gen/responses.ts';
 import { encode } from '../../registry/api/methods/encode.ts';
 

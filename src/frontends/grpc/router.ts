@@ -4,7 +4,7 @@ import { encode } from '../../registry/api/methods/encode.ts';
 import type { Apis, BlockingHandling, HandlerContext } from '../../registry/api/methods/method.ts';
 import { watchRequests } from '../../registry/api/registry/watch-requests.ts';
 import { StreamUses } from '../../registry/auth/identity.ts';
-import { RollcallError } from '../../base/errors.ts';
+import { RollcallError } from '../../domain/errors.ts';
 import type { BidiMethod } from '../../gen/services.ts';
 import { serverStreamHandler, type ResponseStream } from './response-stream.ts';
 import { type CallContext, openForCaller, type UnaryMethod } from './call-context.ts';

@@ -1,5 +1,5 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
-import { apiLimits } from '../../base/limits/api-limits.ts';
+import { apiLimits } from '../../domain/limits/api-limits.ts';
 import { parseSession } from '../../registry/api/sessions/parse-session.ts';
 import type {
   Caller,
@@ -11,7 +11,7 @@ import type {
   SessionSink,
 } from '../../registry/api/types.ts';
 import type { Timer } from '../../base/clock.ts';
-import { invalidField, RollcallError } from '../../base/errors.ts';
+import { invalidField, RollcallError } from '../../domain/errors.ts';
 import type { CallContext } from './call-context.ts';
 import { callerOfStream, outcomeOf, StreamRecord, toCallerError } from './call-context.ts';
 import { asBuffer } from './method-table.ts';

@@ -4,7 +4,7 @@ import type {
   UntypedHandleCall,
   UntypedServiceImplementation,
 } from '@grpc/grpc-js';
-import { invalidField, RollcallError } from '../../base/errors.ts';
+import { invalidField, RollcallError } from '../../domain/errors.ts';
 import { callStatusOf } from './status-errors.ts';
 
 /**

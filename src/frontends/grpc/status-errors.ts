@@ -1,6 +1,6 @@
 import { Metadata, status } from '@grpc/grpc-js';
-import type { RollcallError } from '../../base/errors.ts';
-import { encodeRpcStatus, shortened } from '../../base/encoding/rpc-status.ts';
+import type { RollcallError } from '../../domain/errors.ts';
+import { encodeRpcStatus, shortened } from '../../domain/rpc-status.ts';
 import { grpcLimits } from './limits.ts';
 
 /** How the wire expects the error that ends a call. */

@@ -1,6 +1,6 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import type { Caller, StreamSink, SubscriptionStream } from '../../registry/api/types.ts';
-import type { RollcallError } from '../../base/errors.ts';
+import type { RollcallError } from '../../domain/errors.ts';
 import type { CallContext } from './call-context.ts';
 import { callerOfStream, outcomeOf, StreamRecord, toCallerError } from './call-context.ts';
 import { asBuffer } from './method-table.ts';

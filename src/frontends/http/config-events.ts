@@ -1,7 +1,7 @@
 import type { ConfigBatch, WatchConfigRequest } from '../../registry/api/config/config-types.ts';
 import { parseWatchConfig } from '../../registry/api/config/parse-config.ts';
 import type { Caller } from '../../registry/api/types.ts';
-import { invalidField } from '../../base/errors.ts';
+import { invalidField } from '../../domain/errors.ts';
 import type { TimeSlices } from '../../base/time-slices.ts';
 import { type ApiTypes, messageNamed } from './api-types.ts';
 import { type EventSource, eventText } from './event-streams.ts';

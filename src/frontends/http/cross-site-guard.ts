@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
 import { connectionIdOf } from '../../registry/auth/connections.ts';
 import { bearerToken, type Credentials } from '../../registry/auth/credentials.ts';
-import { RollcallError } from '../../base/errors.ts';
+import { RollcallError } from '../../domain/errors.ts';
 import type { Route } from '../../daemon/http/routes.ts';
 
 /** Maximum length of a host name in an error message. */

@@ -3,8 +3,8 @@ import type { Caller } from '../../registry/api/types.ts';
 import type { Access } from '../../registry/auth/access.ts';
 import { StreamUses } from '../../registry/auth/identity.ts';
 import type { Clock } from '../../base/clock.ts';
-import { internalError, RollcallError } from '../../base/errors.ts';
-import { quotaKeyOf, type SharedQuota, type Quotas } from '../../base/limits/shared-quota.ts';
+import { internalError, RollcallError } from '../../domain/errors.ts';
+import { quotaKeyOf, type SharedQuota, type Quotas } from '../../domain/limits/shared-quota.ts';
 import { problemOf } from './problems.ts';
 import type { Page } from '../../daemon/http/routes.ts';
 

@@ -2,8 +2,8 @@ import { type DescMessage, fromJson, type JsonObject, type JsonValue, toBinary }
 import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
 import { responseLimits, tooManyResponses } from '../../registry/api/response-limits.ts';
-import { invalidField, RollcallError } from '../../base/errors.ts';
-import type { Holding } from '../../base/limits/shared-quota.ts';
+import { invalidField, RollcallError } from '../../domain/errors.ts';
+import type { Holding } from '../../domain/limits/shared-quota.ts';
 import type { TimeSlices } from '../../base/time-slices.ts';
 import { type ApiMethod, type ApiTypes, apiTypesOf, fieldAt } from './api-types.ts';
 import { jsonPieces, jsonText } from './json-pieces.ts';

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { ServiceCounts } from '../../registry/api/registry/service-counts.ts';
 import type { RegistryApi } from '../../registry/api/types.ts';
-import { RollcallError } from '../../base/errors.ts';
+import { RollcallError } from '../../domain/errors.ts';
 import { ConfigEvents, type ConfigEventsOptions, configWatchQuery } from './config-events.ts';
 import { EventStreams, type EventStreamsOptions, rejectedStream } from './event-streams.ts';
 import { JsonApi, type JsonApiOptions, orProblem } from './json-api.ts';

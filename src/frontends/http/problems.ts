@@ -1,4 +1,4 @@
-import type { RollcallError } from '../../base/errors.ts';
+import type { RollcallError } from '../../domain/errors.ts';
 import { httpStatuses } from '../../base/net/http-statuses.ts';
 import type { Page } from '../../daemon/http/routes.ts';
 

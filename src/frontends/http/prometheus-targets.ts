@@ -3,7 +3,7 @@ import { tooManyResponses } from '../../registry/api/response-limits.ts';
 import type { Caller } from '../../registry/api/types.ts';
 import type { ViewCache, ViewQuery } from '../../registry/api/views/view-cache.ts';
 import { textBytes, type ViewDefinition } from '../../registry/api/views/view-page.ts';
-import { RollcallError } from '../../base/errors.ts';
+import { RollcallError } from '../../domain/errors.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import type { JsonApiOptions } from './json-api.ts';
 import { jsonType, type Route } from '../../daemon/http/routes.ts';

@@ -1,7 +1,7 @@
 import { type DescMessage, fromBinary, type Message } from '@bufbuild/protobuf';
 import { parseWatch } from '../../registry/api/registry/parse-reads.ts';
 import type { Caller, RegistryApi, WatchCreateRequest, WatchSession } from '../../registry/api/types.ts';
-import { type Reason, RollcallError } from '../../base/errors.ts';
+import { type Reason, RollcallError } from '../../domain/errors.ts';
 import type { TimeSlices } from '../../base/time-slices.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import type { WatchSink } from '../../core/watch/types.ts';

@@ -1,4 +1,4 @@
-import { millionths, priorities } from '../../base/instances/routing.ts';
+import { millionths, priorities } from '../../domain/routing/routing.ts';
 import type { Candidate } from '../../registry/api/traffic/candidate.ts';
 import type { ServiceSet } from '../../registry/api/traffic/service-sets.ts';
 import { WireWriter } from '../../base/encoding/wire-writer.ts';

@@ -1,4 +1,4 @@
-import { priorities, routingAnswer, type RoutingTarget } from '../../base/instances/routing.ts';
+import { priorities, routingAnswer, type RoutingTarget } from '../../domain/routing/routing.ts';
 import { addressBytes } from '../../base/net/ip-address.ts';
 import type { Candidate } from '../../registry/api/traffic/candidate.ts';
 import type { ServiceSet } from '../../registry/api/traffic/service-sets.ts';

@@ -1,4 +1,4 @@
-import { invalidField, RollcallError } from '../../base/errors.ts';
+import { invalidField, RollcallError } from '../../domain/errors.ts';
 import { WireError, WireReader } from '../../base/encoding/wire-reader.ts';
 import { WireWriter } from '../../base/encoding/wire-writer.ts';
 import { xdsLimits } from './limits.ts';

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { serviceTarget } from '../../registry/api/allowed-commands.ts';
-import { apiLimits } from '../../base/limits/api-limits.ts';
-import { invalidField } from '../../base/errors.ts';
+import { apiLimits } from '../../domain/limits/api-limits.ts';
+import { invalidField } from '../../domain/errors.ts';
 import { xdsLimits } from './limits.ts';
 import { readable, textIn, valueIn, valuesIn } from './messages.ts';
 import { hostOf, serviceOfTarget } from './names.ts';

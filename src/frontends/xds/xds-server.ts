@@ -4,7 +4,7 @@ import type { ClusterView } from '../../registry/api/traffic/cluster-view.ts';
 import type { Follower } from '../../registry/api/traffic/map-types.ts';
 import type { Watcher, WatcherSource } from '../../registry/api/traffic/traffic-types.ts';
 import type { Access } from '../../registry/auth/access.ts';
-import { RollcallError } from '../../base/errors.ts';
+import { RollcallError } from '../../domain/errors.ts';
 import { TimeSlices } from '../../base/time-slices.ts';
 import { type CallContext, callerOfStream, openForCaller } from '../grpc/call-context.ts';
 import type { GrpcService } from '../grpc/grpc-service.ts';
@@ -18,7 +18,7 @@ import { EndpointFeed, type EndpointFeedOptions } from './endpoint-feed.ts';
 import { Pacer } from '../../base/pacer.ts';
 import { Versions } from './versions.ts';
 import { type StreamParts, type XdsMethod, XdsStream } from './xds-stream.ts';
-import type { Quotas } from '../../base/limits/shared-quota.ts';
+import type { Quotas } from '../../domain/limits/shared-quota.ts';
 
 /** Receives xDS events for logs and metrics. Must not throw. */
 export interface XdsObserver {

@@ -1,11 +1,11 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
-import { apiLimits } from '../../base/limits/api-limits.ts';
+import { apiLimits } from '../../domain/limits/api-limits.ts';
 import type { Follower } from '../../registry/api/traffic/map-types.ts';
 import type { Watcher } from '../../registry/api/traffic/traffic-types.ts';
 import type { Caller } from '../../registry/api/types.ts';
 import type { MethodName } from '../../registry/auth/permissions.ts';
-import { RollcallError } from '../../base/errors.ts';
-import { type Holding, quotaKeyOf, type SharedQuota } from '../../base/limits/shared-quota.ts';
+import { RollcallError } from '../../domain/errors.ts';
+import { type Holding, quotaKeyOf, type SharedQuota } from '../../domain/limits/shared-quota.ts';
 import type { TimeSlices } from '../../base/time-slices.ts';
 import { type CallContext, outcomeOf, StreamRecord, toCallerError } from '../grpc/call-context.ts';
 import { asBuffer } from '../grpc/method-table.ts';

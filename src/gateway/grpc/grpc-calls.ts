@@ -2,7 +2,7 @@ import type { OutgoingHttpHeaders } from 'node:http';
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from 'node:http2';
 import type { Readable } from 'node:stream';
 import type { CalledService } from '../http/http-call.ts';
-import type { CallSpan } from '../../base/call-span.ts';
+import type { CallSpan } from '../../domain/call-span.ts';
 import type { Clock } from '../../base/clock.ts';
 import { Attempts } from '../../client/resolve/attempts.ts';
 import { parseLoad, trailerKey } from '../../client/grpc-js/load-trailer.ts';

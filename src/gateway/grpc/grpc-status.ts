@@ -1,6 +1,6 @@
 import type { OutgoingHttpHeaders } from 'node:http';
 import { type GrpcCode, httpStatuses } from '../../base/net/http-statuses.ts';
-import { shortened } from '../../base/encoding/rpc-status.ts';
+import { shortened } from '../../domain/rpc-status.ts';
 import { WireError, WireReader } from '../../base/encoding/wire-reader.ts';
 
 /** Status names, indexed by code. */

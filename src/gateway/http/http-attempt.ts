@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders, IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import type { Dispatcher } from 'undici';
 import type { HttpCall } from './http-call.ts';
-import { isIdempotent, isUnavailable } from '../../base/balance/retries.ts';
+import { isIdempotent, isUnavailable } from '../../domain/balance/retries.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { gatewayProtocol } from '../../client/resolve/fallback-places.ts';
 import type { PickedEndpoint } from '../../client/resolve/resolver-types.ts';

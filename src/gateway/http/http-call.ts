@@ -3,8 +3,8 @@ import type { Forwarded } from '../headers.ts';
 import type { RemoteHopLookup } from '../remote-gateways.ts';
 import type { ServiceResolver } from '../../client/resolve/service-resolver.ts';
 import type { Picking } from '../../client/resolve/attempts.ts';
-import type { CallSpan } from '../../base/call-span.ts';
-import type { RetryBudget } from '../../base/balance/retries.ts';
+import type { CallSpan } from '../../domain/call-span.ts';
+import type { RetryBudget } from '../../domain/balance/retries.ts';
 
 /** A service that the gateway calls. */
 export interface CalledService {

@@ -2,7 +2,7 @@ import { type ClientRequest, type IncomingMessage, type OutgoingHttpHeaders, req
 import { request as sendSecurely } from 'node:https';
 import type { Duplex } from 'node:stream';
 import type { CalledService } from './http-call.ts';
-import { isIdempotent } from '../../base/balance/retries.ts';
+import { isIdempotent } from '../../domain/balance/retries.ts';
 import type { Clock } from '../../base/clock.ts';
 import { Attempts } from '../../client/resolve/attempts.ts';
 import { answerHeadBytesMax } from '../../client/resolve/forgiving-socket.ts';

@@ -12,7 +12,7 @@ import type { OutgoingHttpHeaders } from 'node:http';
 import { Readable } from 'node:stream';
 import type { CalledService } from '../http/http-call.ts';
 import { must } from '../../base/assert.ts';
-import type { CallSpan } from '../../base/call-span.ts';
+import type { CallSpan } from '../../domain/call-span.ts';
 import { httpStatuses } from '../../base/net/http-statuses.ts';
 import type { ResolvedEndpoint } from '../../client/types.ts';
 import { dispatchLimits } from '../dispatcher.ts';

@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
-import { callFailure } from '../../base/call-failure.ts';
-import { type CallSpan, type SpanSource, tracedMethod } from '../../base/call-span.ts';
+import { callFailure } from '../../domain/call-failure.ts';
+import { type CallSpan, type SpanSource, tracedMethod } from '../../domain/call-span.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
 import type { Caller } from '../known-callers.ts';

@@ -1,8 +1,8 @@
 import { assert } from '../../base/assert.ts';
-import { RollcallError } from '../../base/errors.ts';
+import { RollcallError } from '../../domain/errors.ts';
 import { anonymous, type Identity } from '../auth/identity.ts';
-import { quotaKeyOf, type QuotaUsage } from '../../base/limits/shared-quota.ts';
-import { apiLimits } from '../../base/limits/api-limits.ts';
+import { quotaKeyOf, type QuotaUsage } from '../../domain/limits/shared-quota.ts';
+import { apiLimits } from '../../domain/limits/api-limits.ts';
 
 /**
  * Multiplier of the limit for each kind of call. Reads are shed first and renewals last, because without renewals

@@ -1,7 +1,7 @@
 import { type Access, notOwned } from '../auth/access.ts';
 import type { GuardedMethod, MethodName } from '../auth/permissions.ts';
 import { must } from '../../base/assert.ts';
-import { RollcallError } from '../../base/errors.ts';
+import { RollcallError } from '../../domain/errors.ts';
 import type { Replica } from '../../core/replica/types.ts';
 import type {
   Command,

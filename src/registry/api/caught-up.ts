@@ -1,7 +1,7 @@
-import { invalidField, RollcallError } from '../../base/errors.ts';
-import { type Feature, featureLevels, levelAllows } from '../../base/feature-levels.ts';
+import { invalidField, RollcallError } from '../../domain/errors.ts';
+import { type Feature, featureLevels, levelAllows } from '../../domain/feature-levels.ts';
 import type { Replica } from '../../core/replica/types.ts';
-import { apiLimits } from '../../base/limits/api-limits.ts';
+import { apiLimits } from '../../domain/limits/api-limits.ts';
 
 /**
  * Runs a check against the applied state. The member may be lagging, especially after a start, so a failed check is

@@ -1,4 +1,4 @@
-import { RollcallError } from '../../base/errors.ts';
+import { RollcallError } from '../../domain/errors.ts';
 import type { Replica } from '../../core/replica/types.ts';
 import { findMissing, missingTableName } from '../../core/state-machine/tables/missing-table.ts';
 import type { InstanceName } from '../../core/state-machine/types.ts';

@@ -1,5 +1,5 @@
-import { type Feature, levelAllows } from '../../base/feature-levels.ts';
-import { checkLimits } from '../../base/limits/check-limits.ts';
+import { type Feature, levelAllows } from '../../domain/feature-levels.ts';
+import { checkLimits } from '../../domain/limits/check-limits.ts';
 import { mayHaveCheck } from '../health/check.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import type { CommandBody, InstanceName, SessionOperation } from '../../core/state-machine/types.ts';

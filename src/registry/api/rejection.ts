@@ -1,5 +1,5 @@
 import { unreachable } from '../../base/assert.ts';
-import { RollcallError } from '../../base/errors.ts';
+import { RollcallError } from '../../domain/errors.ts';
 import { instanceIn, leaseIn, sessionIn } from '../../core/state-machine/apply/rejected-command.ts';
 import type {
   CommandBody,
@@ -8,7 +8,7 @@ import type {
   RejectionFacts,
   RejectionReason,
 } from '../../core/state-machine/types.ts';
-import { apiLimits } from '../../base/limits/api-limits.ts';
+import { apiLimits } from '../../domain/limits/api-limits.ts';
 
 /** Reasons that end a stream because of its session, not because of a field of the request. */
 const over: ReadonlySet<RejectionReason> = new Set(['UNKNOWN_SESSION', 'SESSION_TAKEN']);

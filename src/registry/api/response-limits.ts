@@ -1,4 +1,4 @@
-import { RollcallError } from '../../base/errors.ts';
+import { RollcallError } from '../../domain/errors.ts';
 
 export const responseLimits = {
   /** The total size of unread large responses, per front end. */

@@ -1,7 +1,7 @@
 import type { Access } from '../auth/access.ts';
 import { checkCredential } from '../auth/current-credential.ts';
 import type { Clock } from '../../base/clock.ts';
-import { RollcallError } from '../../base/errors.ts';
+import { RollcallError } from '../../domain/errors.ts';
 import type { Random } from '../../base/random.ts';
 import type { Replica } from '../../core/replica/types.ts';
 import type { CommandResult, CommandRejection } from '../../core/state-machine/types.ts';

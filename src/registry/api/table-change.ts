@@ -1,4 +1,4 @@
-import { invalidField } from '../../base/errors.ts';
+import { invalidField } from '../../domain/errors.ts';
 import { commandLimits } from '../../core/state-machine/codecs/command-shapes.ts';
 import type { CommandBody } from '../../core/state-machine/types.ts';
 

@@ -5,8 +5,8 @@ import type {
 } from '../../core/replica/membership/cluster-admin.ts';
 import type { BackupPart, ReplicaStatus } from '../../core/replica/types.ts';
 import type { Identity } from '../auth/identity.ts';
-import type { CallSpan } from '../../base/call-span.ts';
-import type { RollcallError } from '../../base/errors.ts';
+import type { CallSpan } from '../../domain/call-span.ts';
+import type { RollcallError } from '../../domain/errors.ts';
 import type { Uint64 } from '../../base/encoding/wire-writer.ts';
 import type { ViewMatcher } from '../../core/filter/types.ts';
 import type { NamespaceSummary, ServiceSummary } from '../../core/state-machine/interfaces.ts';
@@ -20,7 +20,7 @@ import type {
   SessionOutcome,
 } from '../../core/state-machine/types.ts';
 import type { WatchSink, WatchSpec } from '../../core/watch/types.ts';
-import type { ServiceOutage } from '../../base/instances/service-outage.ts';
+import type { ServiceOutage } from '../../domain/instances/service-outage.ts';
 import type * as wire from '../../gen/responses.ts';
 
 /** Who calls and from where, as the front end saw it. */

@@ -1,7 +1,7 @@
 import { must } from '../../base/assert.ts';
-import { RollcallError } from '../../base/errors.ts';
-import { levelAllows } from '../../base/feature-levels.ts';
-import { hashOfToken } from '../../base/security/token-text.ts';
+import { RollcallError } from '../../domain/errors.ts';
+import { levelAllows } from '../../domain/feature-levels.ts';
+import { hashOfToken } from '../../domain/security/token-text.ts';
 import type { Registry } from '../../core/state-machine/interfaces.ts';
 import {
   accessRevision,

@@ -1,4 +1,4 @@
-import { clientIn, memberIn } from '../../base/security/certificate-names.ts';
+import { clientIn, memberIn } from '../../domain/security/certificate-names.ts';
 import { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';

@@ -1,5 +1,5 @@
-import { RollcallError } from '../../base/errors.ts';
-import { tokenPrefix } from '../../base/security/token-text.ts';
+import { RollcallError } from '../../domain/errors.ts';
+import { tokenPrefix } from '../../domain/security/token-text.ts';
 import { type Access, unauthenticated } from './access.ts';
 import type { ClientIdentities } from './connections.ts';
 import { anonymous, type Identity } from './identity.ts';

@@ -1,4 +1,4 @@
-import type { RollcallError } from '../../base/errors.ts';
+import type { RollcallError } from '../../domain/errors.ts';
 
 export const anonymous = 'anonymous';
 

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import type * as Jose from 'jose';
 import type { Clock } from '../../base/clock.ts';
-import { RollcallError } from '../../base/errors.ts';
+import { RollcallError } from '../../domain/errors.ts';
 
 /** Asymmetric algorithms only. With HS256 and the like, anyone who can verify a token can also forge one. */
 export const jwtAlgorithms: readonly string[] = 'RS256 RS384 RS512 PS256 PS384 PS512 ES256 ES384 ES512 EdDSA'.split(

@@ -1,4 +1,4 @@
-import { idHashOf } from '../../base/instances/choose-instances.ts';
+import { idHashOf } from '../../domain/routing/choose-instances.ts';
 import { mixed } from '../../base/random.ts';
 import type { MemberId } from '../../core/raft/types.ts';
 

@@ -1,4 +1,4 @@
-import { checkLimits } from '../../base/limits/check-limits.ts';
+import { checkLimits } from '../../domain/limits/check-limits.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import { WireReader } from '../../base/encoding/wire-reader.ts';
 import { specOf } from '../../core/state-machine/codecs/view-codec.ts';

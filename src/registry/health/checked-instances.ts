@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { idHashOf } from '../../base/instances/choose-instances.ts';
+import { idHashOf } from '../../domain/routing/choose-instances.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import type { StoredCondition } from '../../core/state-machine/codecs/condition-codec.ts';
 import type { InstanceName } from '../../core/state-machine/types.ts';

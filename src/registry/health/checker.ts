@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import type { Clock } from '../../base/clock.ts';
 import { type DueEntry, DueWheel } from '../../base/due-wheel.ts';
-import { fitsReserve } from '../../base/limits/reserve.ts';
+import { fitsReserve } from '../../domain/limits/reserve.ts';
 import type { Random } from '../../base/random.ts';
 import type { MemberId } from '../../core/raft/types.ts';
 import type { Probes } from './check.ts';

@@ -1,8 +1,8 @@
 import type { Clock } from '../../base/clock.ts';
-import { RollcallError } from '../../base/errors.ts';
-import { levelAllows } from '../../base/feature-levels.ts';
+import { RollcallError } from '../../domain/errors.ts';
+import { levelAllows } from '../../domain/feature-levels.ts';
 import { inTurns } from '../../base/in-turns.ts';
-import { everyService, isEveryService } from '../../base/instances/host.ts';
+import { everyService, isEveryService } from '../../domain/instances/host.ts';
 import type { LeaderTask, LeaderTaskContext } from '../../core/replica/leader-task.ts';
 import { markDrained } from '../../core/replica/mark-drained.ts';
 import { servicesToMark } from '../../core/state-machine/stale-drain-marks.ts';

@@ -1,4 +1,4 @@
-import { RollcallError } from '../../base/errors.ts';
+import { RollcallError } from '../../domain/errors.ts';
 import type { Replica } from '../../core/replica/types.ts';
 import { instanceKey } from './checked-instances.ts';
 import { reportResponse, reportRequest } from './report-messages.ts';

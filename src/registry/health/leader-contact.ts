@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '../../base/clock.ts';
-import { levelAllows } from '../../base/feature-levels.ts';
+import { levelAllows } from '../../domain/feature-levels.ts';
 import type { MemberId } from '../../core/raft/types.ts';
 import type { Replica } from '../../core/replica/types.ts';
 import type { CheckedInstance } from './checked-instances.ts';

@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
-import { RollcallError } from '../../base/errors.ts';
+import { RollcallError } from '../../domain/errors.ts';
 import type { Random } from '../../base/random.ts';
 import type { LeaderTask, LeaderTaskContext } from '../../core/replica/leader-task.ts';
 import type { Replica } from '../../core/replica/types.ts';

@@ -1,4 +1,4 @@
-import { RollcallError } from '../../base/errors.ts';
+import { RollcallError } from '../../domain/errors.ts';
 import type { LeaderTask, LeaderTaskContext } from '../../core/replica/leader-task.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import { type CheckedInstance, type CheckedInstances, instanceKey } from './checked-instances.ts';

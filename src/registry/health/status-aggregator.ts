@@ -1,5 +1,5 @@
-import { RollcallError } from '../../base/errors.ts';
-import { levelAllows } from '../../base/feature-levels.ts';
+import { RollcallError } from '../../domain/errors.ts';
+import { levelAllows } from '../../domain/feature-levels.ts';
 import type { Random } from '../../base/random.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import type { MemberId } from '../../core/raft/types.ts';

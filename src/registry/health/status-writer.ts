@@ -1,4 +1,4 @@
-import type { RollcallError } from '../../base/errors.ts';
+import type { RollcallError } from '../../domain/errors.ts';
 import { commandLimits } from '../../core/state-machine/codecs/command-shapes.ts';
 import type { CheckResult } from './result-commands.ts';
 

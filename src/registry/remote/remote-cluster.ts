@@ -1,9 +1,9 @@
 import { serviceTarget } from '../api/allowed-commands.ts';
 import type { RemoteReport, RemoteRequest, RemoteService } from '../api/traffic/remote-types.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
-import { RollcallError } from '../../base/errors.ts';
-import type { Holding, SharedQuota } from '../../base/limits/shared-quota.ts';
-import { TokenBucket } from '../../base/limits/token-bucket.ts';
+import { RollcallError } from '../../domain/errors.ts';
+import type { Holding, SharedQuota } from '../../domain/limits/shared-quota.ts';
+import { TokenBucket } from '../../base/token-bucket.ts';
 import { rollcall } from '../../gen/rollcall.js';
 import type { ServiceName } from '../../core/state-machine/interfaces.ts';
 import { remoteLimits } from './limits.ts';

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { unlessRejected } from '../api/traffic/cluster-view.ts';
 import type { RemoteReport, RemoteRequest, RemoteService, RemoteSource } from '../api/traffic/remote-types.ts';
 import type { Clock } from '../../base/clock.ts';
-import { pemParts } from '../../base/security/pem.ts';
-import type { Quotas } from '../../base/limits/shared-quota.ts';
+import { pemParts } from '../../base/text/pem.ts';
+import type { Quotas } from '../../domain/limits/shared-quota.ts';
 import type { Channel } from '../../client/connection/channel.ts';
 import type { Replica } from '../../core/replica/types.ts';
 import {

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
 import type { Clock } from '../../base/clock.ts';
-import { type FreeMemory, memoryThresholds } from '../../base/limits/memory-limits.ts';
+import { type FreeMemory, memoryThresholds } from '../../domain/limits/memory-limits.ts';
 import type { MemoryGauge } from '../../core/replica/serving/memory-guard.ts';
 import type { LogLine } from '../replica-log.ts';
 import { type Allocator, tuneAllocator } from './allocator.ts';

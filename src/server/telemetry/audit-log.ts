@@ -3,7 +3,7 @@ import { type FileHandle, open, rename, stat } from 'node:fs/promises';
 import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import { printableJson } from '../../base/text/printable.ts';
-import { shortened } from '../../base/encoding/rpc-status.ts';
+import { shortened } from '../../domain/rpc-status.ts';
 
 /** Who did what, or tried to. */
 export interface AuditEvent {

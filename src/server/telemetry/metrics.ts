@@ -1,5 +1,5 @@
 import { collectDefaultMetrics, Counter, Gauge, Histogram, type LabelValues, Registry } from 'prom-client';
-import type { Quotas } from '../../base/limits/shared-quota.ts';
+import type { Quotas } from '../../domain/limits/shared-quota.ts';
 import type { Role } from '../../core/raft/types.ts';
 import type { ReplicaStatus } from '../../core/replica/types.ts';
 import type { WatchCounts } from '../../core/watch/types.ts';

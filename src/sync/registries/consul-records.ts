@@ -1,6 +1,6 @@
 // Converts the response of `health/service` to source records.
 import * as z from 'zod';
-import { consulWeightUnit } from '../../base/instances/registration-source.ts';
+import { consulWeightUnit } from '../../domain/instances/registration-source.ts';
 import type { SourceRecord } from '../connector.ts';
 import type { ConsulDetails } from './consul-details.ts';
 import { consulCheck, consulNode, consulService, copyNodePrefix } from './consul-responses.ts';

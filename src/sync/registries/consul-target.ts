@@ -1,7 +1,7 @@
 import * as z from 'zod';
-import { idHashOf } from '../../base/instances/choose-instances.ts';
-import { clusterKey, syncKey } from '../../base/instances/copy-marks.ts';
-import { consulWeightUnit } from '../../base/instances/registration-source.ts';
+import { idHashOf } from '../../domain/routing/choose-instances.ts';
+import { clusterKey, syncKey } from '../../domain/instances/copy-marks.ts';
+import { consulWeightUnit } from '../../domain/instances/registration-source.ts';
 import { pause } from '../../client/connection/backoff.ts';
 import { changeEach, type Copy, type Original, type RejectedCopy, type Target, type Unusable } from '../connector.ts';
 import { mapConcurrently } from '../map-concurrently.ts';

@@ -1,4 +1,4 @@
-import { originOf } from '../../base/instances/copy-marks.ts';
+import { originOf } from '../../domain/instances/copy-marks.ts';
 import { byService, isUnusable, type Original, type Source, type Unusable } from '../connector.ts';
 import { type EurekaInstance, listEureka } from './eureka-api.ts';
 import { HostAddresses, type Lookup } from './eureka-hosts.ts';

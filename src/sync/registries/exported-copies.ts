@@ -1,7 +1,7 @@
 // What the copies in etcd, ZooKeeper, Eureka and Nacos have in common.
 import { createHash } from 'node:crypto';
 import { isIPv6 } from 'node:net';
-import { clusterKey, syncKey } from '../../base/instances/copy-marks.ts';
+import { clusterKey, syncKey } from '../../domain/instances/copy-marks.ts';
 import type { Endpoint } from '../../client/types.ts';
 import { formatHostPort } from '../../daemon/config/config-fields.ts';
 import { type Copy, omitted, type Original, type Unusable } from '../connector.ts';

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
-import { clusterKey, syncKey } from '../../base/instances/copy-marks.ts';
+import { clusterKey, syncKey } from '../../domain/instances/copy-marks.ts';
 import {
   changeEach,
   type Copy,

@@ -1,4 +1,4 @@
-import { clusterKey, syncKey } from '../../base/instances/copy-marks.ts';
+import { clusterKey, syncKey } from '../../domain/instances/copy-marks.ts';
 import {
   changeEach,
   type Copy,

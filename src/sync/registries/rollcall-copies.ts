@@ -1,10 +1,10 @@
 // Converts a foreign instance to a Rollcall instance. Data beyond the limits is dropped, so that it stays callable.
 import { createHash } from 'node:crypto';
-import { apiLimits } from '../../base/limits/api-limits.ts';
-import { checkAddress, checkService } from '../../base/limits/field-checks.ts';
-import { originKey, syncKey } from '../../base/instances/copy-marks.ts';
-import { RollcallError } from '../../base/errors.ts';
-import { placedId } from '../../base/instances/placed-id.ts';
+import { apiLimits } from '../../domain/limits/api-limits.ts';
+import { checkAddress, checkService } from '../../domain/limits/field-checks.ts';
+import { originKey, syncKey } from '../../domain/instances/copy-marks.ts';
+import { RollcallError } from '../../domain/errors.ts';
+import { placedId } from '../../domain/instances/placed-id.ts';
 import type { Endpoint, Instance, InstanceInput } from '../../client/types.ts';
 import type { Copy, Original, Unusable } from '../connector.ts';
 

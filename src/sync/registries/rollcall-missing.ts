@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../base/clock.ts';
-import { priorities } from '../../base/instances/routing.ts';
-import { inspectingCaller } from '../../base/recent-caller.ts';
+import { priorities } from '../../domain/routing/routing.ts';
+import { inspectingCaller } from '../../domain/recent-caller.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { Original } from '../connector.ts';

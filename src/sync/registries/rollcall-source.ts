@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
-import { nodeService } from '../../base/instances/placed-id.ts';
-import { callableSet, type FailOpen } from '../../base/instances/callable-set.ts';
-import { originOf } from '../../base/instances/copy-marks.ts';
-import { priorities, routingAnswer } from '../../base/instances/routing.ts';
-import { addressKeyOf } from '../../base/instances/shared-addresses.ts';
+import { nodeService } from '../../domain/instances/placed-id.ts';
+import { callableSet, type FailOpen } from '../../domain/routing/callable-set.ts';
+import { originOf } from '../../domain/instances/copy-marks.ts';
+import { priorities, routingAnswer } from '../../domain/routing/routing.ts';
+import { addressKeyOf } from '../../domain/routing/shared-addresses.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { failOpenIn } from '../../client/traffic/fail-open.ts';
 import { choosableOf } from '../../client/resolve/choosable.ts';

@@ -1,6 +1,6 @@
-import { inspectingCaller } from '../../base/recent-caller.ts';
-import { apiLimits } from '../../base/limits/api-limits.ts';
-import { syncKey } from '../../base/instances/copy-marks.ts';
+import { inspectingCaller } from '../../domain/recent-caller.ts';
+import { apiLimits } from '../../domain/limits/api-limits.ts';
+import { syncKey } from '../../domain/instances/copy-marks.ts';
 import { ClientError, type ClientReason } from '../../client/client-error.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import type { InstanceInput, Lifetime } from '../../client/types.ts';

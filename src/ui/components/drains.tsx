@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { everyService, isEveryService } from '../../base/instances/host.ts';
+import { everyService, isEveryService } from '../../domain/instances/host.ts';
 import { durationOf } from '../../base/text/duration.ts';
 import type { DrainScope } from '../../client/traffic/traffic-types.ts';
 import { coveredText, drainText } from '../../format/callable-text.ts';

@@ -1,6 +1,6 @@
 import { ChevronRight, CircleCheck, CircleDashed, CirclePause, CircleX, TriangleAlert } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
-import type { HealthCounts } from '../../base/instances/health-counts.ts';
+import type { HealthCounts } from '../../domain/instances/health-counts.ts';
 import type { Gaps, Tone } from '../data/calls.ts';
 import type { Problem } from '../data/problems.ts';
 import { numberText } from '../data/text.ts';

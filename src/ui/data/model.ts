@@ -1,9 +1,9 @@
 // Converts API responses for display.
-import type { Choosable } from '../../base/instances/callable-set.ts';
-import { originOf } from '../../base/instances/copy-marks.ts';
-import type { HealthCounts, ServiceDetails } from '../../base/instances/health-counts.ts';
-import { downReasonKey, hostKey, hostName } from '../../base/instances/host.ts';
-import { sourceFields } from '../../base/instances/registration-source.ts';
+import type { Choosable } from '../../domain/routing/callable-set.ts';
+import { originOf } from '../../domain/instances/copy-marks.ts';
+import type { HealthCounts, ServiceDetails } from '../../domain/instances/health-counts.ts';
+import { downReasonKey, hostKey, hostName } from '../../domain/instances/host.ts';
+import { sourceFields } from '../../domain/instances/registration-source.ts';
 import { formatAge } from '../../base/text/duration.ts';
 import { drainText } from '../../format/callable-text.ts';
 import { quoteIfNeeded } from '../../format/shell-quote.ts';

@@ -1,6 +1,6 @@
 // Joins what is registered with what callers report, and groups the problems by cause.
-import { checkFailures, failureText } from '../../base/instances/check-failures.ts';
-import type { HealthCounts } from '../../base/instances/health-counts.ts';
+import { checkFailures, failureText } from '../../domain/instances/check-failures.ts';
+import type { HealthCounts } from '../../domain/instances/health-counts.ts';
 import { errorTone, type Figures, figuresOf, latencyTone, thresholds, type Tone, type VersionJson } from './calls.ts';
 import { linkOf, linkTo, linkWith } from './links.ts';
 import {

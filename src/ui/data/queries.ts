@@ -1,6 +1,6 @@
 // The queries that several views share.
 import { useMemo } from 'preact/hooks';
-import { type FailOpen, failOpenModes } from '../../base/instances/callable-set.ts';
+import { type FailOpen, failOpenModes } from '../../domain/routing/callable-set.ts';
 import { failOpenIn } from '../../client/traffic/fail-open.ts';
 import type { Route, TrafficPolicy } from '../../client/traffic/policy-types.ts';
 import { call, stale } from './api.ts';

@@ -1,4 +1,4 @@
-import type { HealthCounts } from '../../base/instances/health-counts.ts';
+import type { HealthCounts } from '../../domain/instances/health-counts.ts';
 
 const threeDigits = new Intl.NumberFormat('en', { maximumSignificantDigits: 3, notation: 'compact' });
 const whole = new Intl.NumberFormat('en');

@@ -1,4 +1,4 @@
-import { expiryWarning } from '../../base/security/certificate-age.ts';
+import { expiryWarning } from '../../domain/security/certificate-age.ts';
 import { formatAge } from '../../base/text/duration.ts';
 import { isDenied } from '../data/api.ts';
 import type { Live } from '../data/hooks.ts';

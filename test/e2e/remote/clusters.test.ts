@@ -6,7 +6,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { apiLimits } from '../../../src/base/limits/api-limits.ts';
+import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { SystemRandom } from '../../../src/base/system-random.ts';
 import { gatewayConfigOf } from '../../../src/gateway/config.ts';

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { supportedLevels } from '../../../src/base/feature-levels.ts';
+import { supportedLevels } from '../../../src/domain/feature-levels.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { must } from '../../../src/base/assert.ts';
 import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
-import { supportedLevels } from '../../../src/base/feature-levels.ts';
+import { supportedLevels } from '../../../src/domain/feature-levels.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 
 const level = supportedLevels.max;

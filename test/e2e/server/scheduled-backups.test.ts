@@ -13,7 +13,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { FileError } from '../../../src/base/text/file-text.ts';
 import type { BackupPart } from '../../../src/core/replica/types.ts';
 import { BackupDirectory, type BackupDirectoryOptions } from '../../../src/server/backup-directory.ts';

@@ -1,6 +1,6 @@
 // Secret keys, roles and their audit log, on each interface of a real member.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { supportedLevels } from '../../../src/base/feature-levels.ts';
+import { supportedLevels } from '../../../src/domain/feature-levels.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
 import { Scratch } from '../../kit/support/cli/rollcall-process.ts';

@@ -1,7 +1,7 @@
 import { status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import type { Reason } from '../../../src/base/errors.ts';
-import { reasonCodes } from '../../../src/base/errors.ts';
+import type { Reason } from '../../../src/domain/errors.ts';
+import { reasonCodes } from '../../../src/domain/errors.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { failureSummary } from '../../../src/cli/output/retry-text.ts';
 import { ClientError } from '../../../src/client/client-error.ts';

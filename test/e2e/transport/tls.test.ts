@@ -1,6 +1,6 @@
 // Members that authenticate with certificates. The conformance suite also runs over TLS.
 import { afterEach, expect, it } from 'vitest';
-import { certifies } from '../../../src/base/member-ids.ts';
+import { certifies } from '../../../src/domain/member-ids.ts';
 import { transportSuite } from '../../kit/support/conformance/transport-suite.ts';
 import { tlsFor } from '../../kit/support/transport/certificates.ts';
 import { Member } from '../../kit/support/transport/member.ts';

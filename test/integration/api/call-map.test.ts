@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { apiLimits } from '../../../src/base/limits/api-limits.ts';
+import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import type { CallDigest } from '../../../src/registry/api/traffic/map-types.ts';
 import { encode } from '../../../src/registry/api/methods/encode.ts';
 import { parseReportCalls } from '../../../src/registry/api/traffic/parse-map.ts';

@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { AccessApi } from '../../../src/registry/api/access/access-api.ts';
 import { Admission } from '../../../src/registry/api/admission.ts';
-import { apiLimits } from '../../../src/base/limits/api-limits.ts';
+import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { ReplicaClusterApi } from '../../../src/registry/api/cluster/cluster-api.ts';
 import { LocksApi } from '../../../src/registry/api/locks/locks-api.ts';
 import { permissions } from '../../../src/registry/api/methods/all.ts';
@@ -14,7 +14,7 @@ import { ServiceView } from '../../../src/registry/api/traffic/service-view.ts';
 import { TrafficApi } from '../../../src/registry/api/traffic/traffic-api.ts';
 import { Access } from '../../../src/registry/auth/access.ts';
 import { must } from '../../../src/base/assert.ts';
-import type { RollcallError } from '../../../src/base/errors.ts';
+import type { RollcallError } from '../../../src/domain/errors.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
@@ -28,7 +28,7 @@ import { RecordingObserver } from '../../kit/doubles/grpc-harness.ts';
 import { noSessions } from '../../kit/doubles/replica-double.ts';
 import { localCallers, loneCluster } from '../../kit/doubles/traffic-double.ts';
 import { plainEndpoint } from '../../kit/support/api/requests.ts';
-import { Quotas } from '../../../src/base/limits/shared-quota.ts';
+import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 
 const { v1 } = rollcall;
 const { configValueBytesMax, requestBytesMax, specBytesMax } = apiLimits;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Admission } from '../../../src/registry/api/admission.ts';
-import { apiLimits } from '../../../src/base/limits/api-limits.ts';
+import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { fittingPage } from '../../../src/registry/api/traffic/list-watchers.ts';
 import { encode } from '../../../src/registry/api/methods/encode.ts';
 import { parseExplain, parseListWatchers } from '../../../src/registry/api/traffic/parse-traffic.ts';
@@ -11,7 +11,7 @@ import { ServiceView } from '../../../src/registry/api/traffic/service-view.ts';
 import { TrafficApi } from '../../../src/registry/api/traffic/traffic-api.ts';
 import type { ListWatchersResponse } from '../../../src/registry/api/traffic/traffic-types.ts';
 import { must } from '../../../src/base/assert.ts';
-import { recentCallerLimits } from '../../../src/base/recent-caller.ts';
+import { recentCallerLimits } from '../../../src/domain/recent-caller.ts';
 import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { writeListWatchersResponse } from '../../../src/gen/responses.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
@@ -22,7 +22,7 @@ import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import { caller, TrafficDouble } from '../../kit/doubles/traffic-double.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
-import { Quotas } from '../../../src/base/limits/shared-quota.ts';
+import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 
 const { v1 } = rollcall;
 const plain: WatchSpec = {

@@ -20,14 +20,14 @@ import {
 import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
 import { SessionHub } from '../../../src/registry/api/sessions/session-hub.ts';
 import type { SessionResponse } from '../../../src/registry/api/types.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { noSessions } from '../../kit/doubles/replica-double.ts';
 import { caller, TrafficDouble } from '../../kit/doubles/traffic-double.ts';
 import { plainEndpoint, plainSpec, specBytes } from '../../kit/support/api/requests.ts';
 import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
-import { Quotas } from '../../../src/base/limits/shared-quota.ts';
+import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 
 const { v1 } = rollcall;
 const service = 'billing_api';

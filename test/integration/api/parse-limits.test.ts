@@ -1,6 +1,6 @@
 // Boundary tests: a value at the limit is accepted, and one above it is rejected with a field error.
 import { describe, expect, it } from 'vitest';
-import { apiLimits } from '../../../src/base/limits/api-limits.ts';
+import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import {
   parseDiscover,
   parseGetLease,

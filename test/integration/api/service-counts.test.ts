@@ -3,7 +3,7 @@ import { permissions } from '../../../src/registry/api/methods/all.ts';
 import { serviceCountLimits, ServiceCounts } from '../../../src/registry/api/registry/service-counts.ts';
 import { Access } from '../../../src/registry/auth/access.ts';
 import { anonymous } from '../../../src/registry/auth/identity.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import type { Replica } from '../../../src/core/replica/types.ts';

@@ -3,7 +3,7 @@ import { type AddressInfo, createServer, Socket } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import { expect, it } from 'vitest';
 import { ClientIdentities, connectionIdOf } from '../../../src/registry/auth/connections.ts';
-import { clientUri } from '../../../src/base/security/certificate-names.ts';
+import { clientUri } from '../../../src/domain/security/certificate-names.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { issue, createCa } from '../../../src/cli/serve/certificate-authority.ts';
 import { TlsAcceptor, type ClientTlsOptions } from '../../../src/daemon/net/tls.ts';

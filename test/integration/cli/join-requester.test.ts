@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { rollcall } from '../../../src/gen/rollcall.js';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { JoinRequester } from '../../../src/cli/serve/join-requester.ts';
 import type { FakeResponse, Behaviour } from '../../kit/doubles/fake-member.ts';

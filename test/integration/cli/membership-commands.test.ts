@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { Reason } from '../../../src/base/errors.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import type { Reason } from '../../../src/domain/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { runCli } from '../../../src/cli/program.ts';
 import { peerStatus } from '../../kit/doubles/replica-double.ts';

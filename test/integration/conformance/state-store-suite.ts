@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
-import { StorageError } from '../../../src/base/errors.ts';
+import { StorageError } from '../../../src/domain/errors.ts';
 import { stateKeyBytesMax, stateValueBytesMax } from '../../../src/core/storage/state/state-envelope.ts';
 import { emptyStateCheckpoint } from '../../../src/core/storage/state/state-checkpoint.ts';
 import { sliceBytesMax, sliceChangesMax } from '../../../src/core/storage/state/state-slices.ts';

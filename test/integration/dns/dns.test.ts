@@ -11,7 +11,7 @@ import { reportFreshness } from '../../../src/frontends/dns/state-trust.ts';
 import { parseNetwork } from '../../../src/daemon/net/targets.ts';
 import { caller } from '../../kit/doubles/traffic-double.ts';
 import { dataOf, queryOf, setUp, web } from './dns-setup.ts';
-import { Quotas } from '../../../src/base/limits/shared-quota.ts';
+import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 
 describe('names', () => {
   it.each([

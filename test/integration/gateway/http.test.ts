@@ -12,7 +12,7 @@ import { type AddressInfo, connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterEach, describe, expect, it } from 'vitest';
 import { issue, createCa } from '../../../src/cli/serve/certificate-authority.ts';
-import { RetryBudget, retryBounds } from '../../../src/base/balance/retries.ts';
+import { RetryBudget, retryBounds } from '../../../src/domain/balance/retries.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { KnownCallers, RateLimit } from '../../../src/gateway/known-callers.ts';

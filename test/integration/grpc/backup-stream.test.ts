@@ -1,6 +1,6 @@
 import { status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import type { BackupPart } from '../../../src/core/replica/types.ts';
 import { detailsOf, drainedStream, Harness, until } from '../../kit/doubles/grpc-harness.ts';

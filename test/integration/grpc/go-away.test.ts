@@ -9,7 +9,7 @@ import type { GrpcService } from '../../../src/frontends/grpc/grpc-service.ts';
 import { bytesService } from '../../../src/frontends/grpc/method-table.ts';
 import { RecordingObserver } from '../../kit/doubles/grpc-harness.ts';
 import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
-import { Quotas } from '../../../src/base/limits/shared-quota.ts';
+import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 
 /** Responds to each message with the caller's address and port. */
 function originService(context: CallContext): GrpcService {

@@ -1,7 +1,7 @@
 import type { ClientDuplexStream } from '@grpc/grpc-js';
 import { status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { detailsOf, drainedStream, Harness, until } from '../../kit/doubles/grpc-harness.ts';
 import { framed, openRaw } from '../../kit/support/grpc/raw-http2.ts';

@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import { connect } from 'node:net';
 import { Metadata, status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
-import { apiLimits } from '../../../src/base/limits/api-limits.ts';
+import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { wireNames } from '../../../src/frontends/grpc/client-wire.ts';
 import { serverOptions } from '../../../src/frontends/grpc/grpc-js-wire.ts';

@@ -3,7 +3,7 @@ import { Client, credentials, Metadata, type ServerDuplexStream, status } from '
 import { afterEach, expect, it } from 'vitest';
 import { permissions } from '../../../src/registry/api/methods/all.ts';
 import { Access, type AccessDenial } from '../../../src/registry/auth/access.ts';
-import type { RollcallError } from '../../../src/base/errors.ts';
+import type { RollcallError } from '../../../src/domain/errors.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { type CallContext, callerOfStream, openForCaller } from '../../../src/frontends/grpc/call-context.ts';
 import type { GrpcService } from '../../../src/frontends/grpc/grpc-service.ts';
@@ -19,7 +19,7 @@ import {
 } from '../../../src/core/state-machine/tables/access-table.ts';
 import { detailsOf, drainedStream, failureOf, RawClient, RecordingObserver } from '../../kit/doubles/grpc-harness.ts';
 import { RegistryDriver } from '../../kit/doubles/registry-driver.ts';
-import { Quotas } from '../../../src/base/limits/shared-quota.ts';
+import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 
 const say = 'shop.v1.Echo/Say';
 const listen = 'shop.v1.Echo/Listen';

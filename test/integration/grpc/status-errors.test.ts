@@ -1,7 +1,7 @@
 import { status } from '@grpc/grpc-js';
 import { describe, expect, it } from 'vitest';
-import type { Reason } from '../../../src/base/errors.ts';
-import { invalidField, reasonCodes, RollcallError } from '../../../src/base/errors.ts';
+import type { Reason } from '../../../src/domain/errors.ts';
+import { invalidField, reasonCodes, RollcallError } from '../../../src/domain/errors.ts';
 import { grpcLimits } from '../../../src/frontends/grpc/limits.ts';
 import { callStatusOf } from '../../../src/frontends/grpc/status-errors.ts';
 import { detailsOf } from '../../kit/doubles/grpc-harness.ts';

@@ -1,7 +1,7 @@
 import { status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import type { EdgeWatchSession } from '../../kit/doubles/edge-registry.ts';
 import { detailsOf, drainedStream, Harness, until } from '../../kit/doubles/grpc-harness.ts';

@@ -2,7 +2,7 @@ import { request as httpRequest } from 'node:http';
 import type { Socket } from 'node:net';
 import { connect } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import type { HealthReport } from '../../../src/frontends/http/health-report.ts';
 import { unknownAgeMs } from '../../../src/core/replica/serving/freshness.ts';
@@ -13,7 +13,7 @@ import { operatingRoutes } from '../../../src/daemon/http/operating-routes.ts';
 import { type Route, textType } from '../../../src/daemon/http/routes.ts';
 import { readBody } from '../../../src/frontends/http/request-body.ts';
 import { sampleStatus, until } from '../../kit/doubles/grpc-harness.ts';
-import { Quotas } from '../../../src/base/limits/shared-quota.ts';
+import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 
 const { replica } = sampleStatus;
 const errors: unknown[] = [];

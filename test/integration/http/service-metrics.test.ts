@@ -8,7 +8,7 @@ import { SystemClock } from '../../../src/base/system-clock.ts';
 import { HttpServer } from '../../../src/daemon/http/http-server.ts';
 import { serviceMetricsRoutes } from '../../../src/frontends/http/service-metrics.ts';
 import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
-import { Quotas } from '../../../src/base/limits/shared-quota.ts';
+import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 
 const clock = new SystemClock();
 const callers: Identity[] = [];

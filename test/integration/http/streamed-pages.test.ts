@@ -4,7 +4,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { httpLimits, HttpServer } from '../../../src/daemon/http/http-server.ts';
 import { textType } from '../../../src/daemon/http/routes.ts';
-import { Quotas } from '../../../src/base/limits/shared-quota.ts';
+import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 
 /** Serves a body that fails after this many pieces. */
 async function serve(pieces: number, socketTimeoutMs = 600_000) {

@@ -3,7 +3,7 @@ import { rootCertificates } from 'node:tls';
 import { expect, it, onTestFinished } from 'vitest';
 import { parseSetRemote } from '../../../src/registry/api/traffic/parse-policies.ts';
 import { changePolicy } from '../../../src/registry/api/traffic/policies.ts';
-import { Quotas } from '../../../src/base/limits/shared-quota.ts';
+import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { Remotes } from '../../../src/registry/remote/remotes.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';

@@ -2,7 +2,7 @@
 import { EventEmitter } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { SharedQuota } from '../../../src/base/limits/shared-quota.ts';
+import { SharedQuota } from '../../../src/domain/limits/shared-quota.ts';
 import type { ByteStream, Channel } from '../../../src/client/connection/channel.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { remoteLimits } from '../../../src/registry/remote/limits.ts';

@@ -2,7 +2,7 @@ import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { memberUri } from '../../../src/base/security/certificate-names.ts';
+import { memberUri } from '../../../src/domain/security/certificate-names.ts';
 import { issue, createCa } from '../../../src/cli/serve/certificate-authority.ts';
 import { TlsFiles, validityOf } from '../../../src/server/tls-files.ts';
 import { until } from '../../kit/doubles/grpc-harness.ts';

@@ -1,7 +1,7 @@
 // The exact bytes of the log and a snapshot at feature level 1. Existing data must stay readable: a new encoding needs
 // a new format number, and a feature level if other members read it. `REWRITE=1` regenerates the files.
 import { describe, expect, it } from 'vitest';
-import { firstLevel } from '../../../src/base/feature-levels.ts';
+import { firstLevel } from '../../../src/domain/feature-levels.ts';
 import { extendPrefixHash } from '../../../src/base/encoding/hash.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { encodeFeatureLevel, encodeMembership } from '../../../src/core/raft/system-entries.ts';

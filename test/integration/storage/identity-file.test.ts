@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
-import { StorageError } from '../../../src/base/errors.ts';
+import { StorageError } from '../../../src/domain/errors.ts';
 import { identityPath, openIdentity } from '../../../src/core/storage/directory/identity-file.ts';
 import type { Identity } from '../../../src/core/storage/directory/directory-identity.ts';
 import { keepAll, keepNothing, MemoryDisk } from '../../kit/twins/memory-disk.ts';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { assertEqual, must } from '../../../src/base/assert.ts';
-import { StorageError } from '../../../src/base/errors.ts';
+import { StorageError } from '../../../src/domain/errors.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import type { LogCheckpoint } from '../../../src/core/storage/log/log-checkpoint.ts';
 import {

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { StorageError } from '../../../src/base/errors.ts';
+import { StorageError } from '../../../src/domain/errors.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { noMembership, votersOnly } from '../../../src/core/raft/membership.ts';
 import { MemoryDisk } from '../../kit/twins/memory-disk.ts';

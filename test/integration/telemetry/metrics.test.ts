@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { supportedLevels } from '../../../src/base/feature-levels.ts';
-import { SharedQuota } from '../../../src/base/limits/shared-quota.ts';
+import { supportedLevels } from '../../../src/domain/feature-levels.ts';
+import { SharedQuota } from '../../../src/domain/limits/shared-quota.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import type { ReplicaEvent } from '../../../src/core/replica/events.ts';

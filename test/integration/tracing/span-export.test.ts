@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { IncomingCall } from '../../../src/base/call-span.ts';
+import type { IncomingCall } from '../../../src/domain/call-span.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { SpanExport, type TracingSettings } from '../../../src/daemon/telemetry/span-export.ts';
 import { spanLimits } from '../../../src/daemon/telemetry/span-queue.ts';

@@ -5,7 +5,7 @@ import { expect, it, vi } from 'vitest';
 import { permissions } from '../../../src/registry/api/methods/all.ts';
 import { Access } from '../../../src/registry/auth/access.ts';
 import { must } from '../../../src/base/assert.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { grpcLimits } from '../../../src/frontends/grpc/limits.ts';
 import type { AppliedTurn } from '../../../src/core/replica/types.ts';
 import {
@@ -24,7 +24,7 @@ import { ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { SmallQuotas } from '../../kit/doubles/small-quotas.ts';
 import { loneCluster } from '../../kit/doubles/traffic-double.ts';
 import { decodeXdsResponse, requestBytes, type DecodedXdsResponse } from '../../kit/doubles/xds-client.ts';
-import { Quotas } from '../../../src/base/limits/shared-quota.ts';
+import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 
 class Call extends EventEmitter {
   readonly answers: DecodedXdsResponse[] = [];

@@ -10,7 +10,7 @@ import type { Command, CommandResult } from '../../../src/core/state-machine/typ
 import { ReplicaDouble } from './replica-double.ts';
 import { caller } from './traffic-double.ts';
 import { permissiveAccess } from './permissive-access.ts';
-import { Quotas } from '../../../src/base/limits/shared-quota.ts';
+import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 
 const { v1 } = rollcall;
 

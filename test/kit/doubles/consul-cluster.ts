@@ -4,8 +4,8 @@ import { ServiceCounts } from '../../../src/registry/api/registry/service-counts
 import { ViewCache } from '../../../src/registry/api/views/view-cache.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { Clock } from '../../../src/base/clock.ts';
-import { supportedLevels } from '../../../src/base/feature-levels.ts';
-import { hashOfToken } from '../../../src/base/security/token-text.ts';
+import { supportedLevels } from '../../../src/domain/feature-levels.ts';
+import { hashOfToken } from '../../../src/domain/security/token-text.ts';
 import { ConsulFrontEnd, type ConsulOptions } from '../../../src/frontends/consul/consul-front-end.ts';
 import type { ProbeResult, ProbeTarget } from '../../../src/registry/health/probe.ts';
 import type { Page } from '../../../src/daemon/http/routes.ts';

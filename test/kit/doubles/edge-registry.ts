@@ -29,7 +29,7 @@ import type {
   WatchCreateRequest,
   WatchSession,
 } from '../../../src/registry/api/types.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
 import type { WatchSink } from '../../../src/core/watch/types.ts';

@@ -13,7 +13,7 @@ import { ScriptedAdmin } from './scripted-admin.ts';
 import { EdgeRegistry } from './edge-registry.ts';
 import { TrafficDouble } from './traffic-double.ts';
 import { permissiveAccess } from './permissive-access.ts';
-import { Quotas } from '../../../src/base/limits/shared-quota.ts';
+import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 
 /** Records all observed events. */
 export class RecordingObserver implements GrpcObserver {

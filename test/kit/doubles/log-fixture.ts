@@ -1,5 +1,5 @@
 import { ManualClock } from '../twins/manual-clock.ts';
-import { StorageError } from '../../../src/base/errors.ts';
+import { StorageError } from '../../../src/domain/errors.ts';
 import type { Disk } from '../../../src/core/storage/disk/disk.ts';
 import type { RecoveredLog } from '../../../src/core/storage/log/entry-log.ts';
 import { MemoryDisk } from '../twins/memory-disk.ts';

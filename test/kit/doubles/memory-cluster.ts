@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '../../../src/base/clock.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
-import { type LevelRange, supportedLevels } from '../../../src/base/feature-levels.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
+import { type LevelRange, supportedLevels } from '../../../src/domain/feature-levels.ts';
 import { ManualClock } from '../twins/manual-clock.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import type { RecordedMembership } from '../../../src/core/replica/membership/cluster-admin.ts';

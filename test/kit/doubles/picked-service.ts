@@ -1,4 +1,4 @@
-import type { Outcome } from '../../../src/base/balance/balancer.ts';
+import type { Outcome } from '../../../src/domain/balance/balancer.ts';
 import type { PickedEndpoint } from '../../../src/client/resolve/resolver-types.ts';
 import type { ServiceResolver } from '../../../src/client/resolve/service-resolver.ts';
 

@@ -1,8 +1,8 @@
 import type { PeerQueryTopic, PeerQueryHandler } from '../../../src/core/replica/query-topics.ts';
-import { supportedLevels } from '../../../src/base/feature-levels.ts';
+import { supportedLevels } from '../../../src/domain/feature-levels.ts';
 import type { SessionOpener } from '../../../src/registry/api/registry/registry-api.ts';
 import { assert } from '../../../src/base/assert.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { ManualClock } from '../twins/manual-clock.ts';
 import { PeerQueries } from '../../../src/core/replica/peer-queries.ts';
 import type { AppliedTurn, RenewResult, Replica, ReplicaStatus } from '../../../src/core/replica/types.ts';

@@ -1,5 +1,5 @@
 import { assert, unreachable } from '../../../src/base/assert.ts';
-import type { RollcallError } from '../../../src/base/errors.ts';
+import type { RollcallError } from '../../../src/domain/errors.ts';
 import type { MembershipCause } from '../../../src/core/raft/membership.ts';
 import type {
   ClusterAdmin,

@@ -1,4 +1,4 @@
-import { Quotas, type SharedQuota } from '../../../src/base/limits/shared-quota.ts';
+import { Quotas, type SharedQuota } from '../../../src/domain/limits/shared-quota.ts';
 
 /** Gives every quota the same limit. */
 export class SmallQuotas extends Quotas {

@@ -13,7 +13,7 @@ import type { Lifetime } from '../../../src/core/state-machine/types.ts';
 import { metaOf, specRevisionOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { ReplicaDouble } from './replica-double.ts';
 import { permissiveAccess } from './permissive-access.ts';
-import { Quotas } from '../../../src/base/limits/shared-quota.ts';
+import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 
 const { v1 } = rollcall;
 

@@ -1,6 +1,6 @@
 import { status } from '@grpc/grpc-js';
 import type protobuf from 'protobufjs';
-import { reasonCodes } from '../../../src/base/errors.ts';
+import { reasonCodes } from '../../../src/domain/errors.ts';
 import { google } from '../../../src/gen/rollcall.js';
 import type { Outcome } from './connection.ts';
 

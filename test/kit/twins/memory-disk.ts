@@ -1,5 +1,5 @@
 import { assert, must, unreachable } from '../../../src/base/assert.ts';
-import { StorageError } from '../../../src/base/errors.ts';
+import { StorageError } from '../../../src/domain/errors.ts';
 import type { Random } from '../../../src/base/random.ts';
 import type { Disk, DiskFile } from '../../../src/core/storage/disk/disk.ts';
 import { assertRelativePath, nameOf, parentOf } from '../../../src/core/storage/disk/disk-path.ts';

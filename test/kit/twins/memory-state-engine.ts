@@ -1,6 +1,6 @@
 import { assert } from '../../../src/base/assert.ts';
 import type { Clock } from '../../../src/base/clock.ts';
-import { StorageError } from '../../../src/base/errors.ts';
+import { StorageError } from '../../../src/domain/errors.ts';
 import type { Random } from '../../../src/base/random.ts';
 import type { Disk } from '../../../src/core/storage/disk/disk.ts';
 import { MemoryStateMedium } from './memory-state-medium.ts';

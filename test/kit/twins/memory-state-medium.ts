@@ -1,5 +1,5 @@
 import { assert } from '../../../src/base/assert.ts';
-import { StorageError } from '../../../src/base/errors.ts';
+import { StorageError } from '../../../src/domain/errors.ts';
 import type { Random } from '../../../src/base/random.ts';
 
 /** One pair as it lies in a store: the key's bytes and the value in its envelope. */

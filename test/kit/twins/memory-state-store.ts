@@ -1,6 +1,6 @@
 import { assert } from '../../../src/base/assert.ts';
 import { type Clock, nextTurn } from '../../../src/base/clock.ts';
-import { StorageError } from '../../../src/base/errors.ts';
+import { StorageError } from '../../../src/domain/errors.ts';
 import { FailStop } from '../../../src/core/storage/disk/fail-stop.ts';
 import type { StoredPair, StoredWrite } from './memory-state-medium.ts';
 import { MemoryStateMedium } from './memory-state-medium.ts';

@@ -4,7 +4,7 @@ import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { supportedLevels } from '../../../src/base/feature-levels.ts';
+import { supportedLevels } from '../../../src/domain/feature-levels.ts';
 import type { RollcallClient } from '../../../src/client/client.ts';
 import { runCommand } from '../../kit/processes/command.ts';
 import { launcher, planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
@@ -35,7 +35,7 @@ async function start(release: Release) {
   const library = createRequire(import.meta.url)(join(folder, 'dist/client/client.js')) as {
     RollcallClient: typeof RollcallClient;
   };
-  const { featureLevels = {} } = (await import(join(folder, 'src/base/feature-levels.ts'))) as {
+  const { featureLevels = {} } = (await import(join(folder, 'src/domain/feature-levels.ts'))) as {
     featureLevels?: Record<string, number>;
   };
   const level = Math.max(...Object.values(featureLevels));

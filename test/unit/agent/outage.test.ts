@@ -1,6 +1,6 @@
 import { beforeEach, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { hashOfToken } from '../../../src/base/security/token-text.ts';
+import { hashOfToken } from '../../../src/domain/security/token-text.ts';
 import type { ServiceEntry } from '../../../src/frontends/consul/shapes.ts';
 import { checks } from '../../kit/doubles/consul-checks.ts';
 import { ConsulCluster } from '../../kit/doubles/consul-cluster.ts';

@@ -2,7 +2,7 @@ import { describe, expect, it, onTestFailed } from 'vitest';
 import { agentLimits } from '../../../src/agent/limits.ts';
 import { must } from '../../../src/base/assert.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
-import { hashOfToken } from '../../../src/base/security/token-text.ts';
+import { hashOfToken } from '../../../src/domain/security/token-text.ts';
 import { nodeLimits } from '../../../src/frontends/consul/agent-protocol.ts';
 import type { ServiceEntry } from '../../../src/frontends/consul/shapes.ts';
 import { ConsulCluster } from '../../kit/doubles/consul-cluster.ts';

@@ -1,7 +1,7 @@
 // Any input that the parsers accept must fit into a command: the state machine asserts its own limits, and a failed
 // assertion ends the member. Both get the same inputs here, so that they cannot drift apart.
 import { describe, expect, it } from 'vitest';
-import { apiLimits } from '../../../src/base/limits/api-limits.ts';
+import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { toOperations } from '../../../src/registry/api/sessions/session-operations.ts';
 import { parseSession } from '../../../src/registry/api/sessions/parse-session.ts';
 import {
@@ -12,7 +12,7 @@ import {
   parseRevokeLease,
   parseUpdate,
 } from '../../../src/registry/api/registry/parse-writes.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { decodeCommand, encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';

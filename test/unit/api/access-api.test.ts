@@ -5,7 +5,7 @@ import { permissions } from '../../../src/registry/api/methods/all.ts';
 import { parseCreateToken, parseRevokeToken } from '../../../src/registry/api/access/parse-access.ts';
 import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
 import { Access } from '../../../src/registry/auth/access.ts';
-import { hashOfToken } from '../../../src/base/security/token-text.ts';
+import { hashOfToken } from '../../../src/domain/security/token-text.ts';
 import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import type { Replica } from '../../../src/core/replica/types.ts';

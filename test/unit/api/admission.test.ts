@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Admission, type CallKind } from '../../../src/registry/api/admission.ts';
-import { apiLimits } from '../../../src/base/limits/api-limits.ts';
+import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 
 const somebody = { actor: 'anonymous' };
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { Quotas } from '../../../src/base/limits/shared-quota.ts';
+import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 import type { PeerQueryHandler } from '../../../src/core/replica/query-topics.ts';
 import type { Replica } from '../../../src/core/replica/types.ts';
 import { writeGetCallStatsResponse } from '../../../src/gen/responses.ts';

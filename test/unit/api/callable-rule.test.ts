@@ -2,7 +2,7 @@
 // agree about every instance.
 import { expect, it } from 'vitest';
 import { candidateOf } from '../../../src/registry/api/traffic/candidate.ts';
-import { isCallable as isChosen } from '../../../src/base/instances/callable-set.ts';
+import { isCallable as isChosen } from '../../../src/domain/routing/callable-set.ts';
 import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
 import { compileFilter } from '../../../src/core/filter/compile-filter.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';

@@ -4,7 +4,7 @@ import { Admission } from '../../../src/registry/api/admission.ts';
 import { checkSpec } from '../../../src/registry/api/registry/parse-spec.ts';
 import { parseRegister } from '../../../src/registry/api/registry/parse-writes.ts';
 import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
-import { featureLevels } from '../../../src/base/feature-levels.ts';
+import { featureLevels } from '../../../src/domain/feature-levels.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { reachableAddress } from '../../../src/frontends/grpc/call-context.ts';
 import { noSessions, ReplicaDouble } from '../../kit/doubles/replica-double.ts';

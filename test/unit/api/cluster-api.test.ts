@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ReplicaClusterApi } from '../../../src/registry/api/cluster/cluster-api.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { recordedMember } from '../../kit/doubles/scripted-admin.ts';
 import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';

@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { apiLimits } from '../../../src/base/limits/api-limits.ts';
+import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { configScope } from '../../../src/core/state-machine/tables/config-table.ts';
 import { ConfigDouble } from '../../kit/doubles/config-double.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { apiLimits } from '../../../src/base/limits/api-limits.ts';
+import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import type { ConfigBatch } from '../../../src/registry/api/config/config-types.ts';
 import { must } from '../../../src/base/assert.ts';
 import { ConfigDouble } from '../../kit/doubles/config-double.ts';

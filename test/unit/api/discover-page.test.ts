@@ -1,11 +1,11 @@
 // Pagination of a filtered Discover: short pages, empty pages and the scan limit.
 import { describe, expect, it } from 'vitest';
 import { Admission } from '../../../src/registry/api/admission.ts';
-import { apiLimits } from '../../../src/base/limits/api-limits.ts';
+import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { parseDiscover } from '../../../src/registry/api/registry/parse-reads.ts';
 import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
 import type { DiscoverResponse } from '../../../src/registry/api/types.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import type { BatchItem } from '../../../src/core/state-machine/types.ts';
 import { noSessions, ReplicaDouble } from '../../kit/doubles/replica-double.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { apiLimits } from '../../../src/base/limits/api-limits.ts';
+import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { permissions } from '../../../src/registry/api/methods/all.ts';
 import {
   parseDrain,

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import type { SharedQuota } from '../../../src/base/limits/shared-quota.ts';
+import type { SharedQuota } from '../../../src/domain/limits/shared-quota.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { newClusterMs } from '../../../src/registry/api/cluster-age.ts';
 import { followLimits } from '../../../src/registry/api/follow/limits.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../src/base/random.ts';
-import { isSettingKey, valuesFor } from '../../../src/base/settings/releases.ts';
+import { isSettingKey, valuesFor } from '../../../src/domain/settings/releases.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import type { ConfigBatch } from '../../../src/registry/api/config/config-types.ts';
 import { parseTxnConfig } from '../../../src/registry/api/config/parse-config.ts';

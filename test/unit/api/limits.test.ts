@@ -1,7 +1,7 @@
 // One row per API limit: a value at the limit passes, and one above it is rejected with a field error. A limit without
 // a row does not compile. A row that refers to another test fails unless that test mentions the limit.
 import { describe, expect, it } from 'vitest';
-import { apiLimits } from '../../../src/base/limits/api-limits.ts';
+import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { parseAddMember, parseRemoveMember } from '../../../src/registry/api/cluster/parse-cluster.ts';
 import { parsePutConfig } from '../../../src/registry/api/config/parse-config.ts';
 import {

@@ -7,7 +7,7 @@ import { encodeLockCommand, lockTableName } from '../../../src/core/state-machin
 import { ConfigDouble } from '../../kit/doubles/config-double.ts';
 import { caller } from '../../kit/doubles/traffic-double.ts';
 import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
-import { Quotas } from '../../../src/base/limits/shared-quota.ts';
+import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 
 it('at locksMax, only a namespace with few locks gets another', async () => {
   const { replica } = new ConfigDouble();

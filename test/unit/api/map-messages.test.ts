@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { WireReader } from '../../../src/base/encoding/wire-reader.ts';
 import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
-import { apiLimits } from '../../../src/base/limits/api-limits.ts';
+import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { readMapArrow, readVersionFigures } from '../../../src/gen/peer-queries.ts';
 import { writeMapArrow } from '../../../src/gen/responses.ts';
 import { mapMessages, mapTopicAt, mapTopics, versionsMax } from '../../../src/registry/api/traffic/map-messages.ts';

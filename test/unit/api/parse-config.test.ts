@@ -10,7 +10,7 @@ import {
   parseTxnConfig,
   parseWatchConfig,
 } from '../../../src/registry/api/config/parse-config.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { fieldOf } from '../../kit/support/api/requests.ts';
 

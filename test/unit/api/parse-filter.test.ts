@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { parseDiscover } from '../../../src/registry/api/registry/parse-reads.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';

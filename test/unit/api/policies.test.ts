@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { apiLimits } from '../../../src/base/limits/api-limits.ts';
+import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { parseListPolicies, parseSetPolicy } from '../../../src/registry/api/traffic/parse-policies.ts';
 import { parseResolve } from '../../../src/registry/api/traffic/parse-traffic.ts';
 import { countOverdueRoutes } from '../../../src/registry/api/traffic/policies.ts';

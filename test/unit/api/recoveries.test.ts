@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { recoveryMs } from '../../../src/base/instances/fallback.ts';
+import { recoveryMs } from '../../../src/domain/routing/fallback.ts';
 import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { Recoveries, recoveryStepMs } from '../../../src/registry/api/traffic/recoveries.ts';
 import { ServiceSets } from '../../../src/registry/api/traffic/service-sets.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Admission } from '../../../src/registry/api/admission.ts';
-import { apiLimits } from '../../../src/base/limits/api-limits.ts';
+import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { ReplicaClusterApi } from '../../../src/registry/api/cluster/cluster-api.ts';
 import { decodePageToken, encodePageToken } from '../../../src/registry/api/registry/page-token.ts';
 import { checkSpec } from '../../../src/registry/api/registry/parse-spec.ts';
@@ -11,7 +11,7 @@ import type {
   ListServicesRequest,
   RegisterRequest,
 } from '../../../src/registry/api/types.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { clusterOfDouble, noSessions, ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { fieldOf, specBytes } from '../../kit/support/api/requests.ts';

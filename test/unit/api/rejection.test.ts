@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { apiLimits } from '../../../src/base/limits/api-limits.ts';
+import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { rejectionError } from '../../../src/registry/api/rejection.ts';
 import { must } from '../../../src/base/assert.ts';
-import type { RollcallError } from '../../../src/base/errors.ts';
-import { featureLevels } from '../../../src/base/feature-levels.ts';
+import type { RollcallError } from '../../../src/domain/errors.ts';
+import { featureLevels } from '../../../src/domain/feature-levels.ts';
 import { driverAt, rejectionCases } from '../state-machine/rejection-cases.ts';
 
 /** The error for each case at this feature level. */

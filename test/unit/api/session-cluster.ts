@@ -7,12 +7,12 @@ import type {
   SessionResult,
   SessionSink,
 } from '../../../src/registry/api/types.ts';
-import type { RollcallError } from '../../../src/base/errors.ts';
+import type { RollcallError } from '../../../src/domain/errors.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import type { InstanceName } from '../../../src/core/state-machine/types.ts';
 import { MemoryCluster, type MemoryClusterOptions } from '../../kit/doubles/memory-cluster.ts';
 import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
-import { Quotas } from '../../../src/base/limits/shared-quota.ts';
+import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 
 type Answer<Kind extends SessionResponse['kind']> = Extract<SessionResponse, { readonly kind: Kind }>;
 

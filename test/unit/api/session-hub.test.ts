@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { apiLimits } from '../../../src/base/limits/api-limits.ts';
+import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { must } from '../../../src/base/assert.ts';
 import { nameOf, remove, restore, SessionCluster, start, update } from './session-cluster.ts';
 

@@ -1,17 +1,17 @@
 // The default limits on the resources that sessions use on a member.
 import { SeededRandom } from '../../../src/base/random.ts';
 import { describe, expect, it } from 'vitest';
-import { apiLimits } from '../../../src/base/limits/api-limits.ts';
+import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { SessionHub } from '../../../src/registry/api/sessions/session-hub.ts';
 import { SessionRenewals } from '../../../src/registry/api/sessions/session-renewals.ts';
 import { SessionSlots } from '../../../src/registry/api/sessions/session-slots.ts';
 import type { SessionCall, SessionSink } from '../../../src/registry/api/types.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import type { RenewResult } from '../../../src/core/replica/types.ts';
 import type { CommandResult } from '../../../src/core/state-machine/types.ts';
 import { ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
-import { Quotas } from '../../../src/base/limits/shared-quota.ts';
+import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 
 const sink: SessionSink = { send: () => undefined, end: () => undefined };
 const caller = { actor: 'anonymous', origin: '127.0.0.1:9' };

@@ -1,16 +1,16 @@
 // The errors that a session stream gets from a member that cannot serve it.
 import { expect, it } from 'vitest';
-import { apiLimits } from '../../../src/base/limits/api-limits.ts';
+import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { SessionHub } from '../../../src/registry/api/sessions/session-hub.ts';
 import { must } from '../../../src/base/assert.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import type { Command, CommandResult } from '../../../src/core/state-machine/types.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import { ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { SessionCluster, start } from './session-cluster.ts';
 import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
-import { Quotas } from '../../../src/base/limits/shared-quota.ts';
+import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 
 /** A state whose hash diverges when the test says so. */
 class OddState extends RegistryState {

@@ -1,16 +1,16 @@
 // One session stream against a scripted replica: when it waits, and whether it cleans up.
 import { SeededRandom } from '../../../src/base/random.ts';
 import { describe, expect, it } from 'vitest';
-import { apiLimits } from '../../../src/base/limits/api-limits.ts';
+import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { SessionHub } from '../../../src/registry/api/sessions/session-hub.ts';
 import type { SessionResponse, SessionCall, SessionMessage } from '../../../src/registry/api/types.ts';
 import { must } from '../../../src/base/assert.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import type { Command, CommandResult } from '../../../src/core/state-machine/types.ts';
 import { clusterOfDouble, ReplicaDouble } from '../../kit/doubles/replica-double.ts';
 import { nameOf, start } from './session-cluster.ts';
 import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
-import { Quotas } from '../../../src/base/limits/shared-quota.ts';
+import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 
 /** Flushes pending promises. */
 async function settled(): Promise<void> {

@@ -15,7 +15,7 @@ import {
   parseRevokeLease,
   parseUpdate,
 } from '../../../src/registry/api/registry/parse-writes.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { plainSpec, refusalOf, registerBytes, specBytes } from '../../kit/support/api/requests.ts';

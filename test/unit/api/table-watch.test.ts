@@ -9,7 +9,7 @@ import {
 import { ConfigDouble } from '../../kit/doubles/config-double.ts';
 import { caller } from '../../kit/doubles/traffic-double.ts';
 import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
-import { Quotas } from '../../../src/base/limits/shared-quota.ts';
+import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 
 const drains: WatchedTable<string> = {
   table: drainTableName,

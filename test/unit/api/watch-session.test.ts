@@ -3,7 +3,7 @@ import { Admission } from '../../../src/registry/api/admission.ts';
 import { ReplicatedRegistryApi } from '../../../src/registry/api/registry/registry-api.ts';
 import type { WatchCreateRequest, WatchSession } from '../../../src/registry/api/types.ts';
 import { must } from '../../../src/base/assert.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { unknownAgeMs } from '../../../src/core/replica/serving/freshness.ts';
 import { kinds, TestSink } from '../watch/follower.ts';

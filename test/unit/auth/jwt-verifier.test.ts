@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { type CryptoKey, exportSPKI, importJWK, SignJWT, UnsecuredJWT } from 'jose';
 import { describe, expect, it, vi } from 'vitest';
 import { jwtAlgorithms, jwtLimits, JwtVerifier } from '../../../src/registry/auth/jwt-verifier.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import { inSeconds, issuerName, issuerWith, KeysDouble, newKey, setOf, signed } from '../../kit/support/auth/tokens.ts';

@@ -1,7 +1,7 @@
 // `undo` and `history`, through a follower of three members on virtual time.
 import { beforeEach, describe, expect, it } from 'vitest';
 import { assert, must } from '../../../src/base/assert.ts';
-import { restoreLimits } from '../../../src/base/limits/restore-limits.ts';
+import { restoreLimits } from '../../../src/domain/limits/restore-limits.ts';
 import type { CliIo } from '../../../src/cli/context.ts';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';

@@ -1,5 +1,5 @@
 import { must } from '../../../src/base/assert.ts';
-import type { Reason } from '../../../src/base/errors.ts';
+import type { Reason } from '../../../src/domain/errors.ts';
 import type { rollcall } from '../../../src/gen/rollcall.js';
 import type { Stream } from '../../kit/doubles/fake-member.ts';
 import { statusOf, v1 } from '../../kit/doubles/fake-member.ts';

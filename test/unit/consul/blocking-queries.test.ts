@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { hashOfToken } from '../../../src/base/security/token-text.ts';
+import { hashOfToken } from '../../../src/domain/security/token-text.ts';
 import { ConsulCluster, FakeSocket, kv, type RequestOptions } from '../../kit/doubles/consul-cluster.ts';
 
 const paths = ['kv/db?', 'kv/?recurse', 'session/list?', 'health/service/web?', 'health/state/any?', 'catalog/nodes?'];

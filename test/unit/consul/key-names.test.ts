@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { keyBytesMax } from '../../../src/base/key-names.ts';
+import { keyBytesMax } from '../../../src/domain/settings/key-names.ts';
 import { ConsulCluster, kv } from '../../kit/doubles/consul-cluster.ts';
 
 const keys = ['Domain Admins', 'a\\b?#%', 'café', 'k'.repeat(keyBytesMax), 'é'.repeat(keyBytesMax / 2), '鍵/🔑'];

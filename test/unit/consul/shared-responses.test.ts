@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { ServiceSet } from '../../../src/registry/api/traffic/service-sets.ts';
-import { SharedQuota } from '../../../src/base/limits/shared-quota.ts';
+import { SharedQuota } from '../../../src/domain/limits/shared-quota.ts';
 import { ResponseWork } from '../../../src/frontends/consul/responses/response-work.ts';
 import { TimeSlices } from '../../../src/base/time-slices.ts';
 import { SharedResponses } from '../../../src/frontends/consul/responses/shared-responses.ts';

@@ -2,10 +2,10 @@
 import { expect, it } from 'vitest';
 import { responseLimits } from '../../../src/registry/api/response-limits.ts';
 import { followLimits } from '../../../src/registry/api/follow/limits.ts';
-import { featureLevels } from '../../../src/base/feature-levels.ts';
-import { keyBytesMax } from '../../../src/base/key-names.ts';
-import { apiLimits } from '../../../src/base/limits/api-limits.ts';
-import { retireLimits } from '../../../src/base/limits/retire-limits.ts';
+import { featureLevels } from '../../../src/domain/feature-levels.ts';
+import { keyBytesMax } from '../../../src/domain/settings/key-names.ts';
+import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
+import { retireLimits } from '../../../src/domain/limits/retire-limits.ts';
 import { inventoryLimits } from '../../../src/registry/api/inventory/limits.ts';
 import { callHistoryLimits } from '../../../src/registry/api/traffic/call-history.ts';
 import { lockLimits } from '../../../src/registry/api/locks/locks-api.ts';
@@ -35,8 +35,8 @@ import { watchHubLimits } from '../../../src/core/watch/watch-limits.ts';
 import { configTableLimits } from '../../../src/core/state-machine/tables/config-table.ts';
 import { xdsLimits } from '../../../src/frontends/xds/limits.ts';
 import { readText } from '../../kit/project/project.ts';
-import { checkLimits } from '../../../src/base/limits/check-limits.ts';
-import { restoreLimits } from '../../../src/base/limits/restore-limits.ts';
+import { checkLimits } from '../../../src/domain/limits/check-limits.ts';
+import { restoreLimits } from '../../../src/domain/limits/restore-limits.ts';
 import { activityLimits } from '../../../src/registry/api/cluster/activity.ts';
 
 const defaults = new Map(configKeys().map(({ path, defaultValue }) => [path, defaultValue]));

@@ -1,7 +1,7 @@
 // Checks that messages quoted in the docs match the output of members and commands.
 import { describe, expect, it } from 'vitest';
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
-import { supportedLevels } from '../../../src/base/feature-levels.ts';
+import { supportedLevels } from '../../../src/domain/feature-levels.ts';
 import { readText, repositoryPaths } from '../../kit/project/project.ts';
 
 /** The first cells of the table that follows the text. */

@@ -1,7 +1,7 @@
 // Checks that the documented errors match the code, and that paths and links in the docs exist.
 import { dirname, posix } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { reasonCodes } from '../../../src/base/errors.ts';
+import { reasonCodes } from '../../../src/domain/errors.ts';
 import { readText, repositoryPaths } from '../../kit/project/project.ts';
 
 describe('docs/reference/errors.md', () => {

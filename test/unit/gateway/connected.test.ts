@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { retryBounds } from '../../../src/base/balance/retries.ts';
+import { retryBounds } from '../../../src/domain/balance/retries.ts';
 import { setConnectTimer } from '../../../src/gateway/connected.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 

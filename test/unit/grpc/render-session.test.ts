@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { SessionResponse, SessionResult } from '../../../src/registry/api/types.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
-import { encodeRpcStatus } from '../../../src/base/encoding/rpc-status.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
+import { encodeRpcStatus } from '../../../src/domain/rpc-status.ts';
 import { google, rollcall } from '../../../src/gen/rollcall.js';
 import { renderSessionResponse } from '../../../src/frontends/grpc/render-session.ts';
 import { sentFields } from '../../kit/doubles/sent-fields.ts';

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { everyService } from '../../../src/base/instances/host.ts';
+import { everyService } from '../../../src/domain/instances/host.ts';
 import {
   allDrains,
   drainTableName,

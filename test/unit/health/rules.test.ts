@@ -1,6 +1,6 @@
 // The decision rules of health checking, each tested in isolation.
 import { describe, expect, it } from 'vitest';
-import { idHashOf } from '../../../src/base/instances/choose-instances.ts';
+import { idHashOf } from '../../../src/domain/routing/choose-instances.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { checkOf } from '../../../src/registry/health/check.ts';
 import { CheckAssignment } from '../../../src/registry/health/check-assignment.ts';

@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { describe, expect, it } from 'vitest';
 import { Credentials } from '../../../src/registry/auth/credentials.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { CrossSiteGuard } from '../../../src/frontends/http/cross-site-guard.ts';
 import type { Route } from '../../../src/daemon/http/routes.ts';
 import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';

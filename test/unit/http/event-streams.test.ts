@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { expect, it, vi } from 'vitest';
-import type { Reason } from '../../../src/base/errors.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import type { Reason } from '../../../src/domain/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { fileDescriptors } from '../../../src/frontends/grpc/file-descriptors.ts';
 import { EventStreams } from '../../../src/frontends/http/event-streams.ts';
 import { JsonFrontEnd, type JsonFrontEndOptions } from '../../../src/frontends/http/json-front-end.ts';
@@ -9,7 +9,7 @@ import type { Page } from '../../../src/daemon/http/routes.ts';
 import { textOf } from '../../kit/doubles/consul-cluster.ts';
 import { SmallQuotas } from '../../kit/doubles/small-quotas.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
-import { Quotas } from '../../../src/base/limits/shared-quota.ts';
+import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 
 function watched(reason: Reason, accept: string): Promise<Page> {
   const assertServing = (): never => {

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { fromBinary, toJsonString } from '@bufbuild/protobuf';
 import { expect, it, vi } from 'vitest';
-import { SharedQuota } from '../../../src/base/limits/shared-quota.ts';
+import { SharedQuota } from '../../../src/domain/limits/shared-quota.ts';
 import { TimeSlices } from '../../../src/base/time-slices.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { fileDescriptors as files } from '../../../src/frontends/grpc/file-descriptors.ts';

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import { expect, it } from 'vitest';
-import { SharedQuota } from '../../../src/base/limits/shared-quota.ts';
+import { SharedQuota } from '../../../src/domain/limits/shared-quota.ts';
 import { TimeSlices } from '../../../src/base/time-slices.ts';
 import { prometheusTargetsRoute } from '../../../src/frontends/http/prometheus-targets.ts';
 import { ViewBench } from '../../kit/doubles/view-bench.ts';

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { supportedLevels } from '../../../src/base/feature-levels.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { supportedLevels } from '../../../src/domain/feature-levels.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { WireError } from '../../../src/base/encoding/wire-reader.ts';
 import { type Membership, votersOnly } from '../../../src/core/raft/membership.ts';
 import type { MembershipChange } from '../../../src/core/raft/membership-plan.ts';

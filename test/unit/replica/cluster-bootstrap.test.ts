@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { votersOnly } from '../../../src/core/raft/membership.ts';
-import { supportedLevels } from '../../../src/base/feature-levels.ts';
+import { supportedLevels } from '../../../src/domain/feature-levels.ts';
 import { bootstrapCluster, formStateOf } from '../../../src/core/replica/membership/cluster-bootstrap.ts';
 import type { Identity, IdentityFile } from '../../../src/core/storage/directory/directory-identity.ts';
 import type { FormState } from '../../../src/core/transport/types.ts';

@@ -1,4 +1,4 @@
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import type { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 
 /** Starts all members; resolves with the leader. */

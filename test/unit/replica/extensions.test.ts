@@ -1,6 +1,6 @@
 // Adds a new kind of record without changing src/: a table, a leader task and a reader.
 import { expect, it } from 'vitest';
-import { tablesLevel } from '../../../src/base/feature-levels.ts';
+import { tablesLevel } from '../../../src/domain/feature-levels.ts';
 import { fields, text, varint } from '../../../src/base/encoding/record-shape.ts';
 import type { LeaderTask, LeaderTaskContext } from '../../../src/core/replica/leader-task.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { StorageError } from '../../../src/base/errors.ts';
-import type { LevelRange } from '../../../src/base/feature-levels.ts';
+import { StorageError } from '../../../src/domain/errors.ts';
+import type { LevelRange } from '../../../src/domain/feature-levels.ts';
 import { followerOf, started } from './cluster-helpers.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import { ApplyLoop } from '../../../src/core/replica/serving/apply-loop.ts';
-import { StorageError } from '../../../src/base/errors.ts';
+import { StorageError } from '../../../src/domain/errors.ts';
 import { Flusher } from '../../../src/core/replica/serving/flusher.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import { MemoryStateStore } from '../../kit/twins/memory-state-store.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { WireError } from '../../../src/base/encoding/wire-reader.ts';
 import {
   decodeResponse,

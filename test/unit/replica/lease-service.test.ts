@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { RollcallError } from '../../../src/base/errors.ts';
-import { featureLevels } from '../../../src/base/feature-levels.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
+import { featureLevels } from '../../../src/domain/feature-levels.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { leaseServiceLimits, LeaseService } from '../../../src/core/replica/leases/lease-service.ts';
 import type { RenewResult } from '../../../src/core/replica/types.ts';

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import type { ReadContext } from '../../../src/core/raft/types.ts';
 import { ReadBarriers } from '../../../src/core/replica/serving/read-barriers.ts';
 

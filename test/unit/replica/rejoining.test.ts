@@ -1,6 +1,6 @@
 // Members that lose their data directory and start again as they were configured.
 import { describe, expect, it } from 'vitest';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import { followerOf, othersOf, started } from './cluster-helpers.ts';
 

@@ -1,7 +1,7 @@
 // An entry that members cannot apply, and the setting that names it.
 import { describe, expect, it } from 'vitest';
 import { assert, must } from '../../../src/base/assert.ts';
-import { supportedLevels, tablesLevel } from '../../../src/base/feature-levels.ts';
+import { supportedLevels, tablesLevel } from '../../../src/domain/feature-levels.ts';
 import { fields, text } from '../../../src/base/encoding/record-shape.ts';
 import type { ReplicaEvent } from '../../../src/core/replica/events.ts';
 import {

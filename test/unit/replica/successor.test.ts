@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { supportedLevels } from '../../../src/base/feature-levels.ts';
+import { supportedLevels } from '../../../src/domain/feature-levels.ts';
 import type { ReplicaEvent } from '../../../src/core/replica/events.ts';
 import { watchForSuccessor } from '../../../src/core/replica/membership/successor.ts';
 import type { FormState } from '../../../src/core/transport/types.ts';

@@ -1,7 +1,7 @@
 import { MessageChannel } from 'node:worker_threads';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
-import { RollcallError, StorageError } from '../../../src/base/errors.ts';
+import { RollcallError, StorageError } from '../../../src/domain/errors.ts';
 import { bytesOf, type ByteRange } from '../../../src/core/replica/consensus/byte-batch.ts';
 import { ThreadLink } from '../../../src/core/replica/consensus/thread-link.ts';
 import { portEndpoint } from '../../../src/server/thread-port.ts';

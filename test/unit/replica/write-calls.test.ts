@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import type { ForwardResponse, ForwardRequest } from '../../../src/core/replica/forwarding/forward-codec.ts';
 import { entryWeightMax } from '../../../src/core/replica/entry-weight.ts';
 import { stopping } from '../../../src/core/replica/rejections.ts';

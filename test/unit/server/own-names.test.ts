@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { memberUri } from '../../../src/base/security/certificate-names.ts';
+import { memberUri } from '../../../src/domain/security/certificate-names.ts';
 import { issue, createCa } from '../../../src/cli/serve/certificate-authority.ts';
 import { memberConfigOf } from '../../../src/server/config.ts';
 import { ownNames } from '../../../src/server/own-names.ts';

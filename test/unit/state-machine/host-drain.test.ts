@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { everyService, hostBytesMax, hostKey } from '../../../src/base/instances/host.ts';
+import { everyService, hostBytesMax, hostKey } from '../../../src/domain/instances/host.ts';
 import { encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
 import { conditionOf } from '../../../src/core/state-machine/codecs/view-codec.ts';
 import { drainTableName, encodeDrainCommand } from '../../../src/core/state-machine/tables/drain-table.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { featureLevels } from '../../../src/base/feature-levels.ts';
+import { featureLevels } from '../../../src/domain/feature-levels.ts';
 import {
   configKeyIn,
   type ConfigOperation,

@@ -1,6 +1,6 @@
 // Session locks on keys, and key transactions.
 import { describe, expect, it } from 'vitest';
-import { flagsMax, semaphoreFlags } from '../../../src/base/key-flags.ts';
+import { flagsMax, semaphoreFlags } from '../../../src/domain/settings/key-flags.ts';
 import {
   decodeStepsResult,
   encodeKeyCommand,

@@ -296,7 +296,7 @@ describe('pages', () => {
 });
 
 // Members with different limits derive different states from one log, and the minority fences itself in a rolling
-// upgrade. Give the new value a feature level (src/base/feature-levels.ts), and use the old one below that level.
+// upgrade. Give the new value a feature level (src/domain/feature-levels.ts), and use the old one below that level.
 it('changing a state machine or command limit needs a feature level', () => {
   expect({ ...commandLimits, ...stateMachineLimits }).toEqual({
     actorBytesMax: 256,

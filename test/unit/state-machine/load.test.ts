@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { InvariantError, must } from '../../../src/base/assert.ts';
-import { StorageError } from '../../../src/base/errors.ts';
+import { StorageError } from '../../../src/domain/errors.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import { Driver, nameOf, register, reload, specBytes, start, write } from '../../kit/support/state-machine/driver.ts';
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { supportedLevels } from '../../../src/base/feature-levels.ts';
+import { supportedLevels } from '../../../src/domain/feature-levels.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import type { FrozenChanges } from '../../../src/core/state-machine/interfaces.ts';
 import type { ApplyOutcome, ChangeEvent } from '../../../src/core/state-machine/types.ts';

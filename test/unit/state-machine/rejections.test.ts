@@ -1,7 +1,7 @@
 // How a rejected command is stored at each feature level. The messages are part of the state of released versions: a
 // failure here means that this build would be fenced in a mixed cluster.
 import { describe, expect, it } from 'vitest';
-import { featureLevels } from '../../../src/base/feature-levels.ts';
+import { featureLevels } from '../../../src/domain/feature-levels.ts';
 import { problems } from './arbitraries.ts';
 import { Driver, nameOf, register } from '../../kit/support/state-machine/driver.ts';
 import { driverAt, rejectionCases } from './rejection-cases.ts';

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { everyService } from '../../../src/base/instances/host.ts';
+import { everyService } from '../../../src/domain/instances/host.ts';
 import {
   type AccessCommand,
   accessTableName,

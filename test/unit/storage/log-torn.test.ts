@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { StorageError } from '../../../src/base/errors.ts';
+import { StorageError } from '../../../src/domain/errors.ts';
 import type { Entry } from '../../../src/core/storage/log/log-types.ts';
 import type { MemoryDisk } from '../../kit/twins/memory-disk.ts';
 import { keepNothing } from '../../kit/twins/memory-disk.ts';

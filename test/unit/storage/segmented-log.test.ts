@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { StorageError } from '../../../src/base/errors.ts';
+import { StorageError } from '../../../src/domain/errors.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { votersOnly } from '../../../src/core/raft/membership.ts';
 import { readCheckpoint } from '../../../src/core/storage/log/log-checkpoint.ts';

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { candidateOf } from '../../../src/registry/api/traffic/candidate.ts';
 import { checkSpec } from '../../../src/registry/api/registry/parse-spec.ts';
 import { must } from '../../../src/base/assert.ts';
-import { callableSet } from '../../../src/base/instances/callable-set.ts';
+import { callableSet } from '../../../src/domain/routing/callable-set.ts';
 import { fromView, toSpec } from '../../../src/client/convert.ts';
 import { choosableOf } from '../../../src/client/resolve/choosable.ts';
 import type { InstanceInput } from '../../../src/client/types.ts';

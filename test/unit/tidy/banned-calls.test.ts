@@ -36,13 +36,13 @@ describe('bannedCalls', () => {
     ['src/registry/api/a.ts', "export * from './b.ts';", /barrel/],
     ['src/core/raft/a.ts', 'async function f() {}', /host/],
     ['src/core/raft/a.ts', 'let p: Promise<void>;', /host/],
-    ['src/core/raft/a.ts', "import { readFileSync } from 'node:fs';", /src\/base only/],
+    ['src/core/raft/a.ts', "import { readFileSync } from 'node:fs';", /src\/base and/],
     ['src/core/raft/a.ts', 'Math.log2(x);', /to the last bit/],
     ['src/core/state-machine/a.ts', 'Math.min(x, y);', /integers/],
     ['src/core/state-machine/a.ts', 'a.localeCompare(b);', /code unit/],
     ['src/core/state-machine/a.ts', 'a.toLowerCase();', /Unicode/],
     ['src/core/state-machine/a.ts', 'new Date(0);', /ticks or from the command/],
-    ['src/core/state-machine/a.ts', "import { createHash } from 'node:crypto';", /src\/base only/],
+    ['src/core/state-machine/a.ts', "import { createHash } from 'node:crypto';", /src\/base and/],
   ])('rejects in %s: %s', (path, text, complaint) => {
     expect(complaints(path, text)[0] ?? '').toMatch(complaint);
   });

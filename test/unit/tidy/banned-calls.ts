@@ -57,7 +57,7 @@ const littleMath: Ban = {
 
 const outsideTheRoot: readonly Ban[] = [{ pattern: /\bprocess\s*\.\s*(?:env|argv)\b/g, instead: setting }];
 
-const pureImports: readonly ImportBan[] = [{ specifier: /^(?!\.)/, instead: 'import from src/base only' }];
+const pureImports: readonly ImportBan[] = [{ specifier: /^(?!\.)/, instead: 'import from src/base and src/domain' }];
 
 const simulatedImports: readonly ImportBan[] = [
   { specifier: /^(?:node:)?(?:timers|perf_hooks)(?:\/|$)/, instead: clock },

@@ -1,4 +1,4 @@
-import { supportedLevels } from '../../../src/base/feature-levels.ts';
+import { supportedLevels } from '../../../src/domain/feature-levels.ts';
 import type { PeerIdentity } from '../../../src/core/transport/peer-codec.ts';
 import type { LocalIdentity } from '../../../src/core/transport/types.ts';
 

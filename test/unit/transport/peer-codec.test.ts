@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { supportedLevels } from '../../../src/base/feature-levels.ts';
+import { supportedLevels } from '../../../src/domain/feature-levels.ts';
 import { InvariantError } from '../../../src/base/assert.ts';
 import { WireError } from '../../../src/base/encoding/wire-reader.ts';
 import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';

@@ -1,5 +1,5 @@
 import { must } from '../../../src/base/assert.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { ManualClock } from '../../kit/twins/manual-clock.ts';
 import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import type { WatchHubLimits } from '../../../src/core/watch/watch-limits.ts';

@@ -1,6 +1,6 @@
 import { deepStrictEqual, ok, strictEqual, throws } from 'node:assert/strict';
 import { must } from '../../../src/base/assert.ts';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import type { ManualClock } from '../../kit/twins/manual-clock.ts';
 import { WireReader } from '../../../src/base/encoding/wire-reader.ts';
 import type { Uint64 } from '../../../src/base/encoding/wire-writer.ts';

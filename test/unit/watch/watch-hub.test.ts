@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { RollcallError } from '../../../src/base/errors.ts';
+import { RollcallError } from '../../../src/domain/errors.ts';
 import { watchHubLimits } from '../../../src/core/watch/watch-limits.ts';
 import type { WatchStream } from '../../../src/core/watch/types.ts';
 import { google, rollcall } from '../../../src/gen/rollcall.js';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { Candidate } from '../../../src/registry/api/traffic/candidate.ts';
-import { callableSet } from '../../../src/base/instances/callable-set.ts';
+import { callableSet } from '../../../src/domain/routing/callable-set.ts';
 import { assignmentOf, usableInstances } from '../../../src/frontends/xds/endpoints.ts';
 import { clusterOfName } from '../../../src/frontends/xds/names.ts';
 import { envoyType, type XdsResource } from '../../kit/doubles/xds-client.ts';

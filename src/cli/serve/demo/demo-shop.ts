@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { hostKey } from '../../../base/instances/host.ts';
+import { hostKey } from '../../../domain/instances/host.ts';
 import { RollcallClient } from '../../../client/client.ts';
 import { canary, deadNode, type Deployment, deployments, settings, traffic } from './shop-plan.ts';
 

@@ -1,4 +1,4 @@
-import type { LevelRange } from '../../../base/feature-levels.ts';
+import type { LevelRange } from '../../../domain/feature-levels.ts';
 import type { SoftState } from '../../raft/types.ts';
 import type { ConsensusPort } from './consensus-port.ts';
 import type { ReplicaObserver } from '../events.ts';

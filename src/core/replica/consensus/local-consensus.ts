@@ -1,7 +1,7 @@
 import { assert, must } from '../../../base/assert.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { StorageError } from '../../../base/errors.ts';
-import { commonLevel, type LevelRange } from '../../../base/feature-levels.ts';
+import { StorageError } from '../../../domain/errors.ts';
+import { commonLevel, type LevelRange } from '../../../domain/feature-levels.ts';
 import type { Random } from '../../../base/random.ts';
 import { raftDefaults, type RaftInitial } from '../../raft/config.ts';
 import { hasData } from '../../raft/evicted-entry.ts';

@@ -1,5 +1,5 @@
 import type { Clock } from '../../../base/clock.ts';
-import { configuredIdOf } from '../../../base/member-ids.ts';
+import { configuredIdOf } from '../../../domain/member-ids.ts';
 import { type Membership, membersOf } from '../../raft/membership.ts';
 import type { MemberId } from '../../raft/types.ts';
 import type { PeerAddress } from '../../transport/types.ts';

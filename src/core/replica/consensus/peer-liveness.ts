@@ -1,4 +1,4 @@
-import type { RollcallError } from '../../../base/errors.ts';
+import type { RollcallError } from '../../../domain/errors.ts';
 import type { MemberId } from '../../raft/types.ts';
 import type { PeerStatus } from '../../transport/types.ts';
 

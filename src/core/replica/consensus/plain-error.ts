@@ -1,5 +1,5 @@
 import { InvariantError } from '../../../base/assert.ts';
-import { type Reason, RollcallError, StorageError } from '../../../base/errors.ts';
+import { type Reason, RollcallError, StorageError } from '../../../domain/errors.ts';
 
 /** An error in a form that passes between threads. A cloned error would lose its class and fields. */
 export interface PlainError {

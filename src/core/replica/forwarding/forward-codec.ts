@@ -1,6 +1,6 @@
 // Converts between the replica's types and ForwardRequest and ForwardResponse of peer.proto.
 import { peerQueryTopics, type PeerQueryTopic } from '../query-topics.ts';
-import { type Reason, reasonCodes, RollcallError } from '../../../base/errors.ts';
+import { type Reason, reasonCodes, RollcallError } from '../../../domain/errors.ts';
 import { WireError, WireReader } from '../../../base/encoding/wire-reader.ts';
 import { WireWriter } from '../../../base/encoding/wire-writer.ts';
 import * as wire from '../../../gen/forwarding.ts';

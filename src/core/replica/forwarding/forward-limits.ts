@@ -1,5 +1,5 @@
 import { WireReader } from '../../../base/encoding/wire-reader.ts';
-import { keyBytesMax } from '../../../base/key-names.ts';
+import { keyBytesMax } from '../../../domain/settings/key-names.ts';
 import { configTable } from '../../state-machine/tables/config-commands.ts';
 import { stepLimits } from '../../state-machine/tables/key-steps.ts';
 import type { Command } from '../../state-machine/types.ts';

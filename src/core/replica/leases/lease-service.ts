@@ -1,4 +1,4 @@
-import { levelAllows } from '../../../base/feature-levels.ts';
+import { levelAllows } from '../../../domain/feature-levels.ts';
 import type { Random } from '../../../base/random.ts';
 import { configTableName } from '../../state-machine/tables/config-table.ts';
 import { keySessionIn } from '../../state-machine/tables/key-sessions.ts';

@@ -1,4 +1,4 @@
-import { RollcallError } from '../../../base/errors.ts';
+import { RollcallError } from '../../../domain/errors.ts';
 import { encodeKeyCommand } from '../../state-machine/tables/config-commands.ts';
 import { configTableName } from '../../state-machine/tables/config-table.ts';
 import { keySessionIn, keySessionsIn } from '../../state-machine/tables/key-sessions.ts';

@@ -1,7 +1,7 @@
 import { unreachable } from '../../../base/assert.ts';
-import { RollcallError } from '../../../base/errors.ts';
-import { levelAllows, levelProblem } from '../../../base/feature-levels.ts';
-import { configuredIdOf } from '../../../base/member-ids.ts';
+import { RollcallError } from '../../../domain/errors.ts';
+import { levelAllows, levelProblem } from '../../../domain/feature-levels.ts';
+import { configuredIdOf } from '../../../domain/member-ids.ts';
 import { WireError } from '../../../base/encoding/wire-reader.ts';
 import { holds, isJoint, keepsQuorum, leaveJoint, membersOf } from '../../raft/membership.ts';
 import type { Membership, MembershipCause } from '../../raft/membership.ts';

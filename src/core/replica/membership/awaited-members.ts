@@ -1,4 +1,4 @@
-import { configuredIdOf } from '../../../base/member-ids.ts';
+import { configuredIdOf } from '../../../domain/member-ids.ts';
 import type { Membership } from '../../raft/membership.ts';
 import type { MemberId } from '../../raft/types.ts';
 

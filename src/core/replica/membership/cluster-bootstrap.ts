@@ -1,8 +1,8 @@
 import { must } from '../../../base/assert.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { StorageError } from '../../../base/errors.ts';
-import type { LevelRange } from '../../../base/feature-levels.ts';
-import { configuredIdOf } from '../../../base/member-ids.ts';
+import { StorageError } from '../../../domain/errors.ts';
+import type { LevelRange } from '../../../domain/feature-levels.ts';
+import { configuredIdOf } from '../../../domain/member-ids.ts';
 import type { Random } from '../../../base/random.ts';
 import { membersOf, votersOnly } from '../../raft/membership.ts';
 import type { MembershipRecord } from '../../storage/log/entry-log.ts';

@@ -1,4 +1,4 @@
-import { RollcallError, StorageError } from '../../../base/errors.ts';
+import { RollcallError, StorageError } from '../../../domain/errors.ts';
 import { noMembership } from '../../raft/membership.ts';
 import type { MemberId } from '../../raft/types.ts';
 import type { Identity, IdentityFile } from '../../storage/directory/directory-identity.ts';

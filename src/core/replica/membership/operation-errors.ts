@@ -1,4 +1,4 @@
-import { RollcallError } from '../../../base/errors.ts';
+import { RollcallError } from '../../../domain/errors.ts';
 import { unreachable } from '../../../base/assert.ts';
 import type { MembershipRejection } from '../../raft/reconfigure.ts';
 

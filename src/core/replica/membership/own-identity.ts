@@ -1,5 +1,5 @@
-import { StorageError } from '../../../base/errors.ts';
-import { configuredIdOf } from '../../../base/member-ids.ts';
+import { StorageError } from '../../../domain/errors.ts';
+import { configuredIdOf } from '../../../domain/member-ids.ts';
 import type { Identity, InitialMember } from '../../storage/directory/directory-identity.ts';
 import type { MemberReplicaOptions } from '../member-options.ts';
 

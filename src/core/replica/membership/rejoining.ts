@@ -1,5 +1,5 @@
-import { configuredIdOf } from '../../../base/member-ids.ts';
-import type { RollcallError } from '../../../base/errors.ts';
+import { configuredIdOf } from '../../../domain/member-ids.ts';
+import type { RollcallError } from '../../../domain/errors.ts';
 import { holds, type Membership, membersOf, type MemberRecord } from '../../raft/membership.ts';
 import type { MembershipChange } from '../../raft/membership-plan.ts';
 import type { MemberId } from '../../raft/types.ts';

@@ -1,5 +1,5 @@
 import type { Clock } from '../../../base/clock.ts';
-import { StorageError } from '../../../base/errors.ts';
+import { StorageError } from '../../../domain/errors.ts';
 import type { MemberId } from '../../raft/types.ts';
 import type { FormState } from '../../transport/types.ts';
 import type { ConsensusPort } from '../consensus/consensus-port.ts';

@@ -1,5 +1,5 @@
 import type { Clock } from '../../../base/clock.ts';
-import { RollcallError } from '../../../base/errors.ts';
+import { RollcallError } from '../../../domain/errors.ts';
 import type { Registry } from '../../state-machine/interfaces.ts';
 import { type Command, stateMachineLimits } from '../../state-machine/types.ts';
 import { payloadBytesOf, weightOf } from '../entry-weight.ts';

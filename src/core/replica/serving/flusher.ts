@@ -1,6 +1,6 @@
 import { assertEqual } from '../../../base/assert.ts';
 import type { Clock, Timer } from '../../../base/clock.ts';
-import { StorageError } from '../../../base/errors.ts';
+import { StorageError } from '../../../domain/errors.ts';
 import type { LogBase } from '../../raft/types.ts';
 import type { FrozenChanges, Registry } from '../../state-machine/interfaces.ts';
 import { isDiskFullError } from '../../storage/disk/disk-space.ts';

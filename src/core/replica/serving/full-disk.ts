@@ -1,6 +1,6 @@
 import type { Clock } from '../../../base/clock.ts';
-import { RollcallError } from '../../../base/errors.ts';
-import { levelAllows } from '../../../base/feature-levels.ts';
+import { RollcallError } from '../../../domain/errors.ts';
+import { levelAllows } from '../../../domain/feature-levels.ts';
 import type { RaftStatus } from '../../raft/status.ts';
 import type { MemberId } from '../../raft/types.ts';
 import type { SpaceReading } from '../../storage/disk/disk-space.ts';

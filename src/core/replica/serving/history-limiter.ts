@@ -1,5 +1,5 @@
-import { RollcallError } from '../../../base/errors.ts';
-import { levelAllows } from '../../../base/feature-levels.ts';
+import { RollcallError } from '../../../domain/errors.ts';
+import { levelAllows } from '../../../domain/feature-levels.ts';
 import {
   encodeRetentionCommand,
   retainedBytesMax,

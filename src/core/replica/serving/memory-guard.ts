@@ -1,5 +1,5 @@
-import { levelAllows } from '../../../base/feature-levels.ts';
-import { memoryThresholds } from '../../../base/limits/memory-limits.ts';
+import { levelAllows } from '../../../domain/feature-levels.ts';
+import { memoryThresholds } from '../../../domain/limits/memory-limits.ts';
 import type { MemberId } from '../../raft/types.ts';
 import type { ConsensusPort } from '../consensus/consensus-port.ts';
 import type { ReplicaObserver } from '../events.ts';

@@ -1,12 +1,12 @@
 import { InvariantError } from '../../../base/assert.ts';
-import { RollcallError } from '../../../base/errors.ts';
+import { RollcallError } from '../../../domain/errors.ts';
 import type { MemberId } from '../../raft/types.ts';
 import { decodeCommand } from '../../state-machine/codecs/command-codec.ts';
 import type { Command } from '../../state-machine/types.ts';
 import { forwardLimits } from '../forwarding/forward-limits.ts';
 import type { AdminOperations } from '../membership/admin-operations.ts';
 import type { PeerQueries } from '../peer-queries.ts';
-import type { ForwardedCommand } from '../../../base/encoding/execute-request.ts';
+import type { ForwardedCommand } from '../../../domain/execute-request.ts';
 import type { ExecuteOutcome, ForwardResponse, ForwardRequest } from '../forwarding/forward-codec.ts';
 import type { HashCheck } from './hash-check.ts';
 import type { LeaseService } from '../leases/lease-service.ts';

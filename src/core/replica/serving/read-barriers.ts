@@ -1,4 +1,4 @@
-import { RollcallError } from '../../../base/errors.ts';
+import { RollcallError } from '../../../domain/errors.ts';
 import type { ConfirmedRead, MemberId, ReadContext } from '../../raft/types.ts';
 import { TickDeadlines } from '../tick-deadlines.ts';
 

@@ -1,5 +1,5 @@
 import type { Timer } from '../../../base/clock.ts';
-import { StorageError } from '../../../base/errors.ts';
+import { StorageError } from '../../../domain/errors.ts';
 import type { LogBase, MemberId, SoftState } from '../../raft/types.ts';
 import { encodeCommand } from '../../state-machine/codecs/command-codec.ts';
 import type { Command, CommandResult } from '../../state-machine/types.ts';

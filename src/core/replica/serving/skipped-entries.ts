@@ -1,4 +1,4 @@
-import { StorageError } from '../../../base/errors.ts';
+import { StorageError } from '../../../domain/errors.ts';
 import type { Entry, MemberId } from '../../raft/types.ts';
 import { decodeBatch } from '../../state-machine/codecs/command-codec.ts';
 import type { Registry } from '../../state-machine/interfaces.ts';

@@ -1,5 +1,5 @@
 import { assert, assertEqual, must } from '../../../base/assert.ts';
-import { RollcallError, StorageError } from '../../../base/errors.ts';
+import { RollcallError, StorageError } from '../../../domain/errors.ts';
 import type { LogBase, MemberId, SnapshotMessage, SoftState } from '../../raft/types.ts';
 import { SnapshotStreamError } from '../../storage/snapshots/snapshot-decoder.ts';
 import { encodeSnapshot, receiveSnapshot } from '../../storage/snapshots/snapshot-stream.ts';

@@ -1,5 +1,5 @@
 import type { Clock } from '../../../base/clock.ts';
-import { RollcallError, StorageError } from '../../../base/errors.ts';
+import { RollcallError, StorageError } from '../../../domain/errors.ts';
 import type { LogBase, MemberId } from '../../raft/types.ts';
 import type { Registry } from '../../state-machine/interfaces.ts';
 import { type BackupHeader, encodeBackup } from '../../storage/snapshots/backup-file.ts';

@@ -1,4 +1,4 @@
-import { configuredIdOf } from '../../../base/member-ids.ts';
+import { configuredIdOf } from '../../../domain/member-ids.ts';
 import { isVoter } from '../../raft/membership.ts';
 import type { LogBase, MemberId } from '../../raft/types.ts';
 import type { Registry } from '../../state-machine/interfaces.ts';

@@ -1,6 +1,6 @@
 import { assert, InvariantError } from '../../../base/assert.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { RollcallError } from '../../../base/errors.ts';
+import { RollcallError } from '../../../domain/errors.ts';
 import type { MemberId } from '../../raft/types.ts';
 import { encodeBatch, encodeCommand } from '../../state-machine/codecs/command-codec.ts';
 import { decodeResult, encodeResult } from '../../state-machine/codecs/result-codec.ts';

@@ -1,5 +1,5 @@
 import { must } from '../../../base/assert.ts';
-import { isSilence } from '../../../base/instances/check-failures.ts';
+import { isSilence } from '../../../domain/instances/check-failures.ts';
 import {
   isCallable,
   isOffered,

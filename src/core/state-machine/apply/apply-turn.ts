@@ -1,5 +1,5 @@
 import { assert, must } from '../../../base/assert.ts';
-import { type Feature, levelAllows } from '../../../base/feature-levels.ts';
+import { type Feature, levelAllows } from '../../../domain/feature-levels.ts';
 import { WireWriter } from '../../../base/encoding/wire-writer.ts';
 import type { Catalog } from '../catalog.ts';
 import { type Health, working } from '../codecs/condition-codec.ts';

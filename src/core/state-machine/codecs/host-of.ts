@@ -1,5 +1,5 @@
 import { WireReader } from '../../../base/encoding/wire-reader.ts';
-import { hostKey, hostName } from '../../../base/instances/host.ts';
+import { hostKey, hostName } from '../../../domain/instances/host.ts';
 
 const endpointsField = 4;
 const addressField = 3;

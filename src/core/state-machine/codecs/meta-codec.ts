@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.ts';
-import { firstLevel, levelAllows } from '../../../base/feature-levels.ts';
+import { firstLevel, levelAllows } from '../../../domain/feature-levels.ts';
 import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
 import { WireError } from '../../../base/encoding/wire-reader.ts';
 import { WireWriter } from '../../../base/encoding/wire-writer.ts';

@@ -5,7 +5,7 @@
  */
 import { assert } from '../../../base/assert.ts';
 import { bool, protoMessage, uint } from '../../../base/encoding/proto-message.ts';
-import type { RouteMark } from '../../../base/route-parts.ts';
+import type { RouteMark } from '../../../domain/routing/route-parts.ts';
 import { WireReader } from '../../../base/encoding/wire-reader.ts';
 import { WireWriter } from '../../../base/encoding/wire-writer.ts';
 import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';

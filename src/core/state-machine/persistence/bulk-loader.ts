@@ -1,5 +1,5 @@
 import { assert, must } from '../../../base/assert.ts';
-import { tablesLevel } from '../../../base/feature-levels.ts';
+import { tablesLevel } from '../../../domain/feature-levels.ts';
 import type { StateParts } from '../apply/apply-turn.ts';
 import { parseHistoryKeyAt, instanceKey, instancePrefix } from '../keys.ts';
 import { isInstanceIdAt, matchesAt } from './loaded-names.ts';

@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.ts';
-import { keyBytesMax } from '../../../base/key-names.ts';
+import { keyBytesMax } from '../../../domain/settings/key-names.ts';
 import { encoded, type Shape, text, variant } from '../../../base/encoding/record-shape.ts';
 import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
 import {

@@ -1,6 +1,6 @@
 import { assert, must } from '../../../base/assert.ts';
-import { isLockFlags } from '../../../base/key-flags.ts';
-import { isKey } from '../../../base/key-names.ts';
+import { isLockFlags } from '../../../domain/settings/key-flags.ts';
+import { isKey } from '../../../domain/settings/key-names.ts';
 import {
   bytes,
   checked,

@@ -11,7 +11,7 @@ import {
   word,
 } from '../../../base/encoding/record-shape.ts';
 import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
-import { everyService, isEveryService } from '../../../base/instances/host.ts';
+import { everyService, isEveryService } from '../../../domain/instances/host.ts';
 import { decodeDrain, type Drain, type DrainSelector, encodeDrain, selectorKinds } from '../codecs/condition-codec.ts';
 import { recordsWith, type Table, type TableReader, type TableRecord, type TableTurn } from './table.ts';
 import type { InstanceName } from '../types.ts';

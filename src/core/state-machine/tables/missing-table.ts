@@ -1,8 +1,8 @@
 import { must } from '../../../base/assert.ts';
 import { encoded, fields, listOf, text, varint, word } from '../../../base/encoding/record-shape.ts';
 import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
-import { addressKeyOf } from '../../../base/instances/shared-addresses.ts';
-import { type MissingState, missingStates } from '../../../base/instances/callable-set.ts';
+import { addressKeyOf } from '../../../domain/routing/shared-addresses.ts';
+import { type MissingState, missingStates } from '../../../domain/routing/callable-set.ts';
 import { metaOf, socketsOf, specOf } from '../codecs/view-codec.ts';
 import type { ServiceName, TableHistory } from '../interfaces.ts';
 import type { InstanceName } from '../types.ts';

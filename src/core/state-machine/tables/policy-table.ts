@@ -1,7 +1,7 @@
 import { encoded, fields, flag, listOf, text, variant, varint } from '../../../base/encoding/record-shape.ts';
 import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
 import { WireWriter } from '../../../base/encoding/wire-writer.ts';
-import { defaultFailOpen, type FailOpen, failOpenModes } from '../../../base/instances/callable-set.ts';
+import { defaultFailOpen, type FailOpen, failOpenModes } from '../../../domain/routing/callable-set.ts';
 import type { ServiceName, TableHistory } from '../interfaces.ts';
 import type { Table, TableReader, TableTurn } from './table.ts';
 import { versionAndZoneOf } from '../codecs/view-codec.ts';

@@ -1,5 +1,5 @@
 import { assert, must } from '../../../base/assert.ts';
-import type { Feature } from '../../../base/feature-levels.ts';
+import type { Feature } from '../../../domain/feature-levels.ts';
 import { bytes, encoded, fields, flag, type Shape, text, varint } from '../../../base/encoding/record-shape.ts';
 import { decodeStrictly } from '../../../base/encoding/strict-decode.ts';
 import type { TableSize } from '../interfaces.ts';

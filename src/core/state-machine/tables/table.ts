@@ -1,4 +1,4 @@
-import type { Feature } from '../../../base/feature-levels.ts';
+import type { Feature } from '../../../domain/feature-levels.ts';
 import type { Shape } from '../../../base/encoding/record-shape.ts';
 import type { Command, StateMachineLimits } from '../types.ts';
 

@@ -1,5 +1,5 @@
 import { assert, must } from '../../../base/assert.ts';
-import { StorageError } from '../../../base/errors.ts';
+import { StorageError } from '../../../domain/errors.ts';
 import { decodeCheckedJson, encodeCheckedJson } from '../checked-json.ts';
 import type { Disk } from '../disk/disk.ts';
 import type { Identity, IdentityFile, InitialMember } from './directory-identity.ts';

@@ -1,4 +1,4 @@
-import { StorageError } from '../../../base/errors.ts';
+import { StorageError } from '../../../domain/errors.ts';
 import type { Disk } from './disk.ts';
 
 const mib = 1_024 * 1_024;

@@ -1,4 +1,4 @@
-import { StorageError } from '../../../base/errors.ts';
+import { StorageError } from '../../../domain/errors.ts';
 
 /**
  * Disables a storage component at its first failure. After one failed write, later writes may be accepted and then lost

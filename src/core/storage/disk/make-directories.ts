@@ -1,6 +1,6 @@
 import { access, constants, mkdir, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { StorageError } from '../../../base/errors.ts';
+import { StorageError } from '../../../domain/errors.ts';
 
 /** Accessible to the owner only. */
 const directoryMode = 0o700;

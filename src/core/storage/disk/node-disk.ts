@@ -3,7 +3,7 @@ import type { FileHandle } from 'node:fs/promises';
 import { access, open, readdir, rename, rm, statfs, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { assert, assertEqual } from '../../../base/assert.ts';
-import { StorageError } from '../../../base/errors.ts';
+import { StorageError } from '../../../domain/errors.ts';
 import { awaitPool } from '../../../base/system-pool.ts';
 import type { Disk, DiskFile } from './disk.ts';
 import { assertRelativePath } from './disk-path.ts';

@@ -1,5 +1,5 @@
 import { must } from '../../../base/assert.ts';
-import { StorageError } from '../../../base/errors.ts';
+import { StorageError } from '../../../domain/errors.ts';
 import type { Disk } from '../disk/disk.ts';
 import { pageBytes, readEntries, readFrame } from './frame.ts';
 import type { Entry } from './log-types.ts';

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { assert, assertSafeInteger } from '../../../base/assert.ts';
-import { StorageError } from '../../../base/errors.ts';
+import { StorageError } from '../../../domain/errors.ts';
 import type { Disk, DiskFile } from '../disk/disk.ts';
 import type { HardStateFile, HardStateRecord } from './hard-state.ts';
 

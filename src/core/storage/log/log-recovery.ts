@@ -1,6 +1,6 @@
 import { MessageChannel } from 'node:worker_threads';
 import { assert, must } from '../../../base/assert.ts';
-import { StorageError } from '../../../base/errors.ts';
+import { StorageError } from '../../../domain/errors.ts';
 import type { LogCheckpoint, FoundCheckpoint } from './log-checkpoint.ts';
 import {
   repairLogCheckpoint,

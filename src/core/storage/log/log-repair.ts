@@ -1,4 +1,4 @@
-import { StorageError } from '../../../base/errors.ts';
+import { StorageError } from '../../../domain/errors.ts';
 import { hasData } from '../../raft/evicted-entry.ts';
 import { decodeMembership, isMembershipData } from '../../raft/system-entries.ts';
 import { type LogCheckpoint, writeLogCheckpoint } from './log-checkpoint.ts';

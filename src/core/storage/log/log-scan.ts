@@ -1,5 +1,5 @@
 import { assert, must } from '../../../base/assert.ts';
-import { StorageError } from '../../../base/errors.ts';
+import { StorageError } from '../../../domain/errors.ts';
 import { evicted } from '../../raft/evicted-entry.ts';
 import type { LogCheckpoint } from './log-checkpoint.ts';
 import { logCheckpointPath } from './log-checkpoint.ts';

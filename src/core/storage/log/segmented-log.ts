@@ -1,6 +1,6 @@
 import { assert, assertSafeInteger } from '../../../base/assert.ts';
 import type { Clock, Timer } from '../../../base/clock.ts';
-import { StorageError } from '../../../base/errors.ts';
+import { StorageError } from '../../../domain/errors.ts';
 import type { Batch, Waiter } from './append-queue.ts';
 import { AppendQueue } from './append-queue.ts';
 import type { LogCheckpoint } from './log-checkpoint.ts';

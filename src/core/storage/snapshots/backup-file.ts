@@ -1,4 +1,4 @@
-import { StorageError } from '../../../base/errors.ts';
+import { StorageError } from '../../../domain/errors.ts';
 import { StateHash } from '../../state-machine/persistence/state-hash.ts';
 import { checkedJsonBytesMax, decodeCheckedJson, encodeCheckedJson } from '../checked-json.ts';
 import { SnapshotDecoder, SnapshotStreamError } from './snapshot-decoder.ts';

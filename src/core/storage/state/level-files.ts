@@ -2,7 +2,7 @@ import { open, readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Level } from 'level';
 import { assert } from '../../../base/assert.ts';
-import { StorageError } from '../../../base/errors.ts';
+import { StorageError } from '../../../domain/errors.ts';
 import { awaitPool } from '../../../base/system-pool.ts';
 
 export type LevelDatabase = Level<Buffer, Buffer>;

@@ -1,6 +1,6 @@
 import { assert } from '../../../base/assert.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { StorageError } from '../../../base/errors.ts';
+import { StorageError } from '../../../domain/errors.ts';
 import { awaitPool } from '../../../base/system-pool.ts';
 import type { HeldRange } from '../../state-machine/interfaces.ts';
 import { FailStop } from '../disk/fail-stop.ts';

@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.ts';
-import { StorageError } from '../../../base/errors.ts';
+import { StorageError } from '../../../domain/errors.ts';
 import type { Disk } from '../disk/disk.ts';
 import type { MembershipRecord } from '../log/entry-log.ts';
 import { FailStop } from '../disk/fail-stop.ts';

@@ -1,4 +1,4 @@
-import { StorageError } from '../../../base/errors.ts';
+import { StorageError } from '../../../domain/errors.ts';
 import { assertStateCheckpoint } from './state-checkpoint.ts';
 import type { StateCheckpoint, StateStore } from './state-store.ts';
 

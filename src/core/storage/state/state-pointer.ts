@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { StorageError } from '../../../base/errors.ts';
+import { StorageError } from '../../../domain/errors.ts';
 import type { Disk } from '../disk/disk.ts';
 import type { MembershipRecord } from '../log/entry-log.ts';
 import type { LogBase } from '../log/log-types.ts';

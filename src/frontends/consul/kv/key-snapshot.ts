@@ -1,4 +1,4 @@
-import { RollcallError } from '../../../base/errors.ts';
+import { RollcallError } from '../../../domain/errors.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import { configTableName } from '../../../core/state-machine/tables/config-table.ts';
 import type { TableReader, TableRecord } from '../../../core/state-machine/tables/table.ts';

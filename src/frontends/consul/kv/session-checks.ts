@@ -1,5 +1,5 @@
-import { RollcallError } from '../../../base/errors.ts';
-import { levelAllows } from '../../../base/feature-levels.ts';
+import { RollcallError } from '../../../domain/errors.ts';
+import { levelAllows } from '../../../domain/feature-levels.ts';
 import type { LeaderTask, LeaderTaskContext } from '../../../core/replica/leader-task.ts';
 import type { Registry } from '../../../core/state-machine/interfaces.ts';
 import { configTableName } from '../../../core/state-machine/tables/config-table.ts';

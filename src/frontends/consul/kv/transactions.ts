@@ -1,6 +1,6 @@
-import { RollcallError } from '../../../base/errors.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
-import { quoted } from '../../../base/limits/field-checks.ts';
+import { RollcallError } from '../../../domain/errors.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
+import { quoted } from '../../../domain/limits/field-checks.ts';
 import { type KeysApi, returnsValues, type StepsResponse } from '../../../registry/api/config/keys-api.ts';
 import { type KeyStep, stepLimits, type StepFailure } from '../../../core/state-machine/tables/key-steps.ts';
 import { type ConsulResponse, type PathHandler, type ConsulRequest, requireMethod, unsupported } from '../request.ts';

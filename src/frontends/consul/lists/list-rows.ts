@@ -1,4 +1,4 @@
-import { nodeService } from '../../../base/instances/placed-id.ts';
+import { nodeService } from '../../../domain/instances/placed-id.ts';
 import { textBytes, type ViewDefinition } from '../../../registry/api/views/view-page.ts';
 import { filterFor } from '../filter.ts';
 import type { Parameters } from '../parameters.ts';

@@ -1,4 +1,4 @@
-import { isImported } from '../../../base/instances/copy-marks.ts';
+import { isImported } from '../../../domain/instances/copy-marks.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { ViewCache } from '../../../registry/api/views/view-cache.ts';
 import type { Access } from '../../../registry/auth/access.ts';

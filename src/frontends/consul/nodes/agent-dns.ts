@@ -1,4 +1,4 @@
-import { RollcallError } from '../../../base/errors.ts';
+import { RollcallError } from '../../../domain/errors.ts';
 import { bodyOf } from '../body.ts';
 import { BadRequest } from '../parameters.ts';
 import type { ConsulRequest } from '../request.ts';

@@ -1,5 +1,5 @@
-import { levelAllows } from '../../../base/feature-levels.ts';
-import { nodeService } from '../../../base/instances/placed-id.ts';
+import { levelAllows } from '../../../domain/feature-levels.ts';
+import { nodeService } from '../../../domain/instances/placed-id.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import { retried } from '../../../registry/api/retried-writes.ts';
 import type { HealthReport } from '../../../registry/health/types.ts';

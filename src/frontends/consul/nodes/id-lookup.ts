@@ -1,4 +1,4 @@
-import { levelAllows } from '../../../base/feature-levels.ts';
+import { levelAllows } from '../../../domain/feature-levels.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import type { Access } from '../../../registry/auth/access.ts';
 import { BadRequest } from '../parameters.ts';

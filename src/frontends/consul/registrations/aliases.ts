@@ -1,6 +1,6 @@
 import { serviceTarget } from '../../../registry/api/allowed-commands.ts';
 import type { Access } from '../../../registry/auth/access.ts';
-import { levelAllows } from '../../../base/feature-levels.ts';
+import { levelAllows } from '../../../domain/feature-levels.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import type { DefinedCheck } from './check-definition.ts';
 import type { Edit, RegistrationDraft } from './registration-draft.ts';

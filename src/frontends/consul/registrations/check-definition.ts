@@ -1,4 +1,4 @@
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { isLoopback } from '../../../base/net/loopback.ts';
 import type { Fields } from '../body.ts';
 import { BadRequest } from '../parameters.ts';

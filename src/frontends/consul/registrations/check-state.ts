@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { checkFailures, failureText } from '../../../base/instances/check-failures.ts';
+import { checkFailures, failureText } from '../../../domain/instances/check-failures.ts';
 import { rollcall } from '../../../gen/rollcall.js';
 import { isRemark, remarks } from '../../../registry/health/probe.ts';
 import type { ConsulFields, Instance, Status, StoredCheck } from './consul-fields.ts';

@@ -1,4 +1,4 @@
-import { nodeService } from '../../../base/instances/placed-id.ts';
+import { nodeService } from '../../../domain/instances/placed-id.ts';
 import { aliasMarker } from '../../../registry/api/alias-marker.ts';
 import { WireReader } from '../../../base/encoding/wire-reader.ts';
 import type { rollcall } from '../../../gen/rollcall.js';

@@ -1,6 +1,6 @@
-import { levelAllows } from '../../../base/feature-levels.ts';
-import { checkFailures } from '../../../base/instances/check-failures.ts';
-import { checkLimits } from '../../../base/limits/check-limits.ts';
+import { levelAllows } from '../../../domain/feature-levels.ts';
+import { checkFailures } from '../../../domain/instances/check-failures.ts';
+import { checkLimits } from '../../../domain/limits/check-limits.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { CommandBody, InstanceName } from '../../../core/state-machine/types.ts';
 import { rollcall } from '../../../gen/rollcall.js';

@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
 import { unescape as percentDecoded } from 'node:querystring';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { rollcall } from '../../../gen/rollcall.js';
 import { isOwnHeader, isVisible } from '../../../registry/health/request-text.ts';
 import type { Fields } from '../body.ts';

@@ -1,5 +1,5 @@
-import { nodeService } from '../../../base/instances/placed-id.ts';
-import { isImported } from '../../../base/instances/copy-marks.ts';
+import { nodeService } from '../../../domain/instances/placed-id.ts';
+import { isImported } from '../../../domain/instances/copy-marks.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { untilCalled } from '../../../base/until-called.ts';
 import { rollcall } from '../../../gen/rollcall.js';

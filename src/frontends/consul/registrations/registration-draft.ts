@@ -1,7 +1,7 @@
 import { serviceTarget } from '../../../registry/api/allowed-commands.ts';
-import { levelAllows } from '../../../base/feature-levels.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
-import { checkLimits } from '../../../base/limits/check-limits.ts';
+import { levelAllows } from '../../../domain/feature-levels.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
+import { checkLimits } from '../../../domain/limits/check-limits.ts';
 import { printedName } from '../../../registry/api/rejection.ts';
 import type { Caller } from '../../../registry/api/types.ts';
 import type { Access } from '../../../registry/auth/access.ts';

@@ -1,4 +1,4 @@
-import { nodeService, placedId } from '../../../base/instances/placed-id.ts';
+import { nodeService, placedId } from '../../../domain/instances/placed-id.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import { checkName } from '../../../registry/health/separate-checks.ts';
 import type { HealthReport } from '../../../registry/health/types.ts';

@@ -1,6 +1,6 @@
-import { apiLimits } from '../../../base/limits/api-limits.ts';
-import { placedId, nodeService } from '../../../base/instances/placed-id.ts';
-import { consulWeightUnit } from '../../../base/instances/registration-source.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
+import { placedId, nodeService } from '../../../domain/instances/placed-id.ts';
+import { consulWeightUnit } from '../../../domain/instances/registration-source.ts';
 import { isInstanceName } from '../../../core/state-machine/names.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import { Fields } from '../body.ts';

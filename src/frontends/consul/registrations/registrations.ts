@@ -1,6 +1,6 @@
 import { serviceTarget } from '../../../registry/api/allowed-commands.ts';
 import { retried } from '../../../registry/api/retried-writes.ts';
-import { RollcallError } from '../../../base/errors.ts';
+import { RollcallError } from '../../../domain/errors.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import type { HealthReport } from '../../../registry/health/types.ts';
 import { must } from '../../../base/assert.ts';

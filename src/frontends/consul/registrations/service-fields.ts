@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
-import { RollcallError } from '../../../base/errors.ts';
-import { nodeService } from '../../../base/instances/placed-id.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { RollcallError } from '../../../domain/errors.ts';
+import { nodeService } from '../../../domain/instances/placed-id.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { rollcall } from '../../../gen/rollcall.js';
 import { checkSpec } from '../../../registry/api/registry/parse-spec.ts';
 import { BadRequest } from '../parameters.ts';

@@ -1,6 +1,6 @@
 import { printedName } from '../../../registry/api/rejection.ts';
-import { RollcallError } from '../../../base/errors.ts';
-import { levelAllows } from '../../../base/feature-levels.ts';
+import { RollcallError } from '../../../domain/errors.ts';
+import { levelAllows } from '../../../domain/feature-levels.ts';
 import type { InstanceReader } from '../../../registry/health/state-follower.ts';
 import type { LeaderTask } from '../../../core/replica/leader-task.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';

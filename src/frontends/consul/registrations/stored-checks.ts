@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { rollcall } from '../../../gen/rollcall.js';
 import { withSortedMetadata } from '../../../registry/api/registry/parse-spec.ts';
 import { BadRequest } from '../parameters.ts';

@@ -1,4 +1,4 @@
-import { RollcallError } from '../../../base/errors.ts';
+import { RollcallError } from '../../../domain/errors.ts';
 import { jsonType, type Page, textType } from '../../../daemon/http/routes.ts';
 import { type ConsulResponse, type ConsulRequest, PlainText } from '../request.ts';
 import { wideJson } from '../json-text.ts';

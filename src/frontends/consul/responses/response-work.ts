@@ -1,5 +1,5 @@
-import { RollcallError } from '../../../base/errors.ts';
-import type { Holding, SharedQuota } from '../../../base/limits/shared-quota.ts';
+import { RollcallError } from '../../../domain/errors.ts';
+import type { Holding, SharedQuota } from '../../../domain/limits/shared-quota.ts';
 import type { TimeSlices } from '../../../base/time-slices.ts';
 
 export const consulResponseLimits = {

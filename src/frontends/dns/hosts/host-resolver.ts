@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
-import { RollcallError } from '../../../base/errors.ts';
-import { priorities, routingAnswer } from '../../../base/instances/routing.ts';
+import { RollcallError } from '../../../domain/errors.ts';
+import { priorities, routingAnswer } from '../../../domain/routing/routing.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import type { ClusterView } from '../../../registry/api/traffic/cluster-view.ts';
 import { type NamedService, queryOf } from '../../../registry/api/traffic/service-names.ts';

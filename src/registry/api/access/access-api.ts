@@ -1,7 +1,7 @@
 import type { Access, AccessChange } from '../../auth/access.ts';
 import type { GuardedMethod } from '../../auth/permissions.ts';
 import { InvariantError, unreachable } from '../../../base/assert.ts';
-import { invalidField, RollcallError } from '../../../base/errors.ts';
+import { invalidField, RollcallError } from '../../../domain/errors.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import {
   accessTableLimits,

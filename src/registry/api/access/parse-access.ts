@@ -1,5 +1,5 @@
 import { must } from '../../../base/assert.ts';
-import { invalidField } from '../../../base/errors.ts';
+import { invalidField } from '../../../domain/errors.ts';
 import {
   type Enforcement,
   enforcements,
@@ -14,7 +14,7 @@ import {
   checkPresent,
   checkServicePrefix,
   quoted,
-} from '../../../base/limits/field-checks.ts';
+} from '../../../domain/limits/field-checks.ts';
 import { tables } from '../decoding/request-tables.ts';
 import { decodeRequest, joinPath } from '../decoding/strict-decoder.ts';
 import type { CreateTokenRequest, NamedRole, RevokeTokenRequest, WhoAmIRequest } from '../types.ts';

@@ -1,16 +1,16 @@
 import type { Access } from '../../auth/access.ts';
 import type { GuardedMethod } from '../../auth/permissions.ts';
-import type { Validity } from '../../../base/security/certificate-age.ts';
+import type { Validity } from '../../../domain/security/certificate-age.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { RollcallError } from '../../../base/errors.ts';
-import { configuredIdOf } from '../../../base/member-ids.ts';
+import { RollcallError } from '../../../domain/errors.ts';
+import { configuredIdOf } from '../../../domain/member-ids.ts';
 import type { RecordedMember, RecordedMembership } from '../../../core/replica/membership/cluster-admin.ts';
 import type { BackupPart, Replica, ReplicaStatus } from '../../../core/replica/types.ts';
 import { configTableName } from '../../../core/state-machine/tables/config-table.ts';
 import { sizeOfKeys } from '../../../core/state-machine/tables/key-sessions.ts';
 import type { WatchHub } from '../../../core/watch/watch-hub.ts';
 import type { Caller, ChangeMembershipRequest, ClusterApi, ClusterStatus, MemberStatus } from '../types.ts';
-import type { ServiceOutage } from '../../../base/instances/service-outage.ts';
+import type { ServiceOutage } from '../../../domain/instances/service-outage.ts';
 
 export interface ClusterApiOptions {
   readonly replica: Replica;

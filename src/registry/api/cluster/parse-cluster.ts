@@ -1,6 +1,6 @@
-import { invalidField } from '../../../base/errors.ts';
+import { invalidField } from '../../../domain/errors.ts';
 import type { MembershipOperation } from '../../../core/replica/membership/cluster-admin.ts';
-import { checkHostPort, checkMemberId, checkReason } from '../../../base/limits/field-checks.ts';
+import { checkHostPort, checkMemberId, checkReason } from '../../../domain/limits/field-checks.ts';
 import { tables } from '../decoding/request-tables.ts';
 import { decodeRequest } from '../decoding/strict-decoder.ts';
 import type { ChangeMembershipRequest } from '../types.ts';

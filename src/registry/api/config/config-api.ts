@@ -1,8 +1,8 @@
 import type { GuardedMethod } from '../../auth/permissions.ts';
 import { InvariantError } from '../../../base/assert.ts';
-import { invalidField, RollcallError } from '../../../base/errors.ts';
-import { levelAllows } from '../../../base/feature-levels.ts';
-import type { Quotas } from '../../../base/limits/shared-quota.ts';
+import { invalidField, RollcallError } from '../../../domain/errors.ts';
+import { levelAllows } from '../../../domain/feature-levels.ts';
+import type { Quotas } from '../../../domain/limits/shared-quota.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import {
   type ConfigCommand,
@@ -18,7 +18,7 @@ import {
 } from '../../../core/state-machine/tables/config-table.ts';
 import type { Admission } from '../admission.ts';
 import { writeAllowed } from '../allowed-commands.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { checkKeyLevel, checkKeyLimit } from './key-checks.ts';
 import type {
   ConfigBatch,

@@ -1,6 +1,6 @@
-import { apiLimits } from '../../../base/limits/api-limits.ts';
-import { isReached, isSettingKey, valuesFor } from '../../../base/settings/releases.ts';
-import { nextKeyOf, releasedKeyOf } from '../../../base/settings/special-keys.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
+import { isReached, isSettingKey, valuesFor } from '../../../domain/settings/releases.ts';
+import { nextKeyOf, releasedKeyOf } from '../../../domain/settings/special-keys.ts';
 import {
   type ConfigKey,
   configKeyIn,

@@ -1,12 +1,12 @@
-import { invalidField, RollcallError } from '../../../base/errors.ts';
-import { hasKeyCharacters, isBasicKey, keyBytesMax } from '../../../base/key-names.ts';
-import { fitsReserve } from '../../../base/limits/reserve.ts';
+import { invalidField, RollcallError } from '../../../domain/errors.ts';
+import { hasKeyCharacters, isBasicKey, keyBytesMax } from '../../../domain/settings/key-names.ts';
+import { fitsReserve } from '../../../domain/limits/reserve.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import { configKeyIn, configScope, configTableName } from '../../../core/state-machine/tables/config-table.ts';
 import { sizeOfKeys } from '../../../core/state-machine/tables/key-sessions.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { checkCaughtUp, needFeature } from '../caught-up.ts';
-import { checkBytesMax, checkPresent, quoted } from '../../../base/limits/field-checks.ts';
+import { checkBytesMax, checkPresent, quoted } from '../../../domain/limits/field-checks.ts';
 
 // Validation shared by all key writes. Each function throws RollcallError.
 

@@ -4,8 +4,8 @@ import { anonymous } from '../../auth/identity.ts';
 import type { Permissions } from '../../auth/permissions.ts';
 import { InvariantError } from '../../../base/assert.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { invalidField, RollcallError } from '../../../base/errors.ts';
-import { levelAllows } from '../../../base/feature-levels.ts';
+import { invalidField, RollcallError } from '../../../domain/errors.ts';
+import { levelAllows } from '../../../domain/feature-levels.ts';
 import {
   decodeStepsResult,
   encodeKeyCommand,
@@ -36,7 +36,7 @@ import type { TableHistory } from '../../../core/state-machine/interfaces.ts';
 import { recordsWith } from '../../../core/state-machine/tables/table.ts';
 import type { Admission } from '../admission.ts';
 import { checkOwner, type CommandSubject } from '../allowed-commands.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { needFeature } from '../caught-up.ts';
 import { changeOrTimeout, type FollowedReplica } from '../change-or-timeout.ts';
 import { checkKey, checkKeyLevel, checkKeyPrefix, checkKeyLimit, checkKeyValue } from './key-checks.ts';

@@ -1,10 +1,10 @@
-import { invalidField } from '../../../base/errors.ts';
+import { invalidField } from '../../../domain/errors.ts';
 import {
   configTableLimits,
   type ConfigOperation,
   type Secrecy,
 } from '../../../core/state-machine/tables/config-table.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { checkKey, checkKeyPrefix, checkKeyValue } from './key-checks.ts';
 import type {
   ConfigHistoryRequest,
@@ -25,7 +25,7 @@ import {
   checkReason,
   checkRequestId,
   quoted,
-} from '../../../base/limits/field-checks.ts';
+} from '../../../domain/limits/field-checks.ts';
 import type { Decoded, MessageTable } from '../decoding/message-table.ts';
 import { consistencyOf } from '../registry/parse-reads.ts';
 import { tables } from '../decoding/request-tables.ts';

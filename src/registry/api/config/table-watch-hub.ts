@@ -1,15 +1,15 @@
 import type { Access } from '../../auth/access.ts';
 import type { GuardedMethod } from '../../auth/permissions.ts';
 import { type Clock, nextTurn } from '../../../base/clock.ts';
-import { RollcallError } from '../../../base/errors.ts';
-import { quotaKeyOf, type SharedQuota, type Quotas } from '../../../base/limits/shared-quota.ts';
+import { RollcallError } from '../../../domain/errors.ts';
+import { quotaKeyOf, type SharedQuota, type Quotas } from '../../../domain/limits/shared-quota.ts';
 import {
   recordsWith,
   type TableChange,
   type TableReader,
   type TableRecord,
 } from '../../../core/state-machine/tables/table.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { changeOrTimeout, type FollowedReplica } from '../change-or-timeout.ts';
 import { isForeignCluster } from '../clusters.ts';
 import { readHeader, untilFresh } from '../fresh-state.ts';

@@ -2,9 +2,9 @@ import { requestTables, Verb } from '../../../gen/request-tables.ts';
 import { accessTableLimits } from '../../../core/state-machine/tables/access-table.ts';
 import { configTableLimits } from '../../../core/state-machine/tables/config-table.ts';
 import { policyTableLimits } from '../../../core/state-machine/tables/policy-table.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { followLimits } from '../follow/limits.ts';
-import { restoreLimits } from '../../../base/limits/restore-limits.ts';
+import { restoreLimits } from '../../../domain/limits/restore-limits.ts';
 
 const { filterEndpointsMax } = apiLimits;
 const { operationsMax } = configTableLimits;

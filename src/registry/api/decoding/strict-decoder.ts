@@ -1,9 +1,9 @@
-import { quoted } from '../../../base/limits/field-checks.ts';
+import { quoted } from '../../../domain/limits/field-checks.ts';
 import { assert, unreachable } from '../../../base/assert.ts';
-import { invalidField, RollcallError } from '../../../base/errors.ts';
+import { invalidField, RollcallError } from '../../../domain/errors.ts';
 import { WireError, WireReader } from '../../../base/encoding/wire-reader.ts';
 import type { Uint64, WireType } from '../../../base/encoding/wire-writer.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import type { Decoded, FieldShape, MessageTable } from './message-table.ts';
 
 const wireNames: Readonly<Record<WireType, string>> = {

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { routingAnswer } from '../../../base/instances/routing.ts';
+import { routingAnswer } from '../../../domain/routing/routing.ts';
 import { type ClusterQuery, clusterKeyOf, type ClusterView } from '../traffic/cluster-view.ts';
 import { encodeAnswer } from './encode-follow.ts';
 import { describeService } from './follow-answer.ts';

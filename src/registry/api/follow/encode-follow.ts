@@ -1,8 +1,8 @@
-import { encodeRpcStatus, shortened } from '../../../base/encoding/rpc-status.ts';
+import { encodeRpcStatus, shortened } from '../../../domain/rpc-status.ts';
 import { WireWriter } from '../../../base/encoding/wire-writer.ts';
-import type { RollcallError } from '../../../base/errors.ts';
-import type { FailOpenMode } from '../../../base/instances/callable-set.ts';
-import { millionths, type RoutingTarget } from '../../../base/instances/routing.ts';
+import type { RollcallError } from '../../../domain/errors.ts';
+import type { FailOpenMode } from '../../../domain/routing/callable-set.ts';
+import { millionths, type RoutingTarget } from '../../../domain/routing/routing.ts';
 import { type FollowResponse, writeFollowResponse, writeTarget } from '../../../gen/responses.ts';
 import type { Candidate } from '../traffic/candidate.ts';
 import { routedEndpoint } from '../traffic/resolved-endpoints.ts';

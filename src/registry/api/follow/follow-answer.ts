@@ -1,4 +1,4 @@
-import { type CallableSet, isCallable } from '../../../base/instances/callable-set.ts';
+import { type CallableSet, isCallable } from '../../../domain/routing/callable-set.ts';
 import { assertKnown } from '../registry/remote-watches.ts';
 import type { Candidate } from '../traffic/candidate.ts';
 import type { ClusterQuery, ClusterView } from '../traffic/cluster-view.ts';

@@ -10,7 +10,7 @@ import { AnswerFeed } from './answer-feed.ts';
 import { heartbeatResponse } from './encode-follow.ts';
 import { FollowStream, type FollowStreamOptions } from './follow-stream.ts';
 import { followLimits } from './limits.ts';
-import type { Quotas } from '../../../base/limits/shared-quota.ts';
+import type { Quotas } from '../../../domain/limits/shared-quota.ts';
 
 export interface FollowHubOptions extends Pick<FollowStreamOptions, 'access' | 'clusters' | 'random' | 'replica'> {
   readonly clock: Clock;

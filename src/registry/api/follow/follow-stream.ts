@@ -1,6 +1,6 @@
-import { invalidField, RollcallError } from '../../../base/errors.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
-import { type Holding, quotaKeyOf, type SharedQuota } from '../../../base/limits/shared-quota.ts';
+import { invalidField, RollcallError } from '../../../domain/errors.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
+import { type Holding, quotaKeyOf, type SharedQuota } from '../../../domain/limits/shared-quota.ts';
 import type { Paced, Pacer } from '../../../base/pacer.ts';
 import type { Random } from '../../../base/random.ts';
 import type { Replica } from '../../../core/replica/types.ts';

@@ -1,12 +1,12 @@
 import { WireReader } from '../../../base/encoding/wire-reader.ts';
-import { invalidField, RollcallError } from '../../../base/errors.ts';
+import { invalidField, RollcallError } from '../../../domain/errors.ts';
 import {
   checkClusterId,
   checkedNamespace,
   checkOneOf,
   checkProtocol,
   checkService,
-} from '../../../base/limits/field-checks.ts';
+} from '../../../domain/limits/field-checks.ts';
 import type { Decoded } from '../decoding/message-table.ts';
 import { tables } from '../decoding/request-tables.ts';
 import { decodeRequest } from '../decoding/strict-decoder.ts';

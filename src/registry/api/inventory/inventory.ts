@@ -1,7 +1,7 @@
 import type { Clock } from '../../../base/clock.ts';
-import { levelAllows } from '../../../base/feature-levels.ts';
+import { levelAllows } from '../../../domain/feature-levels.ts';
 import { inTurns } from '../../../base/in-turns.ts';
-import { isEveryService } from '../../../base/instances/host.ts';
+import { isEveryService } from '../../../domain/instances/host.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import { encodeDrain } from '../../../core/state-machine/codecs/condition-codec.ts';
 import { hostOf } from '../../../core/state-machine/codecs/host-of.ts';

@@ -1,6 +1,6 @@
-import { invalidField } from '../../../base/errors.ts';
-import { hostBytesMax } from '../../../base/instances/host.ts';
-import { checkBytesMax, checkRange } from '../../../base/limits/field-checks.ts';
+import { invalidField } from '../../../domain/errors.ts';
+import { hostBytesMax } from '../../../domain/instances/host.ts';
+import { checkBytesMax, checkRange } from '../../../domain/limits/field-checks.ts';
 import { tables } from '../decoding/request-tables.ts';
 import { decodeRequest } from '../decoding/strict-decoder.ts';
 import type { Freshness } from '../fresh-state.ts';

@@ -1,6 +1,6 @@
 import type { Clock } from '../../../base/clock.ts';
-import { fitsReserve } from '../../../base/limits/reserve.ts';
-import { quotaKeyOf, type QuotaUsage } from '../../../base/limits/shared-quota.ts';
+import { fitsReserve } from '../../../domain/limits/reserve.ts';
+import { quotaKeyOf, type QuotaUsage } from '../../../domain/limits/shared-quota.ts';
 import type { Registry } from '../../../core/state-machine/interfaces.ts';
 import { allWaiters, countLocks, lockTableName } from '../../../core/state-machine/tables/lock-table.ts';
 import type { Caller } from '../types.ts';

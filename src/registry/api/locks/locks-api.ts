@@ -1,10 +1,10 @@
 import type { Access } from '../../auth/access.ts';
 import { InvariantError } from '../../../base/assert.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { invalidField, type Reason, RollcallError } from '../../../base/errors.ts';
+import { invalidField, type Reason, RollcallError } from '../../../domain/errors.ts';
 import type { Random } from '../../../base/random.ts';
-import { fitsReserve } from '../../../base/limits/reserve.ts';
-import type { Quotas } from '../../../base/limits/shared-quota.ts';
+import { fitsReserve } from '../../../domain/limits/reserve.ts';
+import type { Quotas } from '../../../domain/limits/shared-quota.ts';
 import { untilCalled } from '../../../base/until-called.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import {
@@ -25,7 +25,7 @@ import {
 } from '../../../core/state-machine/tables/lock-table.ts';
 import type { Admission } from '../admission.ts';
 import { checkOwner, writeAllowed } from '../allowed-commands.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { changeOrTimeout, type FollowedReplica } from '../change-or-timeout.ts';
 import { checkCaughtUp, needFeature } from '../caught-up.ts';
 import { readHeader, untilFresh, writeHeader } from '../fresh-state.ts';

@@ -1,5 +1,5 @@
 import { lockTableLimits, type LockName } from '../../../core/state-machine/tables/lock-table.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import {
   checkedNamespace,
   checkNotZero,
@@ -7,7 +7,7 @@ import {
   checkRange,
   checkReason,
   checkVisible,
-} from '../../../base/limits/field-checks.ts';
+} from '../../../domain/limits/field-checks.ts';
 import type { ListLocksRequest, LockRequest, UnlockRequest } from './lock-types.ts';
 import { consistencyOf } from '../registry/parse-reads.ts';
 import { tables } from '../decoding/request-tables.ts';

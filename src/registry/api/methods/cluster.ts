@@ -1,4 +1,4 @@
-import type { Reason } from '../../../base/errors.ts';
+import type { Reason } from '../../../domain/errors.ts';
 import type { MemberRole, StatusResponse } from '../../../gen/responses.ts';
 import {
   parseAddMember,

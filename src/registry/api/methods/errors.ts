@@ -1,4 +1,4 @@
-import type { Reason } from '../../../base/errors.ts';
+import type { Reason } from '../../../domain/errors.ts';
 
 /** Errors that any method may return. */
 export const commonErrors: readonly Reason[] = [

@@ -1,5 +1,5 @@
 import type { Permission } from '../../auth/permissions.ts';
-import type { Reason } from '../../../base/errors.ts';
+import type { Reason } from '../../../domain/errors.ts';
 import type { rollcall } from '../../../gen/rollcall.js';
 import type { services } from '../../../gen/services.ts';
 import type { Caller, ClusterApi, RegistryApi } from '../types.ts';

@@ -1,4 +1,4 @@
-import type { Reason } from '../../../base/errors.ts';
+import type { Reason } from '../../../domain/errors.ts';
 import type { Change, ChangeKind } from '../../../gen/responses.ts';
 import type { ChangeEvent } from '../../../core/state-machine/types.ts';
 import { metaOf } from '../../../core/state-machine/codecs/view-codec.ts';

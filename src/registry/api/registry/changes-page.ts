@@ -1,6 +1,6 @@
 import type { Registry, ServiceName } from '../../../core/state-machine/interfaces.ts';
 import type { ChangeEvent } from '../../../core/state-machine/types.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import type { ListChangesResponse, ListChangesRequest } from '../types.ts';
 
 /** Once a page has this many bytes, it ends at the next revision boundary. */

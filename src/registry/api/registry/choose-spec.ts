@@ -1,8 +1,8 @@
 import { isIPv6 } from 'node:net';
-import { invalidField } from '../../../base/errors.ts';
+import { invalidField } from '../../../domain/errors.ts';
 import { WireWriter } from '../../../base/encoding/wire-writer.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
-import { checkAddress, checkNotEmpty } from '../../../base/limits/field-checks.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
+import { checkAddress, checkNotEmpty } from '../../../domain/limits/field-checks.ts';
 import type { Decoded } from '../decoding/message-table.ts';
 import { tables } from '../decoding/request-tables.ts';
 import { fieldsOf, messageOf, type WireField } from '../decoding/wire-fields.ts';

@@ -3,7 +3,7 @@ import { sha256Head, sha256HeadWords } from '../../../base/encoding/sha256.ts';
 import type { ViewMatcher } from '../../../core/filter/types.ts';
 import type { Registry } from '../../../core/state-machine/interfaces.ts';
 import { nameOf } from '../../../core/watch/view-reader.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import type { DiscoverRequest } from '../types.ts';
 
 /**

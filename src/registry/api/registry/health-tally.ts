@@ -1,4 +1,4 @@
-import { type HealthCounts, type ServiceDetails, serviceDetailsMax } from '../../../base/instances/health-counts.ts';
+import { type HealthCounts, type ServiceDetails, serviceDetailsMax } from '../../../domain/instances/health-counts.ts';
 import { hostOf } from '../../../core/state-machine/codecs/host-of.ts';
 import {
   isCallable,

@@ -1,5 +1,5 @@
-import { invalidField } from '../../../base/errors.ts';
-import type { RollcallError } from '../../../base/errors.ts';
+import { invalidField } from '../../../domain/errors.ts';
+import type { RollcallError } from '../../../domain/errors.ts';
 import { WireError, WireReader } from '../../../base/encoding/wire-reader.ts';
 import { WireWriter } from '../../../base/encoding/wire-writer.ts';
 

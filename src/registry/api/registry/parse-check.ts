@@ -1,8 +1,8 @@
 import { must } from '../../../base/assert.ts';
-import { invalidField } from '../../../base/errors.ts';
+import { invalidField } from '../../../domain/errors.ts';
 import { isHeaderName, isHeaderValue, isMethod, isOwnHeader, isVisible } from '../../health/request-text.ts';
 import { targetProblem } from '../../../daemon/net/targets.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import {
   checkAddress,
   checkBytesMax,
@@ -10,7 +10,7 @@ import {
   checkPresent,
   checkRange,
   quoted,
-} from '../../../base/limits/field-checks.ts';
+} from '../../../domain/limits/field-checks.ts';
 import type { Decoded } from '../decoding/message-table.ts';
 import type { tables } from '../decoding/request-tables.ts';
 import { joinPath } from '../decoding/strict-decoder.ts';

@@ -1,9 +1,9 @@
-import { invalidField } from '../../../base/errors.ts';
+import { invalidField } from '../../../domain/errors.ts';
 import { compileFilter, matchAll } from '../../../core/filter/compile-filter.ts';
 import type { InstanceFilter, InstanceStatus, MetadataCondition, ViewMatcher } from '../../../core/filter/types.ts';
 import { parseVersionRange } from '../../../core/filter/version-range.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
-import { checkBytesMax, checkPresent, checkRange } from '../../../base/limits/field-checks.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
+import { checkBytesMax, checkPresent, checkRange } from '../../../domain/limits/field-checks.ts';
 import type { Decoded } from '../decoding/message-table.ts';
 import type { tables } from '../decoding/request-tables.ts';
 import { joinPath } from '../decoding/strict-decoder.ts';

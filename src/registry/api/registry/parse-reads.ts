@@ -1,7 +1,7 @@
 import { must } from '../../../base/assert.ts';
-import { invalidField } from '../../../base/errors.ts';
+import { invalidField } from '../../../domain/errors.ts';
 import type { Uint64 } from '../../../base/encoding/wire-writer.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import {
   checkBytesMax,
   checkClusterId,
@@ -13,7 +13,7 @@ import {
   checkService,
   checkServicePrefix,
   checkedNamespace,
-} from '../../../base/limits/field-checks.ts';
+} from '../../../domain/limits/field-checks.ts';
 import type { Decoded } from '../decoding/message-table.ts';
 import { checkedFilter } from './parse-filter.ts';
 import { tables } from '../decoding/request-tables.ts';

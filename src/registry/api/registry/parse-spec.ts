@@ -1,7 +1,7 @@
 import { must } from '../../../base/assert.ts';
-import { invalidField } from '../../../base/errors.ts';
+import { invalidField } from '../../../domain/errors.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import {
   checkAddress,
   checkBytesMax,
@@ -13,7 +13,7 @@ import {
   checkService,
   checkedNamespace,
   quoted,
-} from '../../../base/limits/field-checks.ts';
+} from '../../../domain/limits/field-checks.ts';
 import type { Decoded } from '../decoding/message-table.ts';
 import { checkHealthChecks } from './parse-check.ts';
 import { tables } from '../decoding/request-tables.ts';

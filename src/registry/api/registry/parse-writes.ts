@@ -1,6 +1,6 @@
-import { invalidField } from '../../../base/errors.ts';
+import { invalidField } from '../../../domain/errors.ts';
 import type { Lifetime } from '../../../core/state-machine/types.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { chosenSpec } from './choose-spec.ts';
 import {
   checkNotEmpty,
@@ -10,7 +10,7 @@ import {
   checkReason,
   checkRequestId,
   checkTtl,
-} from '../../../base/limits/field-checks.ts';
+} from '../../../domain/limits/field-checks.ts';
 import type { Decoded } from '../decoding/message-table.ts';
 import { checkSpec, checkedName, checkedSpec, withSortedMetadata } from './parse-spec.ts';
 import { tables } from '../decoding/request-tables.ts';

@@ -1,7 +1,7 @@
 import type { GuardedMethod } from '../../auth/permissions.ts';
 import { InvariantError } from '../../../base/assert.ts';
-import { RollcallError } from '../../../base/errors.ts';
-import { levelAllows } from '../../../base/feature-levels.ts';
+import { RollcallError } from '../../../domain/errors.ts';
+import { levelAllows } from '../../../domain/feature-levels.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { NamespaceSummary } from '../../../core/state-machine/interfaces.ts';
 import type { CommandBody, CommandResult } from '../../../core/state-machine/types.ts';
@@ -11,7 +11,7 @@ import type { WatchHub } from '../../../core/watch/watch-hub.ts';
 import type { Access } from '../../auth/access.ts';
 import type { Admission } from '../admission.ts';
 import { checkOwner, methodOf, serviceTarget, writeAllowed } from '../allowed-commands.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { readChanges } from './changes-page.ts';
 import { viewRedactor } from '../check-headers.ts';
 import { isForeignCluster } from '../clusters.ts';

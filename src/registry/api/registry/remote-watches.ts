@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '../../../base/clock.ts';
-import { RollcallError } from '../../../base/errors.ts';
+import { RollcallError } from '../../../domain/errors.ts';
 import { type Uint64, WireWriter } from '../../../base/encoding/wire-writer.ts';
 import { encodeBody, encodeHead, joined, writePut } from '../../../core/watch/batch-encoder.ts';
 import type { WatchSink } from '../../../core/watch/types.ts';

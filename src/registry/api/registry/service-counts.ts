@@ -2,7 +2,7 @@ import type { Access } from '../../auth/access.ts';
 import type { Identity } from '../../auth/identity.ts';
 import type { Clock, Timer } from '../../../base/clock.ts';
 import { inTurns } from '../../../base/in-turns.ts';
-import type { ServiceDetails } from '../../../base/instances/health-counts.ts';
+import type { ServiceDetails } from '../../../domain/instances/health-counts.ts';
 import { checkOf } from '../../health/check.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { Registry, ServiceName, ServiceSummary } from '../../../core/state-machine/interfaces.ts';

@@ -1,5 +1,5 @@
-import { quoted } from '../../../base/limits/field-checks.ts';
-import { invalidField } from '../../../base/errors.ts';
+import { quoted } from '../../../domain/limits/field-checks.ts';
+import { invalidField } from '../../../domain/errors.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 
 /** Rejects a request that names an instance twice, since the order of the two changes would be ambiguous. */

@@ -1,12 +1,12 @@
 import type { Access } from '../../auth/access.ts';
-import { invalidField, RollcallError } from '../../../base/errors.ts';
-import { quotaKeyOf } from '../../../base/limits/shared-quota.ts';
+import { invalidField, RollcallError } from '../../../domain/errors.ts';
+import { quotaKeyOf } from '../../../domain/limits/shared-quota.ts';
 import type { Uint64 } from '../../../base/encoding/wire-writer.ts';
 import { unknownAgeMs } from '../../../core/replica/serving/freshness.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { WatchSink, WatchStream } from '../../../core/watch/types.ts';
 import type { WatchHub } from '../../../core/watch/watch-hub.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { redactedResponse } from '../check-headers.ts';
 import type { ClusterView } from '../traffic/cluster-view.ts';
 import { isForeignCluster } from '../clusters.ts';

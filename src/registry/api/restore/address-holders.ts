@@ -1,7 +1,7 @@
-import { originOf } from '../../../base/instances/copy-marks.ts';
-import { sourceFields } from '../../../base/instances/registration-source.ts';
-import type { Addressed } from '../../../base/instances/shared-addresses.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { originOf } from '../../../domain/instances/copy-marks.ts';
+import { sourceFields } from '../../../domain/instances/registration-source.ts';
+import type { Addressed } from '../../../domain/routing/shared-addresses.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import type { TimeSlices } from '../../../base/time-slices.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import { metaOf } from '../../../core/state-machine/codecs/view-codec.ts';

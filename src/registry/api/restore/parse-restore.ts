@@ -1,6 +1,6 @@
-import { invalidField } from '../../../base/errors.ts';
-import { checkNotEmpty, checkNotZero, checkReason } from '../../../base/limits/field-checks.ts';
-import { restoreLimits } from '../../../base/limits/restore-limits.ts';
+import { invalidField } from '../../../domain/errors.ts';
+import { checkNotEmpty, checkNotZero, checkReason } from '../../../domain/limits/field-checks.ts';
+import { restoreLimits } from '../../../domain/limits/restore-limits.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import { tables } from '../decoding/request-tables.ts';
 import { decodeRequest } from '../decoding/strict-decoder.ts';

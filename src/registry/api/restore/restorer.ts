@@ -1,7 +1,7 @@
 import type { Clock } from '../../../base/clock.ts';
-import { RollcallError } from '../../../base/errors.ts';
-import { originOf } from '../../../base/instances/copy-marks.ts';
-import { restoreLimits } from '../../../base/limits/restore-limits.ts';
+import { RollcallError } from '../../../domain/errors.ts';
+import { originOf } from '../../../domain/instances/copy-marks.ts';
+import { restoreLimits } from '../../../domain/limits/restore-limits.ts';
 import { TimeSlices } from '../../../base/time-slices.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import { metaOf } from '../../../core/state-machine/codecs/view-codec.ts';

@@ -1,13 +1,13 @@
 import type { Access } from '../../auth/access.ts';
 import { assert, InvariantError, unreachable } from '../../../base/assert.ts';
 import type { Clock, Timer } from '../../../base/clock.ts';
-import { RollcallError } from '../../../base/errors.ts';
+import { RollcallError } from '../../../domain/errors.ts';
 import type { Uint64 } from '../../../base/encoding/wire-writer.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { SessionInfo } from '../../../core/state-machine/interfaces.ts';
 import type { CommandBody, CommandResult, LostInstance, SessionChange } from '../../../core/state-machine/types.ts';
 import { checkOwner, executeAllowed } from '../allowed-commands.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { isForeignCluster } from '../clusters.ts';
 import { rejectionError } from '../rejection.ts';
 import { LeaderLoss } from './leader-loss.ts';

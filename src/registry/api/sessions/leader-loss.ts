@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '../../../base/clock.ts';
-import { RollcallError } from '../../../base/errors.ts';
+import { RollcallError } from '../../../domain/errors.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 
 /** Longer than an election with one split vote. */

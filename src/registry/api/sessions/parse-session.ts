@@ -1,6 +1,6 @@
 import { must } from '../../../base/assert.ts';
-import { invalidField } from '../../../base/errors.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { invalidField } from '../../../domain/errors.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import {
   checkNotEmpty,
   checkNotZero,
@@ -10,9 +10,9 @@ import {
   checkReason,
   checkRequestId,
   checkTtl,
-} from '../../../base/limits/field-checks.ts';
+} from '../../../domain/limits/field-checks.ts';
 import type { Decoded } from '../decoding/message-table.ts';
-import { retireLimits } from '../../../base/limits/retire-limits.ts';
+import { retireLimits } from '../../../domain/limits/retire-limits.ts';
 import { chosenSpec } from '../registry/choose-spec.ts';
 import { checkedName, checkedSpec, checkSpec } from '../registry/parse-spec.ts';
 import { tables } from '../decoding/request-tables.ts';

@@ -1,6 +1,6 @@
 import type { Clock } from '../../../base/clock.ts';
-import { RollcallError } from '../../../base/errors.ts';
-import { waitForDrain } from '../../../base/instances/drain-wait.ts';
+import { RollcallError } from '../../../domain/errors.ts';
+import { waitForDrain } from '../../../domain/instances/drain-wait.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import { metaOf, specOf, specRevisionOf, statusOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';

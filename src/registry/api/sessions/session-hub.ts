@@ -1,12 +1,12 @@
 import type { Access } from '../../auth/access.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { RollcallError } from '../../../base/errors.ts';
+import { RollcallError } from '../../../domain/errors.ts';
 import type { Random } from '../../../base/random.ts';
-import { quotaKeyOf, type SharedQuota, type Quotas } from '../../../base/limits/shared-quota.ts';
+import { quotaKeyOf, type SharedQuota, type Quotas } from '../../../domain/limits/shared-quota.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { SessionChange } from '../../../core/state-machine/types.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
-import { retireLimits } from '../../../base/limits/retire-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
+import { retireLimits } from '../../../domain/limits/retire-limits.ts';
 import { HubSession } from './hub-session.ts';
 import type { LeaseHolder } from '../traffic/map-types.ts';
 import { SessionRenewals } from './session-renewals.ts';

@@ -1,6 +1,6 @@
 import { assert } from '../../../base/assert.ts';
-import { RollcallError } from '../../../base/errors.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { RollcallError } from '../../../domain/errors.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 
 interface Waiter {
   readonly settle: (isTurn: boolean) => void;

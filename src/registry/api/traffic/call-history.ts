@@ -1,5 +1,5 @@
 import type { Clock } from '../../../base/clock.ts';
-import type { Holding, Quotas, SharedQuota } from '../../../base/limits/shared-quota.ts';
+import type { Holding, Quotas, SharedQuota } from '../../../domain/limits/shared-quota.ts';
 import type { CallDigest } from './map-types.ts';
 
 export const callHistoryLimits = {

@@ -1,7 +1,7 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import { requestAll } from './request-all.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import type { LocalCallers } from './local-callers.ts';
 import { mapMessages, mapTopicAt, mapTopics, versionsMax } from './map-messages.ts';
 import type { CallFigures, GetMapResponse, MapEdge } from './map-types.ts';

@@ -1,6 +1,6 @@
 import { peerMessage } from '../../../base/encoding/peer-message.ts';
 import { fields, flag, listOf, text, varint, word } from '../../../base/encoding/record-shape.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { GetCallStatsResponse } from '../../../gen/responses.ts';
 import {

@@ -1,8 +1,8 @@
-import type { Choosable } from '../../../base/instances/callable-set.ts';
-import { idHashOf } from '../../../base/instances/choose-instances.ts';
-import { syncKey } from '../../../base/instances/copy-marks.ts';
-import { sourceFields } from '../../../base/instances/registration-source.ts';
-import { addressKeyOf } from '../../../base/instances/shared-addresses.ts';
+import type { Choosable } from '../../../domain/routing/callable-set.ts';
+import { idHashOf } from '../../../domain/routing/choose-instances.ts';
+import { syncKey } from '../../../domain/instances/copy-marks.ts';
+import { sourceFields } from '../../../domain/instances/registration-source.ts';
+import { addressKeyOf } from '../../../domain/routing/shared-addresses.ts';
 import { WireReader } from '../../../base/encoding/wire-reader.ts';
 import {
   type InstanceMeta,

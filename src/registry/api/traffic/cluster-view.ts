@@ -1,10 +1,10 @@
 import type { Access } from '../../auth/access.ts';
 import type { Identity } from '../../auth/identity.ts';
-import { callableSet, type FailOpen, filteredSet } from '../../../base/instances/callable-set.ts';
+import { callableSet, type FailOpen, filteredSet } from '../../../domain/routing/callable-set.ts';
 import type { Clock, Timer } from '../../../base/clock.ts';
-import { invalidField, RollcallError } from '../../../base/errors.ts';
-import { countCallable, gatewayInstance, type RemoteSet, withFallback } from '../../../base/instances/fallback.ts';
-import { quotaKeyOf } from '../../../base/limits/shared-quota.ts';
+import { invalidField, RollcallError } from '../../../domain/errors.ts';
+import { countCallable, gatewayInstance, type RemoteSet, withFallback } from '../../../domain/routing/fallback.ts';
+import { quotaKeyOf } from '../../../domain/limits/shared-quota.ts';
 import { unknownAgeMs } from '../../../core/replica/serving/freshness.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
@@ -16,7 +16,7 @@ import {
   policyTableName,
 } from '../../../core/state-machine/tables/policy-table.ts';
 import { serviceTarget } from '../allowed-commands.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { type Candidate, candidateOf } from './candidate.ts';
 import type { RemoteInstances, RemoteReport, RemoteRequest, RemoteService, RemoteSource } from './remote-types.ts';
 import { Recoveries, recoveryStepMs as stepMs } from './recoveries.ts';

@@ -1,10 +1,10 @@
 import type { Access } from '../../auth/access.ts';
 import { InvariantError } from '../../../base/assert.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { invalidField } from '../../../base/errors.ts';
+import { invalidField } from '../../../domain/errors.ts';
 import { inTurns } from '../../../base/in-turns.ts';
-import { isEveryService } from '../../../base/instances/host.ts';
-import { fitsShare } from '../../../base/limits/reserve.ts';
+import { isEveryService } from '../../../domain/instances/host.ts';
+import { fitsShare } from '../../../domain/limits/reserve.ts';
 import { servicesToMark } from '../../../core/state-machine/stale-drain-marks.ts';
 import { markDrained } from '../../../core/replica/mark-drained.ts';
 import type { Replica } from '../../../core/replica/types.ts';
@@ -23,7 +23,7 @@ import type { Registry, ServiceName } from '../../../core/state-machine/interfac
 import { hostOf } from '../../../core/state-machine/codecs/host-of.ts';
 import { versionAndZoneOf, specOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import { executeFor, serviceTarget, writeAllowed } from '../allowed-commands.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { checkCaughtUp, needFeature } from '../caught-up.ts';
 import { hasNewName, underscore } from '../needed-feature.ts';
 import { tableChange } from '../table-change.ts';

@@ -1,4 +1,4 @@
-import { levelAllows } from '../../../base/feature-levels.ts';
+import { levelAllows } from '../../../domain/feature-levels.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import {
   type ExplainedLease,
@@ -13,7 +13,7 @@ import { isCallable, metaOf } from '../../../core/state-machine/codecs/view-code
 import { nameOf } from '../../../core/watch/view-reader.ts';
 import { requestAll } from './request-all.ts';
 import type { InstanceReport } from './traffic-types.ts';
-import type { CallableSet, Choosable } from '../../../base/instances/callable-set.ts';
+import type { CallableSet, Choosable } from '../../../domain/routing/callable-set.ts';
 
 const responses = { explain: explainPeerResponse, 'explain-status': explainStatusResponse } as const;
 

@@ -1,8 +1,8 @@
-import { levelAllows } from '../../../base/feature-levels.ts';
+import { levelAllows } from '../../../domain/feature-levels.ts';
 import { type PeerMessage, peerMessage } from '../../../base/encoding/peer-message.ts';
 import { fields, flag, listOf, type Shape, text, varint } from '../../../base/encoding/record-shape.ts';
 import type { Replica } from '../../../core/replica/types.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { requestAll } from './request-all.ts';
 import type { ListWatchersResponse, ListWatchersRequest, Watcher, WatcherSource } from './traffic-types.ts';
 

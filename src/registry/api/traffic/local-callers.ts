@@ -1,10 +1,10 @@
 import type { Access } from '../../auth/access.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { RollcallError } from '../../../base/errors.ts';
-import { type Holding, quotaKeyOf, type SharedQuota, type Quotas } from '../../../base/limits/shared-quota.ts';
+import { RollcallError } from '../../../domain/errors.ts';
+import { type Holding, quotaKeyOf, type SharedQuota, type Quotas } from '../../../domain/limits/shared-quota.ts';
 import type { Registry } from '../../../core/state-machine/interfaces.ts';
 import { serviceTarget } from '../allowed-commands.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { CallHistory } from './call-history.ts';
 import type { Follower, LeaseHolder, MapEdge, ReportCallsRequest } from './map-types.ts';
 import type { Caller } from '../types.ts';

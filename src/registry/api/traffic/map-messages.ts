@@ -1,8 +1,8 @@
 import { peerMessage } from '../../../base/encoding/peer-message.ts';
 import { fields, flag, listOf, type Shape, text, varint } from '../../../base/encoding/record-shape.ts';
 import { WireReader } from '../../../base/encoding/wire-reader.ts';
-import { levelAllows } from '../../../base/feature-levels.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { levelAllows } from '../../../domain/feature-levels.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import * as wire from '../../../gen/peer-queries.ts';
 import type { VersionFigures } from './map-types.ts';
 import type { PeerQuery } from './request-all.ts';

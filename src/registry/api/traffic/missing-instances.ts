@@ -1,4 +1,4 @@
-import { checkFailures } from '../../../base/instances/check-failures.ts';
+import { checkFailures } from '../../../domain/instances/check-failures.ts';
 import { socketsOf, specOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import type { Registry, ServiceName } from '../../../core/state-machine/interfaces.ts';
 import { drainTableName } from '../../../core/state-machine/tables/drain-table.ts';

@@ -1,7 +1,7 @@
-import { invalidField } from '../../../base/errors.ts';
+import { invalidField } from '../../../domain/errors.ts';
 import { serviceTarget } from '../allowed-commands.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
-import { checkBytesMax, checkedNamespace, checkRange, checkService } from '../../../base/limits/field-checks.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
+import { checkBytesMax, checkedNamespace, checkRange, checkService } from '../../../domain/limits/field-checks.ts';
 import { callHistoryLimits } from './call-history.ts';
 import type { GetCallStatsRequest, GetMapRequest, ReportCallsRequest } from './map-types.ts';
 import { tables } from '../decoding/request-tables.ts';

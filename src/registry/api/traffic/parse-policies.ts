@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
-import { invalidField } from '../../../base/errors.ts';
-import { pemParts } from '../../../base/security/pem.ts';
+import { invalidField } from '../../../domain/errors.ts';
+import { pemParts } from '../../../base/text/pem.ts';
 import {
   allServices,
   type FallbackPolicy,
@@ -8,7 +8,7 @@ import {
   type RoutePolicy,
   type TlsPolicy,
 } from '../../../core/state-machine/tables/policy-table.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import {
   checkBytesMax,
   checkClusterName,
@@ -18,7 +18,7 @@ import {
   checkRange,
   checkReason,
   checkService,
-} from '../../../base/limits/field-checks.ts';
+} from '../../../domain/limits/field-checks.ts';
 import type { Decoded } from '../decoding/message-table.ts';
 import { consistencyOf } from '../registry/parse-reads.ts';
 import { tables } from '../decoding/request-tables.ts';

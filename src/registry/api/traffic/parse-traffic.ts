@@ -1,9 +1,9 @@
-import { invalidField } from '../../../base/errors.ts';
-import { everyService, hostBytesMax, isEveryService } from '../../../base/instances/host.ts';
+import { invalidField } from '../../../domain/errors.ts';
+import { everyService, hostBytesMax, isEveryService } from '../../../domain/instances/host.ts';
 import type { HealthReport } from '../../health/types.ts';
 import type { DrainSelector } from '../../../core/state-machine/codecs/condition-codec.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import {
   checkBytesMax,
   checkClusterName,
@@ -15,7 +15,7 @@ import {
   checkRange,
   checkReason,
   checkService,
-} from '../../../base/limits/field-checks.ts';
+} from '../../../domain/limits/field-checks.ts';
 import type { Decoded } from '../decoding/message-table.ts';
 import { checkedFilter } from '../registry/parse-filter.ts';
 import { consistencyOf } from '../registry/parse-reads.ts';

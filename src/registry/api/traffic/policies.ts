@@ -1,7 +1,7 @@
 import type { Access } from '../../auth/access.ts';
 import { InvariantError } from '../../../base/assert.ts';
-import { invalidField } from '../../../base/errors.ts';
-import { fitsShare } from '../../../base/limits/reserve.ts';
+import { invalidField } from '../../../domain/errors.ts';
+import { fitsShare } from '../../../domain/limits/reserve.ts';
 import { markDrained } from '../../../core/replica/mark-drained.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { Registry, ServiceName } from '../../../core/state-machine/interfaces.ts';
@@ -18,7 +18,7 @@ import {
   policyTableName,
 } from '../../../core/state-machine/tables/policy-table.ts';
 import { executeFor, serviceTarget, writeAllowed } from '../allowed-commands.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { checkCaughtUp, needFeature } from '../caught-up.ts';
 import { tableChange } from '../table-change.ts';
 import type { ListPoliciesRequest, SetPolicyRequest } from './traffic-types.ts';

@@ -1,8 +1,8 @@
 import type { Clock } from '../../../base/clock.ts';
 import { peerMessage } from '../../../base/encoding/peer-message.ts';
 import { fields, listOf, text, varint, word } from '../../../base/encoding/record-shape.ts';
-import { levelAllows } from '../../../base/feature-levels.ts';
-import { lookupInterfaces, recentCallerLimits } from '../../../base/recent-caller.ts';
+import { levelAllows } from '../../../domain/feature-levels.ts';
+import { lookupInterfaces, recentCallerLimits } from '../../../domain/recent-caller.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import { serviceTarget } from '../allowed-commands.ts';

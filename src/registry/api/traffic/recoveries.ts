@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '../../../base/clock.ts';
-import { Recovery } from '../../../base/instances/fallback.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { Recovery } from '../../../domain/routing/fallback.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { keyOf, type SetQuery } from './service-sets.ts';
 import type { ServiceView } from './service-view.ts';
 

@@ -1,8 +1,8 @@
 import { must } from '../../../base/assert.ts';
-import type { CallableSet } from '../../../base/instances/callable-set.ts';
-import { type ChoiceOptions, chooseInstances } from '../../../base/instances/choose-instances.ts';
-import { calledNow } from '../../../base/instances/fallback.ts';
-import { millionths, routingAnswer, type RoutingTarget } from '../../../base/instances/routing.ts';
+import type { CallableSet } from '../../../domain/routing/callable-set.ts';
+import { type ChoiceOptions, chooseInstances } from '../../../domain/routing/choose-instances.ts';
+import { calledNow } from '../../../domain/routing/fallback.ts';
+import { millionths, routingAnswer, type RoutingTarget } from '../../../domain/routing/routing.ts';
 import type { Candidate } from './candidate.ts';
 import type { RoutedEndpoint } from './traffic-types.ts';
 

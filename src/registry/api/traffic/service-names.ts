@@ -3,7 +3,7 @@ import { matchAll } from '../../../core/filter/compile-filter.ts';
 import type { ViewMatcher } from '../../../core/filter/types.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import { specOf } from '../../../core/state-machine/codecs/view-codec.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import type { ClusterQuery } from './cluster-view.ts';
 
 /** A parsed DNS or xDS name. Parsing depends only on syntax, so no registration can hijack another's name. */

@@ -1,5 +1,5 @@
 import type { Clock } from '../../../base/clock.ts';
-import type { ServiceOutage } from '../../../base/instances/service-outage.ts';
+import type { ServiceOutage } from '../../../domain/instances/service-outage.ts';
 import { matchAll } from '../../../core/filter/compile-filter.ts';
 import type { AppliedTurn, Replica } from '../../../core/replica/types.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';

@@ -1,9 +1,9 @@
-import { type CallableSet, callableSet, filteredSet } from '../../../base/instances/callable-set.ts';
-import { countCallable } from '../../../base/instances/fallback.ts';
+import { type CallableSet, callableSet, filteredSet } from '../../../domain/routing/callable-set.ts';
+import { countCallable } from '../../../domain/routing/fallback.ts';
 import { matchAll } from '../../../core/filter/compile-filter.ts';
 import { failOpenChangedAt, failOpenOf, policyTableName } from '../../../core/state-machine/tables/policy-table.ts';
 import type { Registry } from '../../../core/state-machine/interfaces.ts';
-import { apiLimits } from '../../../base/limits/api-limits.ts';
+import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { type Candidate, candidateOf, type WantedEndpoint } from './candidate.ts';
 import type { ResolveRequest } from './traffic-types.ts';
 import { countMissing, missingTableName } from '../../../core/state-machine/tables/missing-table.ts';

@@ -1,5 +1,5 @@
 import type { Clock } from '../../../base/clock.ts';
-import type { FreeMemory } from '../../../base/limits/memory-limits.ts';
+import type { FreeMemory } from '../../../domain/limits/memory-limits.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import type { InstanceName } from '../../../core/state-machine/types.ts';
 import type { Access } from '../../auth/access.ts';

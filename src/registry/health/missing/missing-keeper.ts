@@ -1,4 +1,4 @@
-import { RollcallError } from '../../../base/errors.ts';
+import { RollcallError } from '../../../domain/errors.ts';
 import type { MemberId } from '../../../core/raft/types.ts';
 import type { LeaderTask, LeaderTaskContext } from '../../../core/replica/leader-task.ts';
 import type { Replica } from '../../../core/replica/types.ts';

@@ -1,7 +1,7 @@
 import type { Clock } from '../../../base/clock.ts';
 import { peerMessage } from '../../../base/encoding/peer-message.ts';
 import { fields, listOf, text, varint, word } from '../../../base/encoding/record-shape.ts';
-import { isSilence } from '../../../base/instances/check-failures.ts';
+import { isSilence } from '../../../domain/instances/check-failures.ts';
 import { socketsOf, specOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import type { Registry } from '../../../core/state-machine/interfaces.ts';
 import {

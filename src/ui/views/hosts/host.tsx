@@ -1,5 +1,5 @@
 import { useMemo } from 'preact/hooks';
-import { isEveryService } from '../../../base/instances/host.ts';
+import { isEveryService } from '../../../domain/instances/host.ts';
 import { Action, useFixed } from '../../components/action.tsx';
 import { type DrainEffect, DrainForm, DrainList } from '../../components/drains.tsx';
 import { Changes } from '../../components/history.tsx';

@@ -1,4 +1,4 @@
-import type { HealthCounts } from '../../../base/instances/health-counts.ts';
+import type { HealthCounts } from '../../../domain/instances/health-counts.ts';
 import { Bar } from '../../components/status.tsx';
 import { figuresOf, type VersionJson } from '../../data/calls.ts';
 import { linkWith } from '../../data/links.ts';

@@ -1,5 +1,5 @@
-import { originOf } from '../../../base/instances/copy-marks.ts';
-import { checkLimits } from '../../../base/limits/check-limits.ts';
+import { originOf } from '../../../domain/instances/copy-marks.ts';
+import { checkLimits } from '../../../domain/limits/check-limits.ts';
 import { formatAge } from '../../../base/text/duration.ts';
 import { Action, ChangeForm, useFixed } from '../../components/action.tsx';
 import { DrainList } from '../../components/drains.tsx';

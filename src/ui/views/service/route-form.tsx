@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import type { FailOpen } from '../../../base/instances/callable-set.ts';
+import type { FailOpen } from '../../../domain/routing/callable-set.ts';
 import type { Route } from '../../../client/traffic/policy-types.ts';
 import { shareText, shareWords, type VersionCalls, versionCalls } from '../../../format/route-text.ts';
 import { ChangeForm, useFixed } from '../../components/action.tsx';

@@ -1,5 +1,5 @@
 import { useMemo } from 'preact/hooks';
-import type { HealthCounts } from '../../../base/instances/health-counts.ts';
+import type { HealthCounts } from '../../../domain/instances/health-counts.ts';
 import { Action } from '../../components/action.tsx';
 import { Command } from '../../components/command.tsx';
 import { DrainList } from '../../components/drains.tsx';

@@ -1,4 +1,4 @@
-import { releasedKeyOf } from '../../../base/settings/special-keys.ts';
+import { releasedKeyOf } from '../../../domain/settings/special-keys.ts';
 import { readSchema, schemaFaults } from '../../../client/config/schema-check.ts';
 import { call, RejectedError, NoResponseError } from '../../data/api.ts';
 import { bytesOf, type ConfigJson } from '../../data/model.ts';

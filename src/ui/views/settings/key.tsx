@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { isSchemaKey, nextKeyOf, releasedKeyOf } from '../../../base/settings/special-keys.ts';
+import { isSchemaKey, nextKeyOf, releasedKeyOf } from '../../../domain/settings/special-keys.ts';
 import { Action } from '../../components/action.tsx';
 import { Time } from '../../components/history.tsx';
 import { Card, Page } from '../../components/page.tsx';

@@ -1,6 +1,6 @@
 import type { Caller, RegistryApi } from '../../../../src/registry/api/types.ts';
 import { must } from '../../../../src/base/assert.ts';
-import type { LevelRange } from '../../../../src/base/feature-levels.ts';
+import type { LevelRange } from '../../../../src/domain/feature-levels.ts';
 import type { MemberId, Message, ReadContext } from '../../../../src/core/raft/types.ts';
 import type { ConsensusEvents, ConsensusPort } from '../../../../src/core/replica/consensus/consensus-port.ts';
 import type { ConsensusTurn } from '../../../../src/core/replica/consensus/consensus-turn.ts';

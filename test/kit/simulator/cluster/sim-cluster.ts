@@ -1,6 +1,6 @@
 import { must } from '../../../../src/base/assert.ts';
-import { StorageError } from '../../../../src/base/errors.ts';
-import { type LevelRange, supportedLevels } from '../../../../src/base/feature-levels.ts';
+import { StorageError } from '../../../../src/domain/errors.ts';
+import { type LevelRange, supportedLevels } from '../../../../src/domain/feature-levels.ts';
 import { type Random, SeededRandom } from '../../../../src/base/random.ts';
 import { configKeysIn, configTableName } from '../../../../src/core/state-machine/tables/config-table.ts';
 import { MemoryNetwork } from '../../twins/memory-network.ts';

@@ -1,5 +1,5 @@
 import type { RegistryApi } from '../../../../src/registry/api/types.ts';
-import type { LevelRange } from '../../../../src/base/feature-levels.ts';
+import type { LevelRange } from '../../../../src/domain/feature-levels.ts';
 import type { Random } from '../../../../src/base/random.ts';
 import type { ReplicaEvent } from '../../../../src/core/replica/events.ts';
 import type { ConsensusPort } from '../../../../src/core/replica/consensus/consensus-port.ts';

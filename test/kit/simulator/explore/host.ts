@@ -1,5 +1,5 @@
 import { must, unreachable } from '../../../../src/base/assert.ts';
-import { supportedLevels } from '../../../../src/base/feature-levels.ts';
+import { supportedLevels } from '../../../../src/domain/feature-levels.ts';
 import { emptyPrefixHash } from '../../../../src/base/encoding/hash.ts';
 import type { Random } from '../../../../src/base/random.ts';
 import type { RaftConfig, RaftInitial } from '../../../../src/core/raft/config.ts';

@@ -1,4 +1,4 @@
-import { RollcallError } from '../../../../src/base/errors.ts';
+import { RollcallError } from '../../../../src/domain/errors.ts';
 import type { SimMember } from '../cluster/sim-cluster.ts';
 import { emptiedBeforeFailover } from './directory-faults.ts';
 import { damages } from './disk-faults.ts';

@@ -1,5 +1,5 @@
-import { RollcallError } from '../../../../src/base/errors.ts';
-import { levelAllows } from '../../../../src/base/feature-levels.ts';
+import { RollcallError } from '../../../../src/domain/errors.ts';
+import { levelAllows } from '../../../../src/domain/feature-levels.ts';
 import { encodePolicyCommand, policyTableName } from '../../../../src/core/state-machine/tables/policy-table.ts';
 import { rollcall } from '../../../../src/gen/rollcall.js';
 import type { SimCluster } from '../cluster/sim-cluster.ts';

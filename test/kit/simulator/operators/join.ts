@@ -1,4 +1,4 @@
-import { RollcallError } from '../../../../src/base/errors.ts';
+import { RollcallError } from '../../../../src/domain/errors.ts';
 import type { RecordedMembership } from '../../../../src/core/replica/membership/cluster-admin.ts';
 import type { SimCluster, SimMember } from '../cluster/sim-cluster.ts';
 import type { SimProcess } from '../cluster/sim-member.ts';

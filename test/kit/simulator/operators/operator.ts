@@ -1,4 +1,4 @@
-import { RollcallError } from '../../../../src/base/errors.ts';
+import { RollcallError } from '../../../../src/domain/errors.ts';
 import type { ClusterAdmin } from '../../../../src/core/replica/membership/cluster-admin.ts';
 import type { FaultContext } from '../faults/fault-kinds.ts';
 import type { WorldClock } from '../world/world-clock.ts';

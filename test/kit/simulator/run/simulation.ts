@@ -1,5 +1,5 @@
-import { StorageError } from '../../../../src/base/errors.ts';
-import { supportedLevels } from '../../../../src/base/feature-levels.ts';
+import { StorageError } from '../../../../src/domain/errors.ts';
+import { supportedLevels } from '../../../../src/domain/feature-levels.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
 import { allCheckers, type CheckerOptions } from '../checkers/all.ts';
 import { KnownMemberships } from '../checkers/known-memberships.ts';

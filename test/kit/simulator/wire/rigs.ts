@@ -9,7 +9,7 @@ import type {
 } from '@grpc/grpc-js';
 import { Client, credentials, Metadata, Server, ServerCredentials, status } from '@grpc/grpc-js';
 import type { AnswerCallback, ByteStream, RunningCall } from '../../../../src/client/connection/channel.ts';
-import { RollcallError } from '../../../../src/base/errors.ts';
+import { RollcallError } from '../../../../src/domain/errors.ts';
 import { bytesService } from '../../../../src/frontends/grpc/method-table.ts';
 import { callStatusOf } from '../../../../src/frontends/grpc/status-errors.ts';
 import { EdgeRegistry } from '../../doubles/edge-registry.ts';

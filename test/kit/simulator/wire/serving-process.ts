@@ -1,4 +1,4 @@
-import { RollcallError } from '../../../../src/base/errors.ts';
+import { RollcallError } from '../../../../src/domain/errors.ts';
 import type { CallContext } from '../../../../src/frontends/grpc/call-context.ts';
 import type { GrpcService } from '../../../../src/frontends/grpc/grpc-service.ts';
 import type { GrpcLimits } from '../../../../src/frontends/grpc/limits.ts';

@@ -1,5 +1,5 @@
 import { rollcall } from '../../../../src/gen/rollcall.js';
-import { RollcallError } from '../../../../src/base/errors.ts';
+import { RollcallError } from '../../../../src/domain/errors.ts';
 
 const { v1 } = rollcall;
 

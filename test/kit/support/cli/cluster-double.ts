@@ -6,7 +6,7 @@ import { ReplicaDouble } from '../../doubles/replica-double.ts';
 import { EdgeRegistry } from '../../doubles/edge-registry.ts';
 import { RecordingObserver } from '../../doubles/grpc-harness.ts';
 import { permissiveAccess } from '../../doubles/permissive-access.ts';
-import { Quotas } from '../../../../src/base/limits/shared-quota.ts';
+import { Quotas } from '../../../../src/domain/limits/shared-quota.ts';
 
 /** A member for CLI tests: the real front end over a scripted replica. */
 export class ClusterDouble {

@@ -1,4 +1,4 @@
-import { supportedLevels } from '../../../../src/base/feature-levels.ts';
+import { supportedLevels } from '../../../../src/domain/feature-levels.ts';
 import { composeServices } from '../../../../src/server/member-services.ts';
 import { MemoryCluster } from '../../doubles/memory-cluster.ts';
 import type { ServingProcess } from '../../simulator/wire/serving-process.ts';

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { RollcallError } from '../../../../src/base/errors.ts';
+import type { RollcallError } from '../../../../src/domain/errors.ts';
 import { encodeItems } from '../../../../src/core/transport/peer-codec.ts';
 import type { LocalIdentity } from '../../../../src/core/transport/types.ts';
 import { Bench, settle } from '../transport/bench.ts';

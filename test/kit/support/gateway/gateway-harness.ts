@@ -2,7 +2,7 @@ import type { FileRegistry } from '@bufbuild/protobuf';
 import { once } from 'node:events';
 import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { RetryBudget } from '../../../../src/base/balance/retries.ts';
+import { RetryBudget } from '../../../../src/domain/balance/retries.ts';
 import type { Clock } from '../../../../src/base/clock.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
 import { SystemClock } from '../../../../src/base/system-clock.ts';

@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { onTestFinished } from 'vitest';
-import { memberUri } from '../../../../src/base/security/certificate-names.ts';
+import { memberUri } from '../../../../src/domain/security/certificate-names.ts';
 import { createCa, issue } from '../../../../src/cli/serve/certificate-authority.ts';
 
 /** Runs a server whose certificate has only this name, until the test ends. It sends a result as JSON, or else 401. */

@@ -1,4 +1,4 @@
-import { memberUri } from '../../../../src/base/security/certificate-names.ts';
+import { memberUri } from '../../../../src/domain/security/certificate-names.ts';
 import { issue, createCa } from '../../../../src/cli/serve/certificate-authority.ts';
 import type { TlsMaterial, TlsOptions, TlsSource } from '../../../../src/daemon/net/tls.ts';
 

@@ -1,4 +1,4 @@
-import { supportedLevels } from '../../../../src/base/feature-levels.ts';
+import { supportedLevels } from '../../../../src/domain/feature-levels.ts';
 import type { MemberId, Message } from '../../../../src/core/raft/types.ts';
 import type { TransportLimits } from '../../../../src/core/transport/transport-limits.ts';
 import type { PeerTransport } from '../../../../src/core/transport/peer-transport.ts';

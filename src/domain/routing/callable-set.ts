@@ -1,4 +1,4 @@
-import { type Routed, type RoutePart, routeParts } from '../route-parts.ts';
+import { type Routed, type RoutePart, routeParts } from './route-parts.ts';
 import { type Addressed, addressKeyOf, distinctAddresses, replacedIds } from './shared-addresses.ts';
 
 /** The fields that decide whether and how often an instance is called. */

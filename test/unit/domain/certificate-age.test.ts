@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { expiryWarning } from '../../../src/base/security/certificate-age.ts';
+import { expiryWarning } from '../../../src/domain/security/certificate-age.ts';
 
 const dayMs = 86_400_000;
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { callableSet, type Choosable, isCallable } from '../../../src/base/instances/callable-set.ts';
-import { chooseInstances } from '../../../src/base/instances/choose-instances.ts';
+import { callableSet, type Choosable, isCallable } from '../../../src/domain/routing/callable-set.ts';
+import { chooseInstances } from '../../../src/domain/routing/choose-instances.ts';
 import { cases } from '../../kit/project/effort.ts';
 
 const numRuns = cases(500);

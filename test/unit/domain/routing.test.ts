@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { callableSet, type Choosable, filteredSet } from '../../../src/base/instances/callable-set.ts';
-import { sourceFields } from '../../../src/base/instances/registration-source.ts';
-import { routingAnswer } from '../../../src/base/instances/routing.ts';
-import { withFallback } from '../../../src/base/instances/fallback.ts';
+import { callableSet, type Choosable, filteredSet } from '../../../src/domain/routing/callable-set.ts';
+import { sourceFields } from '../../../src/domain/instances/registration-source.ts';
+import { routingAnswer } from '../../../src/domain/routing/routing.ts';
+import { withFallback } from '../../../src/domain/routing/fallback.ts';
 
 /** Instances i1, i2, ..., registered in this order. */
 function service(...fields: Partial<Choosable>[]): Choosable[] {

@@ -1,6 +1,6 @@
 // ExecuteRequest of peer.proto, for src/gen/forwarding.ts. It is not generated, since it interleaves two fields.
-import { WireError, type WireReader } from './wire-reader.ts';
-import type { WireWriter } from './wire-writer.ts';
+import { WireError, type WireReader } from '../base/encoding/wire-reader.ts';
+import type { WireWriter } from '../base/encoding/wire-writer.ts';
 
 export interface ForwardedCommand {
   /** The encoded command. */

@@ -1,5 +1,5 @@
-import { type Reason, reasonCodes, type RollcallError, type StatusCode } from '../errors.ts';
-import { WireWriter } from './wire-writer.ts';
+import { type Reason, reasonCodes, type RollcallError, type StatusCode } from './errors.ts';
+import { WireWriter } from '../base/encoding/wire-writer.ts';
 
 /** The values of google.rpc.Code. */
 const codeNumbers = {

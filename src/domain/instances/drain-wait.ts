@@ -1,4 +1,4 @@
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../../base/clock.ts';
 import { retireLimits } from '../limits/retire-limits.ts';
 
 export interface DrainWait {

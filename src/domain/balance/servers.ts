@@ -1,4 +1,4 @@
-import { priorities } from '../instances/routing.ts';
+import { priorities } from '../routing/routing.ts';
 
 /** A balancer's state for one instance. */
 export interface Server<Target> {

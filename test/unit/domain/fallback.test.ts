@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { callableSet } from '../../../src/base/instances/callable-set.ts';
-import { Recovery, recoveryMs, withFallback } from '../../../src/base/instances/fallback.ts';
+import { callableSet } from '../../../src/domain/routing/callable-set.ts';
+import { Recovery, recoveryMs, withFallback } from '../../../src/domain/routing/fallback.ts';
 
 function setOf(count: number) {
   return callableSet(

@@ -1,5 +1,5 @@
-import { idHashOf } from '../instances/choose-instances.ts';
-import { mixed } from '../random.ts';
+import { idHashOf } from '../routing/choose-instances.ts';
+import { mixed } from '../../base/random.ts';
 
 interface RingNode {
   readonly target: { readonly id: string; readonly weight: number };

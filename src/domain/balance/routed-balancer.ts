@@ -1,8 +1,8 @@
-import { idHashOf } from '../instances/choose-instances.ts';
-import { gatewayProtocol } from '../instances/fallback.ts';
-import { priorities } from '../instances/routing.ts';
-import { mixed } from '../random.ts';
-import { partAt } from '../route-parts.ts';
+import { idHashOf } from '../routing/choose-instances.ts';
+import { gatewayProtocol } from '../routing/fallback.ts';
+import { priorities } from '../routing/routing.ts';
+import { mixed } from '../../base/random.ts';
+import { partAt } from '../routing/route-parts.ts';
 import { Balancer, type BalancerOptions, type Outcome, type Target, type Wish } from './balancer.ts';
 import { evenRoll } from './shares.ts';
 

@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { quotaKeyOf, SharedQuota } from '../../../src/base/limits/shared-quota.ts';
+import { quotaKeyOf, SharedQuota } from '../../../src/domain/limits/shared-quota.ts';
 
 it('lets one user fill the quota, and gives a second one an equal share', () => {
   const quota = new SharedQuota(4);

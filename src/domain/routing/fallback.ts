@@ -1,5 +1,5 @@
 import { type CallableSet, type Choosable, isCallable } from './callable-set.ts';
-import type { RoutePart } from '../route-parts.ts';
+import type { RoutePart } from './route-parts.ts';
 import { addressKeyOf } from './shared-addresses.ts';
 
 /** A service's instances in one remote cluster. */

@@ -1,5 +1,5 @@
 import { apiLimits } from '../limits/api-limits.ts';
-import type { Choosable } from './callable-set.ts';
+import type { Choosable } from '../routing/callable-set.ts';
 
 /** The native weight of an instance whose Consul weight is 1. */
 export const consulWeightUnit = 100;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { Balancer, type BalancerOptions, type Policy, type Target } from '../../../src/base/balance/balancer.ts';
-import { SeededRandom } from '../../../src/base/random.ts';
+import { Balancer, type BalancerOptions, type Policy, type Target } from '../../../../src/domain/balance/balancer.ts';
+import { SeededRandom } from '../../../../src/base/random.ts';
 
 // A million calls to 100 instances, compared with the expected distribution.
 

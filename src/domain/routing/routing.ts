@@ -1,5 +1,5 @@
 import { nearPart } from '../balance/shares.ts';
-import { type RoutePart, routeParts } from '../route-parts.ts';
+import { type RoutePart, routeParts } from './route-parts.ts';
 import type { CallableSet, Choosable } from './callable-set.ts';
 import { chooseFrom, subsetWeights } from './choose-instances.ts';
 import { calledNow } from './fallback.ts';

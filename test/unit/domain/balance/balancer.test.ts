@@ -6,10 +6,10 @@ import {
   type BalancerOptions,
   policies,
   type Target,
-} from '../../../src/base/balance/balancer.ts';
-import { callableSet } from '../../../src/base/instances/callable-set.ts';
-import { routingAnswer } from '../../../src/base/instances/routing.ts';
-import { SeededRandom } from '../../../src/base/random.ts';
+} from '../../../../src/domain/balance/balancer.ts';
+import { callableSet } from '../../../../src/domain/routing/callable-set.ts';
+import { routingAnswer } from '../../../../src/domain/routing/routing.ts';
+import { SeededRandom } from '../../../../src/base/random.ts';
 
 const usual = { weight: 100, zone: '', priority: 0, share: 1 };
 

@@ -1,4 +1,4 @@
-import { priorities } from '../instances/routing.ts';
+import { priorities } from '../routing/routing.ts';
 import { type HashRing, hashRing, loadBound, nodesFor } from './hash-ring.ts';
 import { capacityFactors, capacityOf, type LoadReport } from './load-report.ts';
 import { type Server, newServer, openServers, preferred } from './servers.ts';

@@ -1,6 +1,6 @@
-import { assert, must } from '../assert.ts';
-import { mixed } from '../random.ts';
-import { partAt } from '../route-parts.ts';
+import { assert, must } from '../../base/assert.ts';
+import { mixed } from '../../base/random.ts';
+import { partAt } from './route-parts.ts';
 import type { CallableSet, Choosable } from './callable-set.ts';
 
 export interface ChoiceOptions {

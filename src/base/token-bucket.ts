@@ -1,4 +1,4 @@
-import type { Clock } from '../clock.ts';
+import type { Clock } from './clock.ts';
 
 /** A rate limiter whose burst size equals its rate per second. */
 export class TokenBucket {

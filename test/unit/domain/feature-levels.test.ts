@@ -7,7 +7,7 @@ import {
   levelAllows,
   levelProblem,
   supportedLevels,
-} from '../../../src/base/feature-levels.ts';
+} from '../../../src/domain/feature-levels.ts';
 
 describe('the feature levels of this build', () => {
   it('end at the level of the newest feature', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { fitsReserve, fitsShare, type RecordOwner } from '../../../src/base/limits/reserve.ts';
+import { fitsReserve, fitsShare, type RecordOwner } from '../../../src/domain/limits/reserve.ts';
 
 it('one user may fill a limit, and small users get a further tenth', () => {
   const fits = (used: number, own: number): boolean => fitsReserve(1_000, used, () => own);

@@ -1,4 +1,4 @@
-import type { Uint64 } from './encoding/wire-writer.ts';
+import type { Uint64 } from '../../base/encoding/wire-writer.ts';
 
 export const flagsMax: bigint = 2n ** 64n - 1n;
 /** Consul's clients mark the keys of locks and semaphores with these flags. */
