@@ -1,4 +1,5 @@
-import { existsSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { existsSync, fstatSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isatty } from 'node:tty';
@@ -6,7 +7,6 @@ import { keepPoolAwake } from '../base/system-pool.ts';
 import { isTerminalClosed, withoutDuplicateSignals } from '../base/system-signals.ts';
 import type { CliIo, PassedSignal } from './context.ts';
 import { passedSignals } from './context.ts';
-import { watchReader } from './output/output-reader.ts';
 import { runCli } from './program.ts';
 import { askOnTerminal, screenOf } from './output/terminal.ts';
 
@@ -85,3 +85,19 @@ async function run(): Promise<void> {
 }
 
 void run();
+
+/**
+ * Calls `onGone` when standard output is a pipe and its reader closes it. Node notices that only at the next write. GNU
+ * tail notices it at once: started on the same pipe, it ends by SIGPIPE. Without GNU tail, the next write fails.
+ */
+function watchReader(onGone: () => void): void {
+  if (!fstatSync(1).isFIFO()) return;
+  const args = ['-f', `--pid=${process.pid}`, '/dev/null'];
+  const tail = spawn('tail', args, { stdio: ['ignore', 'inherit', 'ignore'] });
+  tail.unref();
+  tail.once('error', () => {});
+  tail.once('exit', (_, signal) => {
+    if (signal === 'SIGPIPE') onGone();
+  });
+  process.once('exit', () => tail.kill());
+}

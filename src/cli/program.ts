@@ -1,6 +1,7 @@
+import { isUtf8 } from 'node:buffer';
+import { readFileSync } from 'node:fs';
 import { Command, CommanderError, Help } from 'commander';
 import { ClientError } from '../client/client-error.ts';
-import { checkArgumentText } from './argument-text.ts';
 import { addCommands } from './commands.ts';
 import type { CliIo } from './context.ts';
 import { addGlobalOptions, streamsOf } from './context.ts';
@@ -236,4 +237,25 @@ function toldAs(error: unknown, { takesStale, dashed }: Circumstances): CliError
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
   const hint = 'this is a bug in rollcall; please report it with the lines above';
   return new CliError(exitCodes.other, text, hint, { reason: 'FAULT', code: 'INTERNAL' });
+}
+
+/**
+ * Rejects arguments that are not valid UTF-8, in which Node has replaced the invalid bytes with U+FFFD.
+ *
+ * @throws CliError
+ */
+function checkArgumentText(args: readonly string[]): void {
+  const garbled = args.find((arg) => arg.includes('\ufffd'));
+  if (garbled === undefined || cameInUtf8()) return;
+  const message = `the argument "${garbled}" is not in UTF-8`;
+  throw new CliError(exitCodes.usage, message, 'use a terminal that writes UTF-8, or put it into a file');
+}
+
+/** U+FFFD may be what the user typed. Only Linux shows the original bytes. */
+function cameInUtf8(): boolean {
+  try {
+    return isUtf8(readFileSync('/proc/self/cmdline'));
+  } catch {
+    return true;
+  }
 }

@@ -1,15 +1,40 @@
+import type { Clock } from '../base/clock.ts';
 import { letPoolRest } from '../base/system-pool.ts';
 import { SystemClock } from '../base/system-clock.ts';
 import { SystemRandom } from '../base/system-random.ts';
 import { formatHostPort } from '../daemon/config/config-fields.ts';
-import { openLog } from '../daemon/telemetry/logger.ts';
-import { AccessLog } from './telemetry/access-log.ts';
+import { type Logger, openLog } from '../daemon/telemetry/logger.ts';
 import type { GatewayConfig } from './config.ts';
 import { Gateway } from './gateway.ts';
+import type { CallReport } from './telemetry/call-record.ts';
 
 /** How long calls may take to finish when the gateway stops. */
 const stopGraceMs = 10_000;
 const logGraceMs = 1_000;
+
+const gatherMs = 100;
+
+/** Logs each call. Lines are batched briefly, because one write per call would cost more than formatting it. */
+class AccessLog {
+  readonly #logger: Pick<Logger, 'info'>;
+  readonly #clock: Clock;
+  #waiting: CallReport[] = [];
+
+  constructor(logger: Pick<Logger, 'info'>, clock: Clock) {
+    this.#logger = logger;
+    this.#clock = clock;
+  }
+
+  add(report: CallReport): void {
+    if (this.#waiting.length === 0) this.#clock.setTimer(gatherMs, () => this.flush(), { unref: true });
+    this.#waiting.push(report);
+  }
+
+  flush(): void {
+    for (const report of this.#waiting) this.#logger.info(report, 'call');
+    this.#waiting = [];
+  }
+}
 
 /** Runs a gateway until the signal is aborted. Rejects if it cannot start. */
 export async function runGateway(config: GatewayConfig, signal: AbortSignal): Promise<void> {

@@ -2,14 +2,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { printable } from '../../base/text/printable.ts';
 import type { RollcallClient } from '../../client/client.ts';
-import { kindOf, lagOf, reportsOf, surveyCluster } from './cluster-status.ts';
+import type { MemberReport } from '../../client/types.ts';
+import type { JsonFields } from '../output/json-documents.ts';
+import { kindOf, lagOf, mostUpToDate, reportsOf, surveyCluster } from './cluster-status.ts';
 import type { CliContext, CliIo, Screen } from '../context.ts';
 import { contextOf, withClient } from '../context.ts';
 import { tableLines } from '../output/output.ts';
 import { requireLeader, surveyTimeoutMs } from './status-command.ts';
-import { activityLines, topActivity } from './top-activity.ts';
-import type { TopStats, TopSample } from './top-stats.ts';
-import { topStats, topHeader, topLines, topRow } from './top-stats.ts';
+import { rateText, topHeader, topLines, topRow, type TopSample, topStats, type TopStats } from './top-stats.ts';
 import { unlessAborted } from '../unless-aborted.ts';
 import { durationOption } from '../values.ts';
 
@@ -25,6 +25,11 @@ interface TopFlags {
   readonly once?: true;
   readonly interval: number;
 }
+
+type TopActivity = Pick<JsonFields<'rollcall.top.v1'>, 'callers' | 'flapping'>;
+
+/** With three members, both tables fit a terminal of 24 lines. */
+const rowsMax = 5;
 
 export function addTopCommand(program: Command, io: CliIo): void {
   const top = program
@@ -183,4 +188,53 @@ function frame(lines: readonly string[], screen: Screen): string {
   const { columns, rows } = screen.size();
   const shown = [...lines, '', 'press q to quit'].slice(0, Math.max(1, rows - 1));
   return `${home}${shown.map((line) => `${line.slice(0, columns)}${clearToLineEnd}\r\n`).join('')}${clearToScreenEnd}`;
+}
+
+/** Sums the callers of all members. Each member sees every change, so one report names the flapping services. */
+function topActivity(reports: readonly MemberReport[]): TopActivity {
+  const callers = new Map<string, TopActivity['callers'][number]>();
+  for (const activity of reports.flatMap((report) => report.activity ?? [])) {
+    for (const { address, identity, requests, via } of activity.callers) {
+      const key = `${via} ${address} ${identity}`;
+      const requestsPerSecond =
+        (callers.get(key)?.requestsPerSecond ?? 0) + rate(requests, activity.callersPeriodMs, 1_000);
+      callers.set(key, { identity, address, via, requestsPerSecond });
+    }
+  }
+  const { flapping = [], flappingPeriodMs = 0 } =
+    mostUpToDate(reports.filter(({ activity }) => activity))?.activity ?? {};
+  return {
+    callers: [...callers.values()].sort((a, b) => b.requestsPerSecond - a.requestsPerSecond),
+    flapping: flapping.map(({ changes, ...service }) => ({
+      ...service,
+      changesPerMinute: rate(changes, flappingPeriodMs, 60_000),
+    })),
+  };
+}
+
+/** Does not extrapolate from the short period of a member that has just started. */
+function rate(count: number, periodMs: number, unitMs: number): number {
+  return (count * unitMs) / Math.max(periodMs, unitMs);
+}
+
+function activityLines({ callers, flapping }: TopActivity): string[] {
+  return [
+    ...section(
+      ['REQUESTS/S', 'VIA', 'FROM', 'CALLER'],
+      callers.map((each) => [rateText(each.requestsPerSecond), each.via, each.address, each.identity]),
+    ),
+    ...section(
+      ['CHANGES/MIN', 'FLAPPING SERVICE', 'INSTANCES', 'WORST'],
+      flapping.map((each) => [
+        rateText(each.changesPerMinute),
+        `${each.namespace}/${each.service}`,
+        String(each.instances),
+        each.id,
+      ]),
+    ),
+  ];
+}
+
+function section(header: readonly string[], rows: readonly (readonly string[])[]): string[] {
+  return rows.length === 0 ? [] : ['', ...tableLines(header, rows.slice(0, rowsMax))];
 }

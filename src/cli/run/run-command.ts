@@ -1,3 +1,4 @@
+import { type AddressInfo, createServer } from 'node:net';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
@@ -9,7 +10,6 @@ import { parseCheck } from './local-check.ts';
 import type { CliContext, CliIo } from '../context.ts';
 import { contextOf, environmentFor, withClient } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
-import { freePort } from './free-port.ts';
 import { withHealthOptions } from '../registry/health-option.ts';
 import type { InstanceFlags } from '../registry/instance-options.ts';
 import { instanceOf, withInstanceOptions } from '../registry/instance-options.ts';
@@ -293,4 +293,19 @@ function readinessOf(check: Check | undefined, { endpoints }: InstanceInput): Ch
   if (first === undefined) return [];
   const { address, port } = first;
   return [...new Set([address, '127.0.0.1', '::1'])].map((host) => ({ kind: 'tcp', host, port }));
+}
+
+/**
+ * A port that is free on every address of this host. Another process could take it before it is used, but the system
+ * assigns other ports first.
+ */
+function freePort(): Promise<number> {
+  return new Promise((resolve, reject) => {
+    const server = createServer();
+    server.once('error', reject);
+    server.listen(0, () => {
+      const { port } = server.address() as AddressInfo;
+      server.close(() => resolve(port));
+    });
+  });
 }

@@ -1,13 +1,13 @@
 import { randomBytes } from 'node:crypto';
 import { stat } from 'node:fs/promises';
 import { basename, resolve } from 'node:path';
+import type { Writable } from 'node:stream';
 import type { Command } from 'commander';
 import { NewFile } from '../../base/new-file.ts';
 import type { RollcallClient } from '../../client/client.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { formatBytes } from '../values.ts';
-import { ProgressLine } from './progress-line.ts';
 import type { SnapshotContent } from './snapshot-content.ts';
 import { printContent } from './snapshot-text.ts';
 
@@ -21,6 +21,39 @@ Examples:
 interface Flags {
   readonly force?: true;
   readonly stale?: true;
+}
+
+/** Minimum interval between updates. */
+const everyMs = 200;
+const eraseLine = '\r\u001b[K';
+
+/** Shows backup progress on standard error, if that is a terminal. */
+class ProgressLine {
+  readonly #stream: Writable;
+  readonly #isShown: boolean;
+  #bytes = 0;
+  #expectedBytes = 0;
+  #shownMs = Number.NEGATIVE_INFINITY;
+
+  /** @param isWanted False for JSON output. */
+  constructor(stream: Writable, isWanted: boolean) {
+    this.#stream = stream;
+    this.#isShown = isWanted && 'isTTY' in stream && stream.isTTY === true;
+  }
+
+  add(bytes: number, expectedBytes: number): void {
+    this.#bytes += bytes;
+    this.#expectedBytes += expectedBytes;
+    const nowMs = performance.now();
+    if (!this.#isShown || nowMs - this.#shownMs < everyMs) return;
+    this.#shownMs = nowMs;
+    const rest = this.#bytes < this.#expectedBytes ? ` of about ${formatBytes(this.#expectedBytes)}` : '';
+    this.#stream.write(`${eraseLine}${formatBytes(this.#bytes)}${rest}`);
+  }
+
+  end(): void {
+    if (this.#isShown) this.#stream.write(eraseLine);
+  }
 }
 
 export function addSaveCommand(snapshot: Command, io: CliIo): void {

@@ -1,12 +1,20 @@
-import type { CallOptions, ServiceError } from '@grpc/grpc-js';
-import { Client, connectivityState, credentials, Metadata, status } from '@grpc/grpc-js';
+import type { Socket } from 'node:net';
+import {
+  type CallOptions,
+  ChannelCredentials,
+  Client,
+  connectivityState,
+  credentials,
+  Metadata,
+  type ServiceError,
+  status,
+} from '@grpc/grpc-js';
 import { SystemClock } from '../../base/system-clock.ts';
 import type { AnswerCallback, ByteStream, CallHeaders, Channel, Connect, RunningCall } from './channel.ts';
 import type { ClientOptions } from '../client-options.ts';
 import { type ClientTls, TlsCredentials, tlsFrom } from './client-tls.ts';
 import { checkTokenIsSafe, ClientToken, tokenFrom } from './client-token.ts';
 import { HeldSockets, heldTarget } from './held-sockets.ts';
-import { MeteredCredentials } from './metered-credentials.ts';
 import { clientLimits } from '../limits.ts';
 
 const channelOptions = {
@@ -31,6 +39,42 @@ const channelOptions = {
 };
 const callOptions: CallOptions = {};
 const clock = new SystemClock();
+
+type CreateConnector = ChannelCredentials['_createSecureConnector'];
+
+/** Counts the bytes that a channel receives. Credentials are the only hook of grpc-js that sees the socket. */
+class MeteredCredentials extends ChannelCredentials {
+  readonly #inner: ChannelCredentials;
+  #socket: Socket | undefined;
+
+  constructor(inner: ChannelCredentials) {
+    super();
+    this.#inner = inner;
+  }
+
+  /** The bytes received on the latest connection. */
+  get receivedBytes(): number {
+    return this.#socket?.bytesRead ?? 0;
+  }
+
+  override _isSecure(): boolean {
+    return this.#inner._isSecure();
+  }
+
+  override _equals(other: ChannelCredentials): boolean {
+    return this === other;
+  }
+
+  override _createSecureConnector(...parameters: Parameters<CreateConnector>): ReturnType<CreateConnector> {
+    const connector = this.#inner._createSecureConnector(...parameters);
+    return {
+      connect: (socket) => connector.connect((this.#socket = socket)),
+      waitForReady: () => connector.waitForReady(),
+      getCallCredentials: () => connector.getCallCredentials(),
+      destroy: () => connector.destroy(),
+    };
+  }
+}
 
 /** @throws ClientError for files that cannot be used, and for servers that must not get the token. */
 export function grpcChannels(

@@ -27,7 +27,6 @@ import type {
   TransferEnd,
   VoteRequest,
 } from './types.ts';
-import { Votes } from './votes.ts';
 
 /** An outgoing message without the sender and boot numbers, which `send` adds. */
 export type Draft = Message extends infer M
@@ -40,6 +39,33 @@ export type Draft = Message extends infer M
 export interface Transfer {
   readonly to: MemberId;
   readonly sinceTick: number;
+}
+
+/** The responses in the current vote or pre-vote. A voter's first response counts, unless it is forgotten. */
+class Votes {
+  readonly #answers = new Map<MemberId, boolean>();
+
+  clear(): void {
+    this.#answers.clear();
+  }
+
+  record(voter: MemberId, granted: boolean): void {
+    if (!this.#answers.has(voter)) this.#answers.set(voter, granted);
+  }
+
+  /** Discards a response from an earlier boot, or a pre-vote rejection that the voter has since reversed. */
+  forget(voter: MemberId): void {
+    this.#answers.delete(voter);
+  }
+
+  get anyRefused(): boolean {
+    return [...this.#answers.values()].includes(false);
+  }
+
+  /** Undefined while the voter has not answered. */
+  of(voter: MemberId): boolean | undefined {
+    return this.#answers.get(voter);
+  }
 }
 
 /** The mutable state of a Raft core, private to src/core/raft. The rules that change it are in the per-role files. */

@@ -1,12 +1,12 @@
 import { assert, must } from '../../base/assert.ts';
 import { StorageError } from '../../domain/errors.ts';
 import { configuredIdOf, rejoinedId } from '../../domain/member-ids.ts';
+import type { Membership } from '../raft/membership.ts';
 import type { MemberId } from '../raft/types.ts';
 import type { MembershipRecord } from '../storage/log/entry-log.ts';
-import type { Identity } from '../storage/directory/directory-identity.ts';
+import type { Identity, InitialMember } from '../storage/directory/directory-identity.ts';
 import type { FormState, PeerAddress } from '../transport/types.ts';
 import type { MemberReplicaOptions } from './member-options.ts';
-import { stillAwaited } from './membership/awaited-members.ts';
 import {
   clusterGone,
   bootstrapCluster,
@@ -14,7 +14,6 @@ import {
   formStateOf,
 } from './membership/cluster-bootstrap.ts';
 import { isIdUsed, joinCluster, type JoinOptions, noKnownPeersError } from './membership/joining.ts';
-import { inOrder, loadOrCreateIdentity } from './membership/own-identity.ts';
 import { hasRejoined } from './membership/rejoining.ts';
 import { recover, type Recovered } from './recovery.ts';
 
@@ -231,4 +230,43 @@ export class Bootstrap {
     // Peers must not mistake a joining member for one that waits to bootstrap a cluster.
     return this.#joins && state.phase === 'empty' ? { ...state, phase: 'joining' } : state;
   }
+}
+
+/**
+ * Returns the voters that a restored cluster still lacks. It lacks none once it has its former size, since lost members
+ * may have been replaced under new ids.
+ *
+ * @param expected All voters except the restored one.
+ */
+export function stillAwaited(expected: readonly MemberId[], { learners, removedIds, voters }: Membership): MemberId[] {
+  if (voters.length > expected.length) return [];
+  const joined = [...voters, ...learners].map(({ id }) => configuredIdOf(id));
+  return expected.filter((id) => !joined.includes(id) && !removedIds.includes(id));
+}
+
+/** Reads the identity of this member from its directory. An empty directory gets a new one. */
+async function loadOrCreateIdentity(options: MemberReplicaOptions): Promise<Identity> {
+  const { storage, memberId, random } = options;
+  const initialMembers = inOrder(options.initialMembers);
+  const found = storage.identity.current;
+  if (found === undefined) {
+    const directoryId = Buffer.from(random.bytes('directory-id', 16)).toString('hex');
+    const identity: Identity = { format: 1, memberId, directoryId, clusterId: '', phase: 'empty', initialMembers };
+    await storage.identity.write(identity);
+    return identity;
+  }
+  if (configuredIdOf(found.memberId) !== memberId) {
+    const problem = `this directory is member ${found.memberId}'s, the configuration says ${memberId}`;
+    throw new StorageError('refused', 'identity', `${problem}. Give each member a directory of its own.`);
+  }
+  if (found.phase === 'formed') return found;
+  // The cluster is not formed yet, so a corrected list replaces the old one.
+  const identity: Identity = { ...found, initialMembers };
+  await storage.identity.write(identity);
+  return identity;
+}
+
+/** Sorted by id, so that all members have the same list. */
+function inOrder(members: readonly InitialMember[]): readonly InitialMember[] {
+  return members.toSorted((a, b) => (a.id < b.id ? -1 : 1));
 }

@@ -1,18 +1,19 @@
 import { isDeepStrictEqual } from 'node:util';
 import { assert, must } from '../../base/assert.ts';
-import { StorageError } from '../../domain/errors.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { RollcallError, StorageError } from '../../domain/errors.ts';
 import { membersOf } from '../raft/membership.ts';
 import type { MemberId } from '../raft/types.ts';
 import type { Registry } from '../state-machine/interfaces.ts';
 import type { Command, CommandResult } from '../state-machine/types.ts';
 import type { MembershipRecord } from '../storage/log/entry-log.ts';
 import { Bootstrap } from './bootstrap.ts';
+import type { AdminOperations } from './membership/admin-operations.ts';
 import type { ClusterAdmin } from './membership/cluster-admin.ts';
 import type { MembershipUpdate } from './consensus/consensus-turn.ts';
 import type { ConsensusEvents } from './consensus/consensus-port.ts';
 import { Feed } from './feed.ts';
 import { unknownAgeMs } from './serving/freshness.ts';
-import { handOver } from './hand-over.ts';
 import { watchForSuccessor } from './membership/successor.ts';
 import { PeerQueries } from './peer-queries.ts';
 import { closeRecovered } from './recovery.ts';
@@ -21,7 +22,6 @@ import type { MemberReplicaOptions } from './member-options.ts';
 import { Serving } from './serving/serving.ts';
 import { statusOf, type StatusSources } from './replica-status.ts';
 import type { AppliedTurn, RenewResult, Replica, ReplicaStatus } from './types.ts';
-import { within } from './within.ts';
 
 type Phase = StatusSources['phase'];
 
@@ -350,5 +350,38 @@ export class MemberReplica implements Replica {
     // A removed member still shows the members that it knew last.
     if (!this.#removed) this.assertServing();
     return must(this.#serving, 'parts of a serving member').orders;
+  }
+}
+
+/** Transfers leadership to another member. Resolves when that leads, or after `msMax`. */
+async function handOver(
+  orders: Pick<AdminOperations, 'transferLeadership'>,
+  clock: Clock,
+  msMax: number,
+): Promise<void> {
+  let timer: Timer | undefined;
+  const late = new Promise<void>((resolve) => {
+    timer = clock.setTimer(msMax, resolve);
+  });
+  try {
+    await Promise.race([late, orders.transferLeadership('')]);
+  } catch (error) {
+    // There is no other member, or none took over in time. An election will follow.
+    if (!(error instanceof RollcallError)) throw error;
+  } finally {
+    timer?.cancel();
+  }
+}
+
+/** Rejects if `work` takes longer than `ms`. The work itself continues. The message names the whole grace period. */
+async function within(clock: Clock, ms: number, graceMs: number, work: Promise<void>): Promise<void> {
+  let timer: Timer | undefined;
+  const late = new Promise<never>((_resolve, reject) => {
+    timer = clock.setTimer(ms, () => reject(new StorageError('io', 'disk', `does not answer within ${graceMs} ms`)));
+  });
+  try {
+    await Promise.race([work, late]);
+  } finally {
+    timer?.cancel();
   }
 }

@@ -1,10 +1,11 @@
+import type { Socket } from 'node:net';
 import { memberIn } from '../../domain/security/certificate-names.ts';
 import {
+  ChannelCredentials,
   type ChannelOptions,
   Client,
   type ClientDuplexStream,
   type ClientWritableStream,
-  type ChannelCredentials,
   credentials,
   type Metadata,
   type ServiceError,
@@ -16,7 +17,6 @@ import type { Clock } from '../../base/clock.ts';
 import { connectFailure } from '../../base/net/connect-failure.ts';
 import { certifies } from '../../domain/member-ids.ts';
 import type { MemberId } from '../raft/types.ts';
-import { HeldConnection } from './held-connection.ts';
 import type { TransportLimits } from './transport-limits.ts';
 import { asBuffer, identityHeader, peerService, refuserHeader } from './peer-service.ts';
 import { onCaChange, type TlsOptions } from '../../daemon/net/tls.ts';
@@ -27,6 +27,58 @@ const anyName = 'member.rollcall';
 
 interface Cancellable {
   cancel(): void;
+}
+
+type ConnectorParameters = Parameters<ChannelCredentials['_createSecureConnector']>;
+type Connector = ReturnType<ChannelCredentials['_createSecureConnector']>;
+
+/**
+ * Wraps credentials and remembers the sockets that are made with them. grpc-js does not close a connection on which the
+ * other side never answered, even if the channel is closed. Each attempt to dial a stopped process would leave a socket
+ * open.
+ */
+class HeldConnection extends ChannelCredentials {
+  readonly #wrapped: ChannelCredentials;
+  readonly #sockets = new Set<Socket>();
+  #released = false;
+
+  constructor(wrapped: ChannelCredentials) {
+    super();
+    this.#wrapped = wrapped;
+  }
+
+  /** Closes all open sockets, and later ones as soon as they open. */
+  release(): void {
+    this.#released = true;
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  override _isSecure(): boolean {
+    return this.#wrapped._isSecure();
+  }
+
+  override _equals(other: ChannelCredentials): boolean {
+    return this === other;
+  }
+
+  override _createSecureConnector(...parameters: ConnectorParameters): Connector {
+    const connector = this.#wrapped._createSecureConnector(...parameters);
+    return {
+      connect: (socket) => {
+        this.#hold(socket);
+        return connector.connect(socket);
+      },
+      waitForReady: () => connector.waitForReady(),
+      getCallCredentials: () => connector.getCallCredentials(),
+      destroy: () => connector.destroy(),
+    };
+  }
+
+  #hold(socket: Socket): void {
+    this.#sockets.add(socket);
+    socket.once('close', () => this.#sockets.delete(socket));
+    if (this.#released) socket.destroy();
+  }
 }
 
 /**

@@ -7,10 +7,9 @@ import { internalError, RollcallError, type StatusCode } from '../../domain/erro
 import { httpStatuses } from '../../base/net/http-statuses.ts';
 import { firstBytes, TlsAcceptor, tlsHandshake, type ClientTlsOptions, mayBePlaintext } from '../net/tls.ts';
 import { discardBody } from './early-response.ts';
-import { IdleConnections } from './idle-connections.ts';
 import { type Page, type Route, textType } from './routes.ts';
 import { sendPage } from './send-page.ts';
-import type { Quotas } from '../../domain/limits/shared-quota.ts';
+import type { Holding, Quotas } from '../../domain/limits/shared-quota.ts';
 
 export interface HttpServerOptions {
   readonly routes: readonly Route[];
@@ -70,6 +69,42 @@ const refusals: ReadonlySet<StatusCode> = new Set([
 ]);
 
 const readMethods = ['GET', 'HEAD'];
+
+/** Tracks the connections that have no running handler. One whose client reads its response slowly counts as idle. */
+class IdleConnections {
+  readonly #open = new Map<Socket, { readonly holding: Holding; requests: number }>();
+  /** The longest idle first. */
+  readonly #idle = new Set<Socket>();
+
+  add(socket: Socket, holding: Holding): void {
+    this.#open.set(socket, { holding, requests: 0 });
+    this.#idle.add(socket);
+    socket.once('close', () => this.#forget(socket));
+  }
+
+  /** Records the start or the end of a handler. With pipelining, a connection has several. */
+  count(socket: Socket, change: 1 | -1): void {
+    const connection = this.#open.get(socket);
+    if (connection === undefined) return;
+    connection.requests += change;
+    if (connection.requests === 0) this.#idle.add(socket);
+    else this.#idle.delete(socket);
+  }
+
+  /** Closes the longest idle connection. Releases its quota at once, since `close` is emitted later. */
+  closeOldest(): void {
+    const [socket] = this.#idle;
+    if (socket === undefined) return;
+    this.#open.get(socket)?.holding.release();
+    this.#forget(socket);
+    socket.destroy();
+  }
+
+  #forget(socket: Socket): void {
+    this.#open.delete(socket);
+    this.#idle.delete(socket);
+  }
+}
 
 /** An HTTP port of a member. `start` once, `stop` once. */
 export class HttpServer {

@@ -2,15 +2,14 @@ import { agentPaths } from './agent-protocol.ts';
 import { agentDnsResponse, type ResolveDns } from './nodes/agent-dns.ts';
 import { healthOf, healthStatusCodes, maintenanceReason, serviceOf } from './nodes/agent-shapes.ts';
 import type { AgentSync } from './nodes/agent-sync.ts';
-import { selfOf, serfMembersOf } from './nodes/agent-views.ts';
-import type { AgentCaller, CallerNodes } from './nodes/caller-nodes.ts';
+import { type AgentCaller, type CallerNodes, hasLiveAgent } from './nodes/caller-nodes.ts';
 import {
-  type ConsulResponse,
-  type PathHandler,
   type ConsulRequest,
-  requireMethod,
-  PlainText,
+  type ConsulResponse,
   NotFound,
+  type PathHandler,
+  PlainText,
+  requireMethod,
 } from './request.ts';
 import { fieldsOf } from './body.ts';
 import { checkedStatus } from './registrations/check-definition.ts';
@@ -21,8 +20,8 @@ import { BadRequest, type Parameters } from './parameters.ts';
 import type { Registered, RegisteredInstances } from './registrations/registered.ts';
 import type { Registrations } from './registrations/registrations.ts';
 import type { ServiceReads } from './service-reads.ts';
-import { isOfService, sample, type ServiceEntry, worstOf } from './shapes.ts';
-import type { Status } from './registrations/consul-fields.ts';
+import { isOfService, sample, type ServiceEntry, uuidOf, worstOf } from './shapes.ts';
+import type { Status, StoredNode } from './registrations/consul-fields.ts';
 
 export interface AgentParts {
   readonly members: Members;
@@ -40,6 +39,8 @@ const wordStatuses: ReadonlyMap<string, Status> = new Map([
   ['warn', 'warning'],
   ['fail', 'critical'],
 ]);
+
+const serfStatuses = { alive: 1, failed: 4 } as const;
 
 /** Serves `agent/`, for the caller's node. */
 export class Agent implements PathHandler {
@@ -210,4 +211,36 @@ function maintenanceIn(parameters: Parameters): string | undefined {
   if (!parameters.has('enable')) throw new BadRequest('Missing value for enable');
   const subject = parameters.path === 'agent/maintenance' ? 'node' : 'service';
   return parameters.flag('enable') ? maintenanceReason(parameters.text('reason'), subject) : undefined;
+}
+
+/** The response to `agent/self`, which describes the caller's node. */
+function selfOf(request: ConsulRequest, by: AgentCaller, members: Members, registered: RegisteredInstances): object {
+  const self = members.self(request) as { readonly Config: object };
+  const { name } = by.node;
+  if (by.agentKey === undefined && name === members.own()?.Node) return self;
+  return {
+    ...self,
+    Config: { ...self.Config, NodeName: name, NodeID: uuidOf(`node ${name}`), Server: false },
+    Member: serfMemberOf(by.node, request.datacenter, true),
+    Meta: registered.recordOf(by.namespace, name)?.meta ?? {},
+  };
+}
+
+/** The response to `agent/members`: the members, and the nodes that have an agent. */
+function serfMembersOf(request: ConsulRequest, members: Members, registered: RegisteredInstances): readonly object[] {
+  const { datacenter, namespace, parameters } = request;
+  if (parameters.has('wan')) return members.agents(request);
+  const servers = new Set(members.nodes(request).map(({ Node }) => Node));
+  const agents = registered.nodes(namespace).flatMap(({ node }) => {
+    const record = registered.recordEntry(namespace, node)?.recordFields;
+    return record?.owner === undefined || servers.has(node)
+      ? []
+      : serfMemberOf(record.node, datacenter, hasLiveAgent(record));
+  });
+  return [...members.agents(request), ...agents];
+}
+
+function serfMemberOf({ address, name }: StoredNode, dc: string, isAlive: boolean): object {
+  const Status = serfStatuses[isAlive ? 'alive' : 'failed'];
+  return { Name: name, Addr: address, Port: 8_301, Tags: { role: 'node', dc, segment: '' }, Status };
 }

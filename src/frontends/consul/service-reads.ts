@@ -22,7 +22,6 @@ import type { Subject } from './blocking.ts';
 import { filterFor } from './filter.ts';
 import { chained, LazyJson, mapped } from './responses/lazy-json.ts';
 import type { Members } from './members.ts';
-import { nearestFirst } from './near.ts';
 import type { Parameters } from './parameters.ts';
 import { type ListedInstance, passingEntries } from './passing.ts';
 import type { RegisteredInstances } from './registrations/registered.ts';
@@ -213,4 +212,24 @@ function allOf(namespace: string, service: string): SetQuery {
 function isNone(changes: Iterable<unknown>): boolean {
   for (const _ of changes) return false;
   return true;
+}
+
+/**
+ * The order of `?near`. Members measure no distances, so only the node's own entries move to the front. Yields
+ * undefined where the reader may pause.
+ *
+ * @param node Empty keeps the order.
+ * @param list Runs twice, so that no list is held in memory.
+ */
+function* nearestFirst(
+  node: string,
+  list: () => Iterable<ServiceEntry | undefined>,
+): Generator<ServiceEntry | undefined, void, undefined> {
+  if (node === '') {
+    yield* list();
+    return;
+  }
+  for (const isNear of [true, false]) {
+    for (const entry of list()) yield (entry?.Node.Node === node) === isNear ? entry : undefined;
+  }
 }

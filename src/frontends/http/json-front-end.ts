@@ -1,17 +1,55 @@
 import type { IncomingMessage } from 'node:http';
-import type { ServiceCounts } from '../../registry/api/registry/service-counts.ts';
-import type { RegistryApi } from '../../registry/api/types.ts';
+import type { ServiceCount, ServiceCounts } from '../../registry/api/registry/service-counts.ts';
+import type { Caller, RegistryApi } from '../../registry/api/types.ts';
 import { RollcallError } from '../../domain/errors.ts';
 import { ConfigEvents, type ConfigEventsOptions, configWatchQuery } from './config-events.ts';
-import { EventStreams, type EventStreamsOptions, rejectedStream } from './event-streams.ts';
+import {
+  type EventSource,
+  EventStreams,
+  type EventStreamsOptions,
+  eventText,
+  rejectedStream,
+} from './event-streams.ts';
 import { JsonApi, type JsonApiOptions, orProblem } from './json-api.ts';
 import type { Page } from '../../daemon/http/routes.ts';
-import { ServiceEvents } from './service-events.ts';
 import { WatchEvents, watchQuery } from './watch-events.ts';
 
 export interface JsonFrontEndOptions extends JsonApiOptions, EventStreamsOptions, ConfigEventsOptions {
   readonly registry: Pick<RegistryApi, 'openWatch'>;
   readonly counts: ServiceCounts;
+}
+
+/** Streams the registered and callable instance counts: first for all services, then for those that change. */
+class ServiceEvents implements EventSource {
+  readonly #counts: Pick<ServiceCounts, 'of'>;
+  readonly #caller: Caller;
+  readonly #leave: () => void;
+  #told: ReadonlyMap<string, ServiceCount> | undefined;
+  #revision = -1;
+
+  constructor(counts: Pick<ServiceCounts, 'of' | 'follow'>, caller: Caller, wake: () => void) {
+    this.#counts = counts;
+    this.#caller = caller;
+    this.#leave = counts.follow(wake);
+  }
+
+  async take(): Promise<string> {
+    const before = this.#told;
+    const { revision, services: found } = await this.#counts.of(this.#caller);
+    if (revision === this.#revision) return '';
+    this.#revision = revision;
+    const now = new Map(found.map((count) => [nameOf(count), count]));
+    this.#told = now;
+    // Unchanged services keep the same count object.
+    const services = before === undefined ? found : found.filter((count) => before.get(nameOf(count)) !== count);
+    const removed = [...(before?.keys() ?? [])].filter((name) => !now.has(name));
+    if (before !== undefined && services.length + removed.length === 0) return '';
+    return eventText(JSON.stringify({ revision: String(revision), services, removed }));
+  }
+
+  close(): void {
+    this.#leave();
+  }
 }
 
 /** The JSON API: unary calls and event streams. */
@@ -62,4 +100,8 @@ function streamed(request: IncomingMessage, open: () => Promise<Page>): Promise<
       return page;
     }
   });
+}
+
+function nameOf({ namespace, service }: ServiceCount): string {
+  return `${namespace}/${service}`;
 }

@@ -7,7 +7,6 @@ import { gatewayProtocol } from '../../client/resolve/fallback-places.ts';
 import type { PickedEndpoint } from '../../client/resolve/resolver-types.ts';
 import { endToEnd, type Headers } from '../headers.ts';
 import { endConnectionAfter } from '../../daemon/http/early-response.ts';
-import { throughGateway } from './location.ts';
 import { InstanceProblem, timeoutError, type Problem } from '../problem.ts';
 
 /** `stale`: the instance closed an idle connection as the request was sent, which does not count as a failure. */
@@ -191,4 +190,37 @@ function isRepeatable(request: IncomingMessage): boolean {
 
 export function hasBody({ headers }: IncomingMessage): boolean {
   return headers['transfer-encoding'] !== undefined || (headers['content-length'] ?? '0') !== '0';
+}
+
+/**
+ * Rewrites an instance's Location header so that the redirect goes through the gateway.
+ *
+ * @param sent The headers sent to the instance.
+ * @param isServed Whether the gateway serves a service of this name.
+ */
+function throughGateway(location: string, sent: Headers, isServed: (service: string) => boolean): string {
+  const path = pathAt(location, String(sent['host']));
+  if (path === undefined) return location;
+  const prefix = String(sent['x-forwarded-prefix']);
+  const [, outside = ''] = /^(.*?)(?:\/service)?\/[^/]*$/.exec(prefix) ?? [];
+  // Some programs add the prefix themselves, and some redirect to other services.
+  const [, name = ''] =
+    /^\/(?:service\/)?([^/?#]*)/.exec(path.startsWith(`${outside}/`) ? path.slice(outside.length) : '') ?? [];
+  return isServed(decoded(name)) ? path : prefix + path;
+}
+
+/** Returns undefined if the location is on another server or relative to the request path. */
+function pathAt(location: string, host: string): string | undefined {
+  if (/^\/(?!\/)/.test(location)) return location;
+  if (!/^https?:/i.test(location) || !URL.canParse(location)) return undefined;
+  const { hash, host: named, pathname, protocol, search } = new URL(location);
+  return named === new URL(`${protocol}//${host}`).host ? pathname + search + hash : undefined;
+}
+
+function decoded(name: string): string {
+  try {
+    return decodeURIComponent(name);
+  } catch {
+    return name;
+  }
 }

@@ -14,11 +14,9 @@ import { ClientError } from '../../client/client-error.ts';
 import type { Network } from '../../daemon/net/targets.ts';
 import type { Caller, KnownCallers, RateLimit } from '../known-callers.ts';
 import { CallRecord, type CallRecordOptions } from '../telemetry/call-record.ts';
-import { handleCors } from './cors.ts';
 import { type Forwarded, fromGatewayHeader, isLoop, tokenHeader } from '../headers.ts';
 import { HttpForwarder } from '../http/http-forwarder.ts';
 import { endConnectionAfter, linger } from '../../daemon/http/early-response.ts';
-import { headWithoutUpgrade, isOptionalUpgrade } from '../http/optional-upgrade.ts';
 import { Problem, problemOfRegistry } from '../problem.ts';
 import { jsonBody, send, sendProblem } from '../send-json.ts';
 import { type PlainRoute, type ServiceTarget, targetOf } from '../target.ts';
@@ -89,6 +87,13 @@ export const gatewayLimits = {
   /** The idle time before TCP keepalive probes start. */
   silentMsMax: 30_000,
 } as const;
+
+/** Other versions of HTTP itself. Java's standard client offers one with each call. */
+const versionsOfHttp = /^(?:h2c|http\/[\d.]+|tls\/[\d.]+)$/i;
+const ofOffer: ReadonlySet<string> = new Set(['upgrade', 'http2-settings']);
+
+/** How long browsers cache a preflight response, s. */
+const rememberedSeconds = 600;
 
 /** Handles HTTP/1.1 requests. */
 export class GatewayServer {
@@ -247,4 +252,46 @@ export class GatewayServer {
 /** No instance has an endpoint for HTTP: calls with JSON are translated. */
 export function isGrpcOnly({ endpoints }: Pick<CalledService['resolver'], 'endpoints'>): boolean {
   return endpoints.length > 0 && endpoints.every(({ protocol }) => protocol === 'grpc');
+}
+
+/** Whether the upgrade is optional, so that a normal response will do (RFC 9110, 7.8). */
+function isOptionalUpgrade({ headers }: IncomingMessage): boolean {
+  // An unknown length would leave unclear where the other protocol begins.
+  if (headers['transfer-encoding'] !== undefined) return true;
+  return (headers.upgrade ?? '').split(',').every((each) => versionsOfHttp.test(each.trim()));
+}
+
+/** Rebuilds the request head without the upgrade headers. */
+function headWithoutUpgrade({ httpVersion, method, rawHeaders, url }: IncomingMessage): Buffer {
+  const lines = [`${method} ${url} HTTP/${httpVersion}`];
+  for (let i = 0; i < rawHeaders.length; i += 2) {
+    const [name = '', value = ''] = [rawHeaders[i], rawHeaders[i + 1]];
+    if (ofOffer.has(name.toLowerCase())) continue;
+    lines.push(`${name}: ${name.toLowerCase() === 'connection' ? otherOptions(value) : value}`);
+  }
+  return Buffer.from([...lines, '', ''].join('\r\n'), 'latin1');
+}
+
+function otherOptions(connection: string): string {
+  const options = connection.split(',').map((each) => each.trim());
+  return options.filter((each) => !ofOffer.has(each.toLowerCase())).join(', ');
+}
+
+/**
+ * Sets CORS headers for allowed origins. Returns true if it has responded to a preflight request, which carries no
+ * token.
+ */
+function handleCors(request: IncomingMessage, response: ServerResponse, origins: readonly string[]): boolean {
+  if (origins.length === 0) return false;
+  const { origin = '', 'access-control-request-method': method } = request.headers;
+  response.setHeader('vary', 'Origin');
+  if (!origins.includes(origin)) return false;
+  response.setHeader('access-control-allow-origin', origin);
+  response.setHeader('access-control-expose-headers', '*');
+  if (request.method !== 'OPTIONS' || method === undefined) return false;
+  response.setHeader('access-control-allow-methods', method);
+  response.setHeader('access-control-allow-headers', request.headers['access-control-request-headers'] ?? '');
+  response.setHeader('access-control-max-age', rememberedSeconds);
+  response.writeHead(204).end();
+  return true;
 }

@@ -1,10 +1,18 @@
+import { metaOf } from '../../core/state-machine/codecs/view-codec.ts';
+import type { Registry } from '../../core/state-machine/interfaces.ts';
 import { RollcallError } from '../../domain/errors.ts';
 import type { Replica } from '../../core/replica/types.ts';
-import { findMissing, missingTableName } from '../../core/state-machine/tables/missing-table.ts';
+import {
+  allMissing,
+  findMissing,
+  lastViewOf,
+  missingChangedSince,
+  missingKeyOf,
+  missingTableName,
+} from '../../core/state-machine/tables/missing-table.ts';
 import type { InstanceName } from '../../core/state-machine/types.ts';
 import type { Access } from '../auth/access.ts';
 import { serviceTarget, writeAllowed } from './allowed-commands.ts';
-import { missingOfLease } from './missing-leases.ts';
 import type { Caller } from './types.ts';
 
 // A program that leaves after its lease has expired must not keep its calls as a missing instance.
@@ -23,6 +31,15 @@ interface Removal {
 }
 
 const writesAtOnceMax = 100;
+
+interface Entry {
+  readonly name: InstanceName;
+  readonly incarnation: number;
+  readonly leaseId: number;
+}
+
+/** By state, since a member replaces its state when it installs a snapshot. */
+const indexes = new WeakMap<Registry, { readonly entries: Map<string, Entry>; readonly readTo: number }>();
 
 /** Drops those of the instances that are missing. Returns the last revision, or undefined if none was. */
 export async function dropMissingInstances(parts: Parts, removals: readonly Removal[]): Promise<number | undefined> {
@@ -58,4 +75,21 @@ async function drop({ access, caller, replica }: Parts, removal: Removal): Promi
     if (error instanceof RollcallError && error.reason === 'SUPERSEDED') return undefined;
     throw error;
   }
+}
+
+/** The missing instances of an expired lease. Anybody can request this, so it decodes only those that have changed. */
+export function missingOfLease(state: Registry, leaseId: number): Entry[] {
+  const table = state.table(missingTableName);
+  const known = indexes.get(state);
+  const changed = known && missingChangedSince(table, known.readTo);
+  const entries = known && changed ? known.entries : new Map<string, Entry>();
+  for (const name of changed ?? allMissing(table)) {
+    if (changed !== undefined && findMissing(table, name) === undefined) entries.delete(missingKeyOf(name));
+    else {
+      const meta = metaOf(lastViewOf(table, name));
+      entries.set(missingKeyOf(name), { name, incarnation: meta.incarnation, leaseId: meta.leaseId });
+    }
+  }
+  indexes.set(state, { entries, readTo: state.position.revision });
+  return [...entries.values()].filter((each) => each.leaseId === leaseId);
 }

@@ -6,16 +6,15 @@ import type { Replica } from '../../core/replica/types.ts';
 import { type ChecksResponse, checksResponse, checksRequest, type Listener } from './check-messages.ts';
 import { mayHaveCheck } from './check.ts';
 import type { SeparateChecks } from './separate-checks.ts';
-import { CheckedInstances } from './checked-instances.ts';
+import { CheckedInstances, instanceKey } from './checked-instances.ts';
 import { Checker } from './checker.ts';
 import { DrainKeeper } from './drain-keeper.ts';
 import { DrainedServices } from './drained-services.ts';
 import { LeaderContact } from './leader-contact.ts';
 import type { Probe } from './probe.ts';
 import { Removals } from './removals.ts';
-import { reportResponse, reportRequest } from './report-messages.ts';
+import { reportRequest, reportResponse } from './report-messages.ts';
 import { type InstanceReader, StateFollower } from './state-follower.ts';
-import { forwardReport } from './forward-report.ts';
 import type { CheckReport, ChecksReport, HealthReport, HealthReports } from './types.ts';
 import { StatusAggregator } from './status-aggregator.ts';
 import { policyTableName } from '../../core/state-machine/tables/policy-table.ts';
@@ -149,5 +148,36 @@ export class MemberHealth implements ChecksReport, HealthReports {
   #leader(): StatusAggregator {
     if (this.#verdicts === undefined) throw new RollcallError('NOT_SERVING', 'this member is starting');
     return this.#verdicts;
+  }
+}
+
+/** Forwards a TTL report to the leader. See HealthReports.report. */
+async function forwardReport(
+  replica: Pick<Replica, 'ask' | 'electionTimeoutMs' | 'status'>,
+  report: HealthReport,
+): Promise<{ readonly ttlMs: number }> {
+  const { leader } = replica.status();
+  const answer = leader === '' ? undefined : await replica.ask(leader, 'health', reportRequest.encode(report));
+  const decoded = reportResponse.answerIn(answer);
+  const name = instanceKey(report.name);
+  switch (decoded?.kind) {
+    case 'taken':
+      return { ttlMs: decoded.ttlMs };
+    case 'absent':
+      throw new RollcallError('UNKNOWN_INSTANCE', `${name} is not registered`, { field: 'key.id' });
+    case 'other-check':
+      throw new RollcallError(
+        'INVALID_FIELD',
+        `key.id: ${name} has no TTL check; register it with one to report its health`,
+        { field: 'key.id' },
+      );
+    case 'other-incarnation':
+      throw new RollcallError('SUPERSEDED', `${name} is now incarnation ${decoded.incarnation}`, {
+        field: 'incarnation',
+      });
+    case undefined:
+      throw new RollcallError('NO_LEADER', 'no leader has accepted the report', {
+        retryAfterMs: replica.electionTimeoutMs,
+      });
   }
 }

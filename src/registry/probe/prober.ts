@@ -1,8 +1,9 @@
 import { connect, isIP } from 'node:net';
-import type { ProbeResult, ProbeTarget } from '../health/probe.ts';
+import { type Probe, type ProbeResult, type ProbeTarget, type Redirect, remarks } from '../health/probe.ts';
 import { type Network, targetProblem, type TargetRules } from '../../daemon/net/targets.ts';
 import { type LookUp, SharedLookups } from '../../core/transport/shared-lookups.ts';
-import { followRedirects } from './redirects.ts';
+import { authorityOf } from './authority-header.ts';
+import { failures } from './failures.ts';
 import { type Dial, ProbeRun } from './probe-run.ts';
 
 export interface ProberOptions {
@@ -22,6 +23,9 @@ export interface ProberOptions {
 const lookupsMax = 4;
 
 const dialTcp: Dial = (host, port) => connect({ host, port });
+
+/** As in Go's HTTP client, which Consul uses. */
+const requestsMax = 10;
 
 /** Probes instances the way their clients would call them. It connects only where `targetProblem` permits it. */
 export class Prober {
@@ -80,4 +84,35 @@ export class Prober {
     }
     return listening;
   }
+}
+
+/** Follows redirects within the target's timeout. Every request goes to the target's address. */
+async function followRedirects(probe: Probe, first: ProbeTarget, signal?: AbortSignal): Promise<ProbeResult> {
+  const endMs = performance.now() + first.timeoutMs;
+  let target = first;
+  for (let count = 0; count < requestsMax; count++) {
+    const result = await probe(target, signal);
+    if (!('redirect' in result)) return result;
+    const next = redirected(target, result.redirect);
+    if (typeof next === 'number') return { failure: next };
+    target = { ...next, timeoutMs: endMs - performance.now() };
+    if (target.timeoutMs < 1) return { failure: failures.timeout };
+  }
+  return { failure: failures.status };
+}
+
+/** The next target, or the result if there is none. */
+function redirected(target: ProbeTarget, { location, status }: Redirect): ProbeTarget | number {
+  const from = URL.parse(`${target.tls ? 'https' : 'http'}://${authorityOf(target)}${target.path}`);
+  const to = from && URL.parse(location, from.href);
+  if (from === null || to === null || !/^https?:$/.test(to.protocol)) return failures.protocol;
+  const host = to.hostname.replace(/^\[(.*)\]$/, '$1');
+  if (to.hostname !== from.hostname && host !== target.address) return remarks.redirectNotFollowed;
+  const tls = to.protocol === 'https:';
+  return {
+    ...target,
+    path: `${to.pathname}${to.search}`,
+    ...(to.origin !== from.origin && { tls, port: Number(to.port || (tls ? 443 : 80)), authority: to.host }),
+    ...(status < 307 && { method: target.method === 'HEAD' ? 'HEAD' : 'GET', body: '' }),
+  };
 }

@@ -4,7 +4,7 @@ import { InvariantError } from '../../../src/base/assert.ts';
 import { StorageError } from '../../../src/domain/errors.ts';
 import { stateKeyBytesMax, stateValueBytesMax } from '../../../src/core/storage/state/state-envelope.ts';
 import { emptyStateCheckpoint } from '../../../src/core/storage/state/state-checkpoint.ts';
-import { sliceBytesMax, sliceChangesMax } from '../../../src/core/storage/state/state-slices.ts';
+import { sliceBytesMax, sliceChangesMax } from '../../../src/core/storage/state/level-state-store.ts';
 import type { StateChange, StateStore } from '../../../src/core/storage/state/state-store.ts';
 import { CountingClock, changesOf, contentOf, checkpointOf, someContent } from '../storage/state-fixtures.ts';
 

@@ -8,7 +8,7 @@ import { decodeHeadJson, encodeHead } from '../../../src/core/storage/snapshots/
 import { envelopeHeadBytes, decodeEnvelope, encodeEnvelope } from '../../../src/core/storage/state/state-envelope.ts';
 import { decodeStateCheckpoint, encodeStateCheckpoint } from '../../../src/core/storage/state/state-checkpoint.ts';
 import { readPointer, stateNumber, writePointer } from '../../../src/core/storage/state/state-pointer.ts';
-import { takeInSlices } from '../../../src/core/storage/state/state-slices.ts';
+import { takeInSlices } from '../../../src/core/storage/state/level-state-store.ts';
 import { checkpointOf, membership } from './state-fixtures.ts';
 
 const mark = {

@@ -1,6 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { HostAddresses, hostLookupTimes, type Lookup } from '../../../src/sync/registries/eureka-hosts.ts';
-import { eurekaSource } from '../../../src/sync/registries/eureka-source.ts';
+import {
+  eurekaSource,
+  HostAddresses,
+  hostLookupTimes,
+  type Lookup,
+} from '../../../src/sync/registries/eureka-source.ts';
 import { EurekaTarget } from '../../../src/sync/registries/eureka-target.ts';
 import { readText } from '../../kit/project/project.ts';
 import { copyIn, originalWith } from '../../kit/support/sync/copies.ts';

@@ -17,7 +17,7 @@ import {
   emptyStateCheckpoint,
   encodeStateCheckpoint,
 } from '../../../src/core/storage/state/state-checkpoint.ts';
-import { takeInSlices } from '../../../src/core/storage/state/state-slices.ts';
+import { takeInSlices } from '../../../src/core/storage/state/level-state-store.ts';
 import type {
   StateChange,
   StateCheckpoint,

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { CallerPermissions } from '../../../src/frontends/consul/nodes/caller-permissions.ts';
+import { CallerPermissions } from '../../../src/frontends/consul/nodes/agent-sync.ts';
 import type { ServiceEntry } from '../../../src/frontends/consul/shapes.ts';
 import { Access, type AccessOptions } from '../../../src/registry/auth/access.ts';
 import { ConsulCluster } from '../../kit/doubles/consul-cluster.ts';

@@ -1,7 +1,6 @@
 import { beforeEach, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { activityLimits } from '../../../src/registry/api/cluster/activity.ts';
-import { RecentCounts } from '../../../src/registry/api/cluster/recent-counts.ts';
+import { activityLimits, RecentCounts } from '../../../src/registry/api/cluster/activity.ts';
 import { put, register, ttl } from '../../kit/doubles/consul-checks.ts';
 import { ConsulCluster } from '../../kit/doubles/consul-cluster.ts';
 

@@ -4,7 +4,7 @@ import { encodeMissingCommand, missingTableName } from '../../../src/core/state-
 import { encodePolicyCommand, policyTableName } from '../../../src/core/state-machine/tables/policy-table.ts';
 import type { StateMachineLimits } from '../../../src/core/state-machine/types.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { missingOfLease } from '../../../src/registry/api/missing-leases.ts';
+import { missingOfLease } from '../../../src/registry/api/drop-missing.ts';
 import { Driver, nameOf, register } from '../../kit/support/state-machine/driver.ts';
 
 const { v1 } = rollcall;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { asciiText, rememberedBytesMax } from '../../../src/base/encoding/ascii-text.ts';
+import { asciiText, rememberedBytesMax } from '../../../src/base/encoding/wire-reader.ts';
 
 function read(text: string): string | undefined {
   const bytes = Uint8Array.from([0xff, 0xff, ...Buffer.from(text), 0xff]).subarray(1);

@@ -4,7 +4,7 @@ import type { CliIo, PassedSignal } from '../../../src/cli/context.ts';
 import { runCli } from '../../../src/cli/program.ts';
 import { ChildCommand, type ChildOptions } from '../../../src/cli/run/child-command.ts';
 import * as localCheck from '../../../src/cli/run/local-check.ts';
-import { LockGuard } from '../../../src/cli/run/lock-guard.ts';
+import { LockGuard } from '../../../src/cli/run/lock-runner.ts';
 import type { RollcallClient } from '../../../src/client/client.ts';
 import type { Instance } from '../../../src/client/types.ts';
 import { Captured, testIo } from '../../kit/support/cli/run-cli.ts';

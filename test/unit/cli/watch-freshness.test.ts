@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { FreshnessMonitor } from '../../../src/cli/run/watch-freshness.ts';
+import { FreshnessMonitor } from '../../../src/cli/run/watch-command.ts';
 
 describe('watch freshness', () => {
   it('reports stale output once after 20 s without confirmation, and once when it recovers', () => {

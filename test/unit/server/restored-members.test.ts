@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { type MemberRecord, type Membership, votersOnly } from '../../../src/core/raft/membership.ts';
-import { stillAwaited } from '../../../src/core/replica/membership/awaited-members.ts';
+import { stillAwaited } from '../../../src/core/replica/bootstrap.ts';
 import { restoredMembers } from '../../../src/server/restored-members.ts';
 
 const member = (id: string, port = 1): MemberRecord => ({ id, peerAddress: `${id[0]}:${port}`, directoryId: '' });

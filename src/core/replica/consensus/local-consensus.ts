@@ -4,7 +4,7 @@ import { StorageError } from '../../../domain/errors.ts';
 import { commonLevel, type LevelRange } from '../../../domain/feature-levels.ts';
 import type { Random } from '../../../base/random.ts';
 import { raftDefaults, type RaftInitial } from '../../raft/config.ts';
-import { hasData } from '../../raft/evicted-entry.ts';
+import { dataBytesOf, hasData } from '../../raft/evicted-entry.ts';
 import { type Membership, membersOf } from '../../raft/membership.ts';
 import type { MembershipChange } from '../../raft/membership-plan.ts';
 import { RaftCore } from '../../raft/raft-core.ts';
@@ -16,7 +16,6 @@ import type { EntryLog, MembershipRecord, RecoveredLog } from '../../storage/log
 import type { HardStateFile } from '../../storage/log/hard-state.ts';
 import { membershipAfter } from '../../storage/log/log-repair.ts';
 import type { Forwarded, FormState, Transport } from '../../transport/types.ts';
-import { compactableIndex } from './compactable.ts';
 import { Consensus } from './consensus.ts';
 import type {
   ConsensusEvents,
@@ -66,6 +65,8 @@ interface Running {
   readonly persister: Persister;
   readonly failover: Failover;
 }
+
+const pieceEntries = 4_096;
 
 /** The consensus side on the thread of the caller. */
 export class LocalConsensus implements ConsensusPort {
@@ -443,4 +444,25 @@ function checkTogether(state: FlushedState, recovered: RecoveredLog): void {
   const found = hash ?? 'none';
   const problem = `was flushed at index ${state.index} with prefix hash ${state.prefixHash}, the log has ${found}`;
   throw new StorageError('damaged', 'state', problem);
+}
+
+/**
+ * Returns the greatest index up to `upto` that leaves at least `share` (0 to 1) of the retained bytes after it; 0 if
+ * there is none.
+ */
+function compactableIndex(core: RaftCore, share: number, upto: number): number {
+  const { base, lastIndex, keptBytes } = core.status();
+  const leave = keptBytes * share;
+  let left = keptBytes;
+  let result = 0;
+  const end = Math.min(upto, lastIndex) + 1;
+  // In steps, so that a large log is not copied as a whole when the search ends early.
+  for (let from = base.index + 1; from < end; from += pieceEntries) {
+    for (const entry of core.entriesBetween(from, Math.min(from + pieceEntries, end))) {
+      left -= dataBytesOf(entry);
+      if (left < leave) return result;
+      result = entry.index;
+    }
+  }
+  return result;
 }

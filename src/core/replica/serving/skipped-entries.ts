@@ -1,16 +1,19 @@
 import { StorageError } from '../../../domain/errors.ts';
 import type { Entry, MemberId } from '../../raft/types.ts';
 import { decodeBatch } from '../../state-machine/codecs/command-codec.ts';
-import type { Registry } from '../../state-machine/interfaces.ts';
-import type { ApplyOutcome, Command } from '../../state-machine/types.ts';
+import type { Registry, TableHistory } from '../../state-machine/interfaces.ts';
+import type { ApplyOutcome, Command, CommandBody } from '../../state-machine/types.ts';
 import type { ReplicaObserver } from '../events.ts';
 import type { Recovered } from '../recovery.ts';
 import { forState } from './apply-loop.ts';
-import { kindOf, namesOf } from './command-names.ts';
 import type { Forwarder } from '../forwarding/forwarder.ts';
 
 /** Identifies an entry of one log: the hash covers all entries up to it. */
 export type EntryName = Pick<Entry, 'index' | 'hash'>;
+
+/** The fields of commands that name a record. Other fields may hold values, which must not appear in a log file. */
+const nameFields = ['namespace', 'service', 'id', 'key', 'name', 'leaseId', 'sessionId'] as const;
+const textLengthMax = 2_000;
 
 export function formatEntryName({ index, hash }: EntryName): string {
   return `${index}:${hash}`;
@@ -226,4 +229,29 @@ function orElse<T>(other: T, read: () => T): T {
   } catch {
     return other;
   }
+}
+
+/** The kind of a command, and its table if it has one. */
+function kindOf(body: CommandBody): string {
+  return body.kind === 'change-table' ? `${body.kind} ${body.table}` : body.kind;
+}
+
+/** Describes the records that a command changes, such as `default/web/web-1` or `default, delete web/timeout`. */
+function namesOf(body: CommandBody, table: (name: string) => TableHistory): string {
+  const { kind: _kind, ...content } = body;
+  const found = body.kind === 'change-table' ? table(body.table).readCommand(body.command) : content;
+  const text = namesIn(found).join(', ');
+  return text.length <= textLengthMax ? text : `${text.slice(0, textLengthMax)}...`;
+}
+
+function namesIn(value: unknown): string[] {
+  if (Array.isArray(value)) return value.flatMap(namesIn);
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return [];
+  const fields = value as Readonly<Record<string, unknown>>;
+  const own = nameFields.flatMap((field) => {
+    const name = fields[field];
+    return typeof name === 'string' || typeof name === 'number' ? [String(name)] : [];
+  });
+  const kind = typeof fields['kind'] === 'string' ? `${fields['kind']} ` : '';
+  return [...(own.length === 0 ? [] : [kind + own.join('/')]), ...Object.values(fields).flatMap(namesIn)];
 }

@@ -6,7 +6,6 @@ import type { TableSize } from '../interfaces.ts';
 import { recordBytesMax, tableChangeKey, tableIdLengthMax, tableRecordKey } from '../keys.ts';
 import { idOfSortKey, sortKeyOf, sortKeysOf } from './numbered-ids.ts';
 import type { PersistedRecords } from '../persistence/persisted-records.ts';
-import { compact, type CompactBytes, expand } from '../collections/compact-bytes.ts';
 import { RecordQueue } from '../collections/record-queue.ts';
 import { SortedStrings } from '../collections/sorted-strings.ts';
 import type { Table, TableChange, TableReader, TableRecord, TableTurn } from './table.ts';
@@ -66,6 +65,14 @@ interface Draft {
   changes: number;
   isTooLarge: boolean;
 }
+
+/**
+ * A form for long-lived bytes that takes the same memory after a write, a read or a load. Short values are Latin-1
+ * strings, because a short typed array takes several times its content and grows when it is first read.
+ */
+type CompactBytes = string | Uint8Array;
+
+const stringBytesMax = 128;
 
 /** The records of all tables of a state, and their last changes. */
 export class TableStore {
@@ -385,4 +392,14 @@ export function putValueOf(value: Uint8Array): Uint8Array {
 
 function decoded<T>(shape: Shape<T>, value: Uint8Array): T {
   return decodeStrictly('record of a table', value, (reader) => shape.read(reader));
+}
+
+/** @param bytes May be kept, so it must not be a part of a larger buffer, such as Node's pool. */
+function compact(bytes: Uint8Array): CompactBytes {
+  return bytes.length > stringBytesMax ? bytes : Buffer.from(bytes).toString('latin1');
+}
+
+/** The caller must not change the result. */
+function expand(value: CompactBytes): Uint8Array {
+  return typeof value === 'string' ? Buffer.from(value, 'latin1') : value;
 }

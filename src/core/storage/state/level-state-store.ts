@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.ts';
-import type { Clock } from '../../../base/clock.ts';
+import { type Clock, nextTurn } from '../../../base/clock.ts';
 import { StorageError } from '../../../domain/errors.ts';
 import { awaitPool } from '../../../base/system-pool.ts';
 import type { HeldRange } from '../../state-machine/interfaces.ts';
@@ -10,7 +10,7 @@ import { LevelBatch } from './level-batch.ts';
 import type { LevelDatabase } from './level-files.ts';
 import { bytesOfFiles, closeLevel, levelError, openLevel, readBatchBytes } from './level-files.ts';
 import { syncFilesAndDirectory, syncPath } from './level-files.ts';
-import { firstStateKey, checkpointKey, decodeEnvelope, encodeEnvelope } from './state-envelope.ts';
+import { checkpointKey, decodeEnvelope, encodeEnvelope, encodeStateKey, firstStateKey } from './state-envelope.ts';
 import {
   assertFollows,
   assertStateCheckpoint,
@@ -18,14 +18,13 @@ import {
   encodeStateCheckpoint,
   sameCheckpoint,
 } from './state-checkpoint.ts';
-import { takeInSlices } from './state-slices.ts';
 import type {
+  PackedRecordSink,
   StartupCache,
   StateChange,
   StateCheckpoint,
   StateSnapshot,
   StateStore,
-  PackedRecordSink,
 } from './state-store.ts';
 
 type LevelSnapshot = ReturnType<LevelDatabase['snapshot']>;
@@ -39,6 +38,13 @@ export const threadBytesMin: number = 2 * 1_024 * 1_024;
 
 /** Opens and reads a closed state in another thread. Settles only when that thread has ended. */
 export type ThreadReader = (path: string, add: PackedRecordSink) => Promise<void>;
+
+/** One slice of work ends after this many changes or bytes of values, whichever comes first: some 2 ms. */
+export const sliceChangesMax = 500;
+export const sliceBytesMax = 512 * 1_024;
+
+/** Receives one change in its stored form. An undefined `sealed` is a deletion. */
+type TakeChange = (key: Buffer, sealed: Buffer | undefined) => void;
 
 /**
  * The state in one LevelDB directory. Flushes run one at a time; reads and snapshots may run concurrently. After the
@@ -360,5 +366,23 @@ async function nextPairs(
     return await iterator.nextv(batchMax);
   } catch (error) {
     throw levelError(path, 'read the next records', error);
+  }
+}
+
+/** Encodes each change and passes it to `take`, yielding to the event loop after each slice. */
+export async function takeInSlices(changes: Iterable<StateChange>, clock: Clock, take: TakeChange): Promise<void> {
+  let sliceChanges = 0;
+  let sliceBytes = 0;
+  for (const change of changes) {
+    if (sliceChanges >= sliceChangesMax || sliceBytes >= sliceBytesMax) {
+      await nextTurn(clock);
+      sliceChanges = 0;
+      sliceBytes = 0;
+    }
+    const key = encodeStateKey(change.key);
+    const sealed = change.value === undefined ? undefined : encodeEnvelope(key, change.value);
+    take(key, sealed);
+    sliceChanges += 1;
+    sliceBytes += key.length + (sealed?.length ?? 0);
   }
 }

@@ -1,10 +1,11 @@
 import type { Clock } from '../../../base/clock.ts';
+import { WireReader } from '../../../base/encoding/wire-reader.ts';
 import { levelAllows } from '../../../domain/feature-levels.ts';
 import { inTurns } from '../../../base/in-turns.ts';
 import { isEveryService } from '../../../domain/instances/host.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import { encodeDrain } from '../../../core/state-machine/codecs/condition-codec.ts';
-import { hostOf } from '../../../core/state-machine/codecs/host-of.ts';
+import { hostOf, stringIn } from '../../../core/state-machine/codecs/host-of.ts';
 import { specOf, versionAndZoneOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import {
@@ -37,7 +38,6 @@ import { missingViewOf } from '../traffic/missing-view.ts';
 import type { Caller, Header } from '../types.ts';
 import { inventoryLimits } from './limits.ts';
 import type { ListHostsRequest, SearchInstancesRequest } from './parse-inventory.ts';
-import { searchTextOf } from './search-text.ts';
 
 interface InventoryOptions {
   readonly replica: Replica;
@@ -59,6 +59,12 @@ type Scan<Response> = Generator<void, Omit<Response, 'header'>>;
 
 /** Services or instances that are read at once. */
 const pageMax = 250;
+
+/** Of InstanceSpec: id, version and tags. Checks are left out, since their headers may be secret. */
+const plainFields = new Set([3, 5, 7]);
+const endpointsField = 4;
+const metadataField = 8;
+const localityField = 9;
 
 /** Operators' queries over all services. They are rare, so they scan the state, and no index costs memory. */
 export class Inventory {
@@ -256,4 +262,31 @@ function* worstHosts(hosts: Iterable<HostTally>, limit: number): Generator<void,
     yield;
   }
   return worst.sort(order).slice(0, limit);
+}
+
+/** The searchable fields of an encoded InstanceSpec in lowercase, one on each line. */
+function searchTextOf(spec: Uint8Array): string {
+  const lines: string[] = [];
+  for (const reader = new WireReader(spec); reader.next(); ) {
+    if (plainFields.has(reader.field)) lines.push(reader.string());
+    else if (reader.field === endpointsField) lines.push(socketText(reader.message()));
+    else if (reader.field === metadataField) lines.push(pairText(reader.bytes(), '='));
+    else if (reader.field === localityField) lines.push(pairText(reader.bytes(), '\n'));
+    else reader.skip();
+  }
+  return lines.join('\n').toLowerCase();
+}
+
+function pairText(message: Uint8Array, separator: string): string {
+  return `${stringIn(message, 1)}${separator}${stringIn(message, 2)}`;
+}
+
+function socketText(endpoint: WireReader): string {
+  let [address, port] = ['', 0];
+  while (endpoint.next()) {
+    if (endpoint.field === 3) address = endpoint.string();
+    else if (endpoint.field === 4) port = endpoint.uint();
+    else endpoint.skip();
+  }
+  return `${address.includes(':') ? `[${address}]` : address}:${port}`;
 }

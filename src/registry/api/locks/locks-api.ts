@@ -1,13 +1,16 @@
+import type { Registry } from '../../../core/state-machine/interfaces.ts';
 import type { Access } from '../../auth/access.ts';
 import { InvariantError } from '../../../base/assert.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { invalidField, type Reason, RollcallError } from '../../../domain/errors.ts';
 import type { Random } from '../../../base/random.ts';
 import { fitsReserve } from '../../../domain/limits/reserve.ts';
-import type { Quotas } from '../../../domain/limits/shared-quota.ts';
+import { quotaKeyOf, type Quotas, type QuotaUsage } from '../../../domain/limits/shared-quota.ts';
 import { untilCalled } from '../../../base/until-called.ts';
 import type { Replica } from '../../../core/replica/types.ts';
 import {
+  allWaiters,
+  claimIn,
   countLocks,
   countLocksIn,
   decodeLockResult,
@@ -20,7 +23,6 @@ import {
   type LockResult,
   locksIn,
   lockTableName,
-  claimIn,
   waitersIn,
 } from '../../../core/state-machine/tables/lock-table.ts';
 import type { Admission } from '../admission.ts';
@@ -38,7 +40,6 @@ import type {
   UnlockResponse,
   UnlockRequest,
 } from './lock-types.ts';
-import { LockWaiters } from './lock-waiters.ts';
 import { visibleRecords } from '../visible-records.ts';
 import { tableChange } from '../table-change.ts';
 import type { Caller } from '../types.ts';
@@ -74,6 +75,54 @@ const goesOn: ReadonlySet<Reason> = new Set(['NOT_SERVING', 'MEMBER_FENCED', 'NO
 interface Place extends LockRequest {
   readonly call: number;
   readonly revision: number;
+}
+
+/** Counting decodes all waiters. */
+const recountMs = 1_000;
+
+/**
+ * The quota of the calls that wait for locks in the whole cluster. A member cannot evict those of other members, so a
+ * further tenth of the limit is reserved for callers who use less than a hundredth of it.
+ */
+export class LockWaiters implements QuotaUsage {
+  readonly limit: number;
+  rejections = 0;
+  readonly #state: () => Registry;
+  readonly #clock: Clock;
+  readonly #byCaller = new Map<string, number>();
+  #countedMs = -Infinity;
+
+  constructor(limit: number, state: () => Registry, clock: Clock) {
+    this.limit = limit;
+    this.#state = state;
+    this.#clock = clock;
+  }
+
+  get used(): number {
+    return countLocks(this.#state().table(lockTableName)).waiting;
+  }
+
+  /** Whether the caller may wait for one more lock. */
+  admit(caller: Caller): boolean {
+    const { limit, used } = this;
+    if (used < limit) return true;
+    if (this.#clock.monotonicMs() - this.#countedMs >= recountMs) this.#recount();
+    return fitsReserve(limit, used, () => this.#count(quotaKeyOf(caller)) - 1);
+  }
+
+  #recount(): void {
+    this.#countedMs = this.#clock.monotonicMs();
+    this.#byCaller.clear();
+    for (const { identity: actor, origin } of allWaiters(this.#state().table(lockTableName))) {
+      this.#count(quotaKeyOf({ actor, origin }));
+    }
+  }
+
+  #count(key: string): number {
+    const count = (this.#byCaller.get(key) ?? 0) + 1;
+    this.#byCaller.set(key, count);
+    return count;
+  }
 }
 
 /** Cluster-wide locks, granted in log order. */

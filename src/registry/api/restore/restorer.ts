@@ -1,23 +1,26 @@
 import type { Clock } from '../../../base/clock.ts';
+import { WireWriter } from '../../../base/encoding/wire-writer.ts';
 import { RollcallError } from '../../../domain/errors.ts';
 import { originOf } from '../../../domain/instances/copy-marks.ts';
 import { restoreLimits } from '../../../domain/limits/restore-limits.ts';
 import { TimeSlices } from '../../../base/time-slices.ts';
 import type { Replica } from '../../../core/replica/types.ts';
-import { metaOf } from '../../../core/state-machine/codecs/view-codec.ts';
+import { metaOf, specOf, withStatus } from '../../../core/state-machine/codecs/view-codec.ts';
 import type { InstanceChange, InstanceName } from '../../../core/state-machine/types.ts';
 import type { RestoreInstancesResponse, RestoreOutcome, RestoreResult } from '../../../gen/responses.ts';
 import { rollcall } from '../../../gen/rollcall.js';
 import type { Access } from '../../auth/access.ts';
+import { checkOf } from '../../health/check.ts';
 import type { Admission } from '../admission.ts';
 import { type CommandSubject, serviceTarget, writeAllowed } from '../allowed-commands.ts';
 import { needFeature } from '../caught-up.ts';
+import { rewriteChecks } from '../check-headers.ts';
+import { tables } from '../decoding/request-tables.ts';
 import { writeHeader } from '../fresh-state.ts';
 import { printedName } from '../rejection.ts';
 import type { Caller } from '../types.ts';
 import { AddressHolders, type RemovedInstance } from './address-holders.ts';
 import type { Removal, RestoreRequest } from './parse-restore.ts';
-import { type RestoredSpec, restoredSpec } from './restored-spec.ts';
 
 /** What to write, or why not. */
 export type RestorePlan = RestoredSpec | 'registered' | 'managed';
@@ -32,6 +35,17 @@ export interface RestorerOptions {
 }
 
 type Candidate = RemovedInstance & RestoredSpec & { readonly index: number };
+
+/** An instance whose checks must pass again. */
+interface RestoredSpec {
+  readonly spec: Uint8Array;
+  /** A rollcall.v1.CheckFailure; 0: none. */
+  readonly failure: number;
+  /** Its node and id in Consul's API, which must be unique too. */
+  readonly consulKey?: string;
+}
+
+const { CheckFailure, CheckKind, InstanceStatus } = rollcall.v1;
 
 /** Registers removed instances again. Their specs come from the history, since clients may see redacted ones. */
 export class Restorer {
@@ -145,4 +159,20 @@ export class Restorer {
 
 function resultOf(outcome: RestoreOutcome, holder?: InstanceName): RestoreResult {
   return { outcome, holder };
+}
+
+/** Edits the stored bytes, so that unknown fields survive. Any other status than UP was set on purpose, and stays. */
+function restoredSpec(view: Uint8Array): RestoredSpec {
+  const { probes, silenceMs } = checkOf(view) ?? {};
+  const spec = specOf(view);
+  const failure = silenceMs === undefined ? 0 : CheckFailure.CHECK_FAILURE_SILENT;
+  const status = rollcall.v1.InstanceSpec.decode(spec).status || InstanceStatus.INSTANCE_STATUS_UP;
+  if (probes === undefined || status !== InstanceStatus.INSTANCE_STATUS_UP) return { spec, failure };
+  return { spec: withStatus(rewriteChecks(spec, awaitingPass), InstanceStatus.INSTANCE_STATUS_STARTING), failure };
+}
+
+function awaitingPass(check: Uint8Array): Uint8Array {
+  const { awaitsPass, kind } = rollcall.v1.HealthCheck.decode(check);
+  if (awaitsPass || kind === CheckKind.CHECK_KIND_TTL) return check;
+  return new WireWriter().raw(check).uint(tables.HealthCheck.fields.awaits_pass.number, 1).finish();
 }

@@ -1,19 +1,55 @@
+import { peerMessage, type PeerMessage } from '../../../base/encoding/peer-message.ts';
+import { fields, listOf, type Shape, text, varint } from '../../../base/encoding/record-shape.ts';
 import { levelAllows } from '../../../domain/feature-levels.ts';
 import type { Replica } from '../../../core/replica/types.ts';
-import {
-  type ExplainedLease,
-  explainPeerResponse,
-  explainPeerRequest,
-  explainStatusResponse,
-  type ExplainPeerRequest,
-} from '../../health/explain-messages.ts';
-import type { ChecksReport } from '../../health/types.ts';
+import type { CheckReport, ChecksReport } from '../../health/types.ts';
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
 import { isCallable, metaOf } from '../../../core/state-machine/codecs/view-codec.ts';
 import { nameOf } from '../../../core/watch/view-reader.ts';
 import { requestAll } from './request-all.ts';
 import type { InstanceReport } from './traffic-types.ts';
 import type { CallableSet, Choosable } from '../../../domain/routing/callable-set.ts';
+
+// The `explain` request fetches another member's unreplicated data about instances. Ages are whole milliseconds.
+
+/** Ids per request; the response has at most one lease and one check for each. */
+const explainedIdsMax = 1_000;
+
+interface ExplainPeerRequest {
+  readonly namespace: string;
+  readonly service: string;
+  readonly ids: readonly string[];
+}
+
+interface ExplainedLease {
+  /** The instance id. */
+  readonly id: string;
+  readonly ttlMs: number;
+  /** Since the last renewal, or since this leader took over. */
+  readonly ageMs: number;
+}
+
+interface ExplainPeerResponse {
+  /** Only the leader has any. */
+  readonly leases: readonly ExplainedLease[];
+  /** Results for the instances that the responding member checks. */
+  readonly checks: readonly CheckReport[];
+}
+
+const explainPeerRequest = peerMessage(
+  'question for an explanation',
+  fields<ExplainPeerRequest>({ namespace: text, service: text, ids: listOf(text, explainedIdsMax) }),
+);
+
+const checkFields = { id: text, ageMs: varint, failure: varint, refused: text };
+const statusCode: Shape<number | undefined> = {
+  write: (writer, status = 0) => varint.write(writer, status),
+  read: (reader) => varint.read(reader),
+};
+
+const explainPeerResponse = responseWith(fields<Omit<CheckReport, 'httpStatus'>>(checkFields));
+/** From the feature `check-status`. */
+const explainStatusResponse = responseWith(fields<CheckReport>({ ...checkFields, httpStatus: statusCode }));
 
 const responses = { explain: explainPeerResponse, 'explain-status': explainStatusResponse } as const;
 
@@ -77,4 +113,9 @@ function leasesOf(replica: Replica, { ids, namespace, service }: ExplainPeerRequ
     const lease = state.lease(leaseId);
     return ageMs === undefined || lease === undefined ? [] : [{ id, ttlMs: lease.ttlMs, ageMs: Math.floor(ageMs) }];
   });
+}
+
+function responseWith(check: Shape<CheckReport>): PeerMessage<ExplainPeerResponse> {
+  const leases = listOf(fields<ExplainedLease>({ id: text, ttlMs: varint, ageMs: varint }), explainedIdsMax);
+  return peerMessage('explanation', fields<ExplainPeerResponse>({ leases, checks: listOf(check, explainedIdsMax) }));
 }

@@ -1,18 +1,31 @@
-import { useMemo, useState } from 'preact/hooks';
+import { useEffect, useMemo, useState } from 'preact/hooks';
 import { Choice, Search, useSearch, useWindowMs, WindowChoice } from '../../components/filters.tsx';
 import { Card, Empty, Page } from '../../components/page.tsx';
 import { GapsNote } from '../../components/status.tsx';
 import { type Column, figureColumns, Table } from '../../components/table.tsx';
 import { type Edge, isService, labelOf } from '../../data/calls.ts';
-import { useDebounced } from '../../data/hooks.ts';
+import { compare, useDebounced } from '../../data/hooks.ts';
 import { linkOf } from '../../data/links.ts';
 import { commandOf, nameOf, type Names, targetOf } from '../../data/model.ts';
 import { useEdges, useHealth } from '../../data/queries.ts';
 import { useParameter } from '../../data/route.ts';
 import { counted, numberText } from '../../data/text.ts';
 import { Graph, MapNode } from './graph.tsx';
+import type { Layout } from './layout-types.ts';
 import { drawable, edgeKey, endsOf, mapLimits, matching } from './selection.ts';
-import { useLayout } from './use-layout.ts';
+
+interface UrlPolicy {
+  createScriptURL(input: string): string;
+}
+
+const timeoutMs = 15_000;
+
+// The page requires Trusted Types. This policy can only ever return the URL of the worker.
+const ownUrl: UrlPolicy = {
+  createScriptURL: () => document.querySelector<HTMLMetaElement>('meta[name=map-worker]')?.content ?? '',
+};
+const { trustedTypes } = window as { trustedTypes?: { createPolicy(name: string, rules: UrlPolicy): UrlPolicy } };
+const policy = trustedTypes?.createPolicy('map-worker', ownUrl) ?? ownUrl;
 
 export function endColumn(end: 'from' | 'to'): Column<Edge> {
   return {
@@ -113,4 +126,27 @@ export function CallMap({ names }: { readonly names: Names }) {
       )}
     </Page>
   );
+}
+
+/** Positions change only with the set of edges, not with their figures. The former layout stays meanwhile. */
+function useLayout(edges: readonly Edge[], onFailed: () => void): Layout | undefined {
+  const [layout, setLayout] = useState<Layout>();
+  const request = edges.map(({ from, to }) => ({ from, to })).sort((a, b) => compare(edgeKey(a), edgeKey(b)));
+  useEffect(() => {
+    if (request.length === 0) return setLayout(undefined);
+    const worker = new Worker(policy.createScriptURL(''), { type: 'module' });
+    const timer = setTimeout(onFailed, timeoutMs);
+    const stop = (): void => {
+      clearTimeout(timer);
+      worker.terminate();
+    };
+    worker.addEventListener('error', onFailed);
+    worker.addEventListener('message', ({ data }: MessageEvent<Layout>) => {
+      stop();
+      setLayout(data);
+    });
+    worker.postMessage(request);
+    return stop;
+  }, [JSON.stringify(request)]);
+  return layout;
 }

@@ -1,10 +1,11 @@
 import { useState } from 'preact/hooks';
 import { nextKeyOf } from '../../../client/config/next-key.ts';
+import { readSchema, schemaFaults } from '../../../client/config/schema-check.ts';
+import { releasedKeyOf } from '../../../domain/settings/special-keys.ts';
 import { Buttons, ChangeForm, Field, useFixed } from '../../components/action.tsx';
-import { call, RejectedError } from '../../data/api.ts';
+import { call, NoResponseError, RejectedError } from '../../data/api.ts';
 import { linkToKey } from '../../data/links.ts';
-import { base64Of, type ConfigJson } from '../../data/model.ts';
-import { checkValue, syntaxErrorOf } from './check-value.ts';
+import { base64Of, bytesOf, type ConfigJson } from '../../data/model.ts';
 import { Difference, textOf } from './difference.tsx';
 
 interface KeyFormProps {
@@ -26,6 +27,9 @@ interface Draft {
   /** The share of a release, in percent. */
   readonly share: string;
 }
+
+/** The member was upgraded since the page was opened, and has other files. */
+const missingPart = 'cannot be checked: a part of this page is missing; copy the value, and reload the page';
 
 /** Edits a value, checks it, shows the diff, and saves it unless somebody else has changed it since the form opened. */
 export function KeyForm(props: KeyFormProps) {
@@ -186,4 +190,38 @@ function Review({ draft, isHidden = false, namespace, onBack, present, release, 
 /** A write without flags keeps those of Consul's clients, which may be too large to send. */
 export function keptFlags(present: ConfigJson | undefined): string | undefined {
   return Number.isSafeInteger(Number(present?.flags)) ? present?.flags : undefined;
+}
+
+/** Validates a value against its key's schemas, which members do not do. Rejects like `call`. */
+async function checkValue(namespace: string, key: string, value: string): Promise<void> {
+  const schemaAt = (schema: string): Promise<Uint8Array | undefined> =>
+    readSchema(async () => {
+      const { entry } = await call<{ readonly entry?: ConfigJson }>('config/get', { namespace, key: schema });
+      return entry && bytesOf(entry);
+    });
+  let faults: string | undefined;
+  try {
+    faults = await schemaFaults([{ key, value: new TextEncoder().encode(value) }], schemaAt);
+  } catch (error) {
+    if (error instanceof RejectedError || error instanceof NoResponseError) throw error;
+    faults = missingPart;
+  }
+  if (faults !== undefined) throw new RejectedError({ status: 400, field: 'value', detail: faults });
+}
+
+/** The first syntax error, if the name of the key ends like a JSON or YAML file. */
+async function syntaxErrorOf(key: string, value: string): Promise<string | undefined> {
+  const name = releasedKeyOf(key) ?? key;
+  if (/\.ya?ml$/i.test(name)) {
+    const yaml = await import('yaml').catch(() => undefined);
+    if (yaml === undefined) return `The value ${missingPart}`;
+    const [error] = yaml.parseAllDocuments(value).flatMap(({ errors }) => errors);
+    return error && `Invalid YAML: ${error.message.replace(/:?\n.*/s, '')}`;
+  }
+  try {
+    if (/\.json$/i.test(name)) JSON.parse(value.replace(/^\uFEFF/, ''));
+    return undefined;
+  } catch (error) {
+    return `Invalid JSON: ${(error as Error).message}`;
+  }
 }
