@@ -53,9 +53,9 @@ async function addThere({ url }: Sides, service: string, ids: readonly number[])
     { Node: { Verb: 'set', Node: node } },
     ...instances.map((each) => ({ Service: { Verb: 'set', Node: node.Node, Service: each } })),
   ];
-  const answer = await fetch(`${url}/v1/txn`, { method: 'PUT', body: JSON.stringify(steps) });
-  const text = await answer.text();
-  if (!answer.ok) throw new Error(text);
+  const response = await fetch(`${url}/v1/txn`, { method: 'PUT', body: JSON.stringify(steps) });
+  const text = await response.text();
+  if (!response.ok) throw new Error(text);
 }
 
 async function addHere({ client }: Sides, service: string, ids: readonly number[]): Promise<void> {

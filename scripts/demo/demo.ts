@@ -16,13 +16,13 @@ async function main(options: DemoOptions): Promise<number> {
   });
   const home = options.directory === undefined ? defaultHome() : await homeAt(options.directory);
   const reasons = await findStartupConflict(home);
-  if (reasons !== undefined) return refuse(reasons);
+  if (reasons !== undefined) return reject(reasons);
   rotateLogs(home);
   screen.title('Rollcall: three members, a real fleet, two kills');
   return new Run(screen, home).run(options.once);
 }
 
-function refuse(reasons: readonly string[]): number {
+function reject(reasons: readonly string[]): number {
   process.stderr.write(`${reasons.join('\n')}\n`);
   return 1;
 }

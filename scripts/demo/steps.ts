@@ -76,8 +76,8 @@ async function callFleet(scene: Scene): Promise<string> {
   let calls = 0;
   let slowest = 0;
   for (const [service] of fleetPlan) {
-    const answer = await discoverExactly(scene, service);
-    const { found, member, revision, durationMs } = answer;
+    const response = await discoverExactly(scene, service);
+    const { found, member, revision, durationMs } = response;
     screen.line(
       'discover',
       `${service}: ${found.length} by ${member} at revision ${revision} in ${duration(durationMs)}`,

@@ -13,13 +13,14 @@ import { responses } from './responses.ts';
 import { methodPaths, serviceDescriptors } from './services.ts';
 
 const root = join(import.meta.dirname, '../..');
+const forwardingFile = 'proto/rollcall/raft/v1/forwarding.proto';
 const queriesFile = 'proto/rollcall/raft/v1/queries.proto';
 const modules = {
   'request-tables.ts': requestTables,
   'responses.ts': responses,
   'services.ts': serviceDescriptors,
   'method-paths.ts': methodPaths,
-  'forwarding.ts': () => forwarding(readInterface(root, ['proto/rollcall/raft/v1/peer.proto'])),
+  'forwarding.ts': () => forwarding(readInterface(root, [forwardingFile])),
   'peer-queries.ts': (api: Interface) => peerQueries(readInterface(root, [...publicFiles, queriesFile]), api),
 };
 const outputFiles = ['rollcall.js', 'rollcall.d.ts', ...Object.keys(modules)];
@@ -45,8 +46,8 @@ function runPbjs(outFile: string, extraOptions: readonly string[]): void {
   const pbjs = join(root, 'node_modules/protobufjs-cli/bin/pbjs');
   const naming = ['-r', 'rollcall', '-p', 'proto', '--dependency', './runtime.js'];
   const options = [...pbjsOptions, ...pbjsOmissions, ...extraOptions, ...naming];
-  // Clients load this output, and need no peer queries.
-  const files = protoFiles().filter((file) => file !== queriesFile);
+  // Clients load this output, and need neither of these.
+  const files = protoFiles().filter((file) => file !== forwardingFile && file !== queriesFile);
   const run = spawnSync(process.execPath, [pbjs, ...options, '-o', outFile, ...files], {
     cwd: root,
     stdio: 'inherit',

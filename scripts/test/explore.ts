@@ -166,11 +166,11 @@ function table(results: readonly JobResult[]): void {
 
 /** Prints any violation and how to reproduce it. Returns the exit code. */
 function told(result: JobResult | undefined): number {
-  const breach = result?.breach;
-  if (result === undefined || breach === undefined) return 0;
-  say(`\nBREACH in ${result.name}: ${breach.what}`);
-  for (const line of breach.story) say(line);
-  say(`Again: node --import tsx scripts/test/explore.ts --replay "${breach.text}"`);
+  const violation = result?.breach;
+  if (result === undefined || violation === undefined) return 0;
+  say(`\nBREACH in ${result.name}: ${violation.what}`);
+  for (const line of violation.story) say(line);
+  say(`Again: node --import tsx scripts/test/explore.ts --replay "${violation.text}"`);
   return breachCode;
 }
 

@@ -102,7 +102,7 @@ async function main(): Promise<number> {
     await operator.converged();
     const checked = await load.check(new Map(operator.addresses.map((address) => [address, address])));
     if (members !== staying) breaches.push(`the members are ${members}, expected ${staying}`);
-    for (const breach of breaches) process.stdout.write(`BREACH: ${breach}\n`);
+    for (const violation of breaches) process.stdout.write(`BREACH: ${violation}\n`);
     process.stdout.write(`${load.acknowledged} acknowledged writes, ${checked} ids checked, members ${members}\n`);
     isClean = breaches.length === 0 && load.unknown === 0;
     return isClean ? 0 : 1;

@@ -72,7 +72,7 @@ async function main(): Promise<number> {
       `${ended} were left and ended;`,
       `from the earliest moment allowed to their end seen: p50 ${p50} ms, p99 ${p99} ms, most ${most} ms.`,
       breaches.length === 0 ? 'No lease ended early, none too late, none that was kept.' : 'BREACHES:',
-      ...breaches.slice(0, 20).map((breach) => `- ${breach}`),
+      ...breaches.slice(0, 20).map((violation) => `- ${violation}`),
       '',
     ].join('\n');
     process.stdout.write(`\n${summary}`);

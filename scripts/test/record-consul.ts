@@ -8,6 +8,6 @@ import { type Call, play } from '../../test/kit/processes/recorded-calls.ts';
 
 const [url = '', file = ''] = process.argv.slice(2);
 const calls = JSON.parse(readFileSync(file, 'utf8')) as readonly Call[];
-const answers = await play(url, calls);
-const recorded = calls.map((call, i) => ({ ...call, answer: answers[i] }));
+const responses = await play(url, calls);
+const recorded = calls.map((call, i) => ({ ...call, answer: responses[i] }));
 writeFileSync(file, JSON.stringify(recorded));

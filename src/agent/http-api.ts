@@ -46,7 +46,7 @@ export class HttpApi {
   }
 
   /** @param onOverload Called if the request is rejected because its token has too many. */
-  async answer(request: IncomingMessage, onOverload?: () => void): Promise<Page> {
+  async respond(request: IncomingMessage, onOverload?: () => void): Promise<Page> {
     if (isFromWebsite(request.headers)) return textPage(403, 'Requests from websites are not allowed');
     const closed = new AbortController();
     const onClose = (): void => closed.abort();

@@ -120,8 +120,8 @@ function httpServer(agent: LocalAgent, clock: Clock, log: AgentLog): HttpServer 
     text: "Consul's HTTP API",
     isPrefix: true,
     methods: ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'],
-    answer: (request) =>
-      agent.http.answer(request, () => {
+    respond: (request) =>
+      agent.http.respond(request, () => {
         // The path shows whose request it was. The query may hold a token.
         const [path = ''] = (request.url ?? '').split('?', 1);
         overloaded(
@@ -160,7 +160,7 @@ function limitedWarning(clock: Clock, log: AgentLog): (message: string) => void 
 function dnsServer(agent: LocalAgent, clock: Clock, log: AgentLog): DnsServer {
   return new DnsServer({
     quotas: new Quotas(),
-    answerer: agent.dns,
+    responder: agent.dns,
     clock,
     // As in Consul, the listen address decides who can query.
     networks: ['0.0.0.0/0', '::/0'].flatMap((text) => parseNetwork(text) ?? []),

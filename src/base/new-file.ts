@@ -25,7 +25,7 @@ export class NewFile {
 
   /** @param temporary A unique temporary path in the same directory. */
   static async open(path: string, temporary: string): Promise<NewFile> {
-    const handle = await about(path, open(temporary, 'wx', mode));
+    const handle = await withPathInErrors(path, open(temporary, 'wx', mode));
     return new NewFile(path, temporary, handle);
   }
 
@@ -35,11 +35,11 @@ export class NewFile {
   }
 
   async write(bytes: Uint8Array): Promise<void> {
-    await about(this.#path, this.#handle.writeFile(bytes));
+    await withPathInErrors(this.#path, this.#handle.writeFile(bytes));
     this.#bytes += bytes.length;
     if (this.#bytes - this.#syncedBytes < syncBytes) return;
     this.#syncedBytes = this.#bytes;
-    await about(this.#path, this.#handle.datasync());
+    await withPathInErrors(this.#path, this.#handle.datasync());
   }
 
   /**
@@ -48,12 +48,12 @@ export class NewFile {
    * @param replaces Whether to overwrite an existing file. Otherwise it rejects with EEXIST.
    */
   async finish(replaces: boolean): Promise<void> {
-    await about(this.#path, this.#handle.sync());
+    await withPathInErrors(this.#path, this.#handle.sync());
     await this.#handle.close();
-    await about(this.#path, replaces ? rename(this.#temporary, this.#path) : this.#linked());
+    await withPathInErrors(this.#path, replaces ? rename(this.#temporary, this.#path) : this.#linked());
     const directory = await open(dirname(this.#path), 'r');
     try {
-      await about(this.#path, directory.sync());
+      await withPathInErrors(this.#path, directory.sync());
     } finally {
       await directory.close();
     }
@@ -78,7 +78,7 @@ export class NewFile {
 }
 
 /** Adds the path to errors, since ENOSPC has none. */
-async function about<T>(path: string, work: Promise<T>): Promise<T> {
+async function withPathInErrors<T>(path: string, work: Promise<T>): Promise<T> {
   try {
     return await work;
   } catch (error) {

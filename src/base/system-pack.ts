@@ -33,15 +33,15 @@ export class Pack {
   readonly #mapped: Buffer;
   readonly #file: string;
   /** Header and index. */
-  readonly #front: Buffer;
+  readonly #head: Buffer;
   readonly #places: readonly Place[];
 
   /** @param file The executable, of which `mapped` is a part. */
   constructor(mapped: Buffer, file: string) {
     this.#mapped = mapped;
     this.#file = file;
-    this.#front = mapped.subarray(0, headBytes + mapped.readUInt32BE(numberBytes));
-    this.#places = JSON.parse(this.#front.toString('utf8', headBytes)) as Place[];
+    this.#head = mapped.subarray(0, headBytes + mapped.readUInt32BE(numberBytes));
+    this.#places = JSON.parse(this.#head.toString('utf8', headBytes)) as Place[];
   }
 
   get names(): string[] {
@@ -52,7 +52,7 @@ export class Pack {
   read(name: string): Buffer {
     const place = this.#places.find(([each]) => each === name);
     if (place === undefined) throw new Error(`the executable has no file ${name}`);
-    const [start, length] = [this.#front.length + place[1], place[2]];
+    const [start, length] = [this.#head.length + place[1], place[2]];
     return this.#copy(start, length) ?? this.#mapped.subarray(start, start + length);
   }
 
@@ -64,9 +64,9 @@ export class Pack {
     let descriptor: number | undefined;
     try {
       descriptor = openSync(this.#file, 'r');
-      const position = this.#front.readUInt32BE(0);
-      const front = readAt(descriptor, position, this.#front.length);
-      return front?.equals(this.#front) === true ? readAt(descriptor, position + start, length) : undefined;
+      const position = this.#head.readUInt32BE(0);
+      const head = readAt(descriptor, position, this.#head.length);
+      return head?.equals(this.#head) === true ? readAt(descriptor, position + start, length) : undefined;
     } catch {
       return undefined;
     } finally {

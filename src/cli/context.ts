@@ -37,7 +37,7 @@ export interface CliIo {
   /** Why writing to standard output failed; undefined if it works, or if its reader has closed it. */
   outputFailure(): Promise<Error | undefined>;
   /** Prompts on standard error and resolves with the typed line. Undefined without a terminal. */
-  readonly ask: ((question: string) => Promise<string>) | undefined;
+  readonly prompt: ((question: string) => Promise<string>) | undefined;
   /** Only if standard input and output are a terminal. */
   readonly screen: Screen | undefined;
   /** Routes all `passedSignals` exclusively to the listener, until the returned function is called. */
@@ -62,9 +62,9 @@ export interface Screen {
 export const passedSignals = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
 export type PassedSignal = (typeof passedSignals)[number];
 
-/** Without a response for this long, a command prints the reason, and again after `tellAgainMs`. */
+/** Without a response for this long, a command prints the reason, and again after `reportAgainMs`. */
 export const silentMs = 1_500;
-const tellAgainMs = 10_000;
+const reportAgainMs = 10_000;
 
 interface GlobalOptions {
   readonly server: readonly string[];
@@ -175,7 +175,7 @@ export function streamsOf({ stdout, stderr, programName }: CliIo): Omit<OutputOp
 
 interface RetryOptions {
   /** For long-running commands: waits for unreachable members, and spreads load across the servers. */
-  readonly patient?: boolean;
+  readonly isLongRunning?: boolean;
   readonly onRetry?: (error: ClientError, elapsedMs: number) => void;
 }
 
@@ -183,7 +183,7 @@ interface RetryOptions {
 export async function withClient<R>(
   context: CliContext,
   use: (client: RollcallClient) => Promise<R>,
-  { patient = false, onRetry }: RetryOptions = {},
+  { isLongRunning = false, onRetry }: RetryOptions = {},
 ): Promise<R> {
   const client = new RollcallClient({
     namespace: 'default',
@@ -195,8 +195,8 @@ export async function withClient<R>(
     tokenFile: context.tokenFile,
     callTimeoutMs: Math.min(context.timeoutMs, 600_000),
     // Short commands try the servers in the given order, and fail fast if none is listening.
-    spread: patient,
-    failFast: !patient,
+    spread: isLongRunning,
+    failFast: !isLongRunning,
     onRetry,
     ...context.io.runtime,
   });
@@ -211,10 +211,10 @@ export async function withClient<R>(
 export function withRetryNotices<R>(context: CliContext, use: (client: RollcallClient) => Promise<R>): Promise<R> {
   const { output } = context;
   if (output.format === 'json') return withClient(context, use);
-  let toldMs = Number.NEGATIVE_INFINITY;
+  let reportedMs = Number.NEGATIVE_INFINITY;
   const onRetry = (error: ClientError, elapsedMs: number): void => {
-    if (elapsedMs < silentMs || performance.now() - toldMs < tellAgainMs) return;
-    toldMs = performance.now();
+    if (elapsedMs < silentMs || performance.now() - reportedMs < reportAgainMs) return;
+    reportedMs = performance.now();
     output.message(retryNotice(error));
   };
   return withClient(context, use, { onRetry });

@@ -8,7 +8,7 @@ import { isTerminalClosed, withoutDuplicateSignals } from '../base/system-signal
 import type { CliIo, PassedSignal } from './context.ts';
 import { passedSignals } from './context.ts';
 import { runCli } from './program.ts';
-import { askOnTerminal, screenOf } from './output/terminal.ts';
+import { promptOnTerminal, screenOf } from './output/terminal.ts';
 
 /** Aborted when standard output is no longer writable, as with `| head` or a full disk. */
 const outputOver = new AbortController();
@@ -60,7 +60,7 @@ const io: CliIo = {
   launcherPath: existsSync(launcher) ? launcher : undefined,
   stdin: () => process.stdin,
   environment: process.env,
-  ask: isatty(0) && isatty(2) ? askOnTerminal : undefined,
+  prompt: isatty(0) && isatty(2) ? promptOnTerminal : undefined,
   screen: isatty(0) && isatty(1) ? screenOf(process.stdin, process.stdout) : undefined,
   interrupted,
   readerGone,

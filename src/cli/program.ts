@@ -54,7 +54,7 @@ export async function runCli(args: readonly string[], started: CliIo): Promise<n
     await checkWritten(io);
     return exitCode;
   } catch (error) {
-    return tell(error, io, {
+    return report(error, io, {
       format,
       takesStale,
       dashed: command === undefined ? dashedExample(own, error) : undefined,
@@ -129,7 +129,7 @@ export function buildProgram(io: CliIo, { args = [], command, quietErrors, done 
   addGlobalOptions(program);
   addCommands(args, program, io, done, command);
   program.helpCommand('help [command]', 'show help for a command');
-  askForRequiredLast(program);
+  checkRequiredLast(program);
   if (!isVersionOfCommand(program, args)) program.version(packageVersion(), versionFlag, 'print the version');
   return program;
 }
@@ -142,7 +142,7 @@ function globalOptionNames({ options }: Command, helper: Help): string {
 }
 
 /** Commander checks required options before unknown ones, and would report a misspelt option as missing. */
-function askForRequiredLast(program: Command): void {
+function checkRequiredLast(program: Command): void {
   const required = program.commands.flatMap(({ options }) => options.filter(({ mandatory }) => mandatory));
   for (const option of required) option.makeOptionMandatory(false);
   program.hook('preAction', (_, action) => {
@@ -200,27 +200,27 @@ interface Circumstances {
 }
 
 /** Prints the failure of a command and returns its exit code. */
-function tell(error: unknown, io: CliIo, circumstances: Circumstances): number {
+function report(error: unknown, io: CliIo, circumstances: Circumstances): number {
   const { format } = circumstances;
   // Commander has already printed the output.
   if (error instanceof CommanderError && error.exitCode === 0) return exitCodes.ok;
   if (error instanceof CommanderError && error.code === 'commander.help' && format === 'table') return exitCodes.usage;
   const output = new Output({ ...streamsOf(io), format });
-  const told = toldAs(error, circumstances);
+  const cliError = explained(error, circumstances);
   if (format === 'json') {
-    const { reason, code, message, field = null, hint, exitCode, mayHaveApplied, retryAfterMs = null } = told;
+    const { reason, code, message, field = null, hint, exitCode, mayHaveApplied, retryAfterMs = null } = cliError;
     const facts = { field, exitCode, mayHaveApplied, retryAfterMs };
     output.jsonError({ reason, code, message: output.advice(message), hint: output.advice(hint), ...facts });
   } else {
     // Only the command's own errors have several lines, such as one for each mistake in a file.
-    const text = `error: ${told.message}`;
+    const text = `error: ${cliError.message}`;
     for (const line of error instanceof ClientError ? [text] : text.split('\n')) output.message(line);
-    output.message(`next: ${told.hint}`);
+    output.message(`next: ${cliError.hint}`);
   }
-  return told.exitCode;
+  return cliError.exitCode;
 }
 
-function toldAs(error: unknown, { takesStale, dashed }: Circumstances): CliError {
+function explained(error: unknown, { takesStale, dashed }: Circumstances): CliError {
   if (error instanceof CliError) return error;
   if (error instanceof ClientError) return cliErrorOf(error, takesStale);
   if (error instanceof CommanderError) {

@@ -9,7 +9,7 @@ import { fieldPath } from './input-checks.ts';
 
 type Check = (field: string, value: unknown) => void;
 
-function refuse(field: string, value: unknown, allowed: string): never {
+function reject(field: string, value: unknown, allowed: string): never {
   throw ClientError.invalidField(field, `must be ${allowed}, not ${shown(value)}`);
 }
 
@@ -20,7 +20,7 @@ function shown(value: unknown): string {
 }
 
 const text: Check = (field, value) => {
-  if (typeof value !== 'string') refuse(field, value, 'a string');
+  if (typeof value !== 'string') reject(field, value, 'a string');
 };
 
 /** Keeps the value out of the error message. */
@@ -31,35 +31,35 @@ const secret: Check = (field, value) => {
 /** Also accepts numeric strings, as read from environment variables; the encoder handles them. */
 const whole: Check = (field, value) => {
   if (typeof value === 'number' || (typeof value === 'string' && /^\d{1,15}$/.test(value))) return;
-  refuse(field, value, 'a whole number');
+  reject(field, value, 'a whole number');
 };
 
 const keyFlags: Check = (field, value) => {
   if (typeof value !== 'bigint') whole(field, value);
-  else if (value !== BigInt.asUintN(64, value)) refuse(field, String(value), '0 to 2^64 - 1');
+  else if (value !== BigInt.asUintN(64, value)) reject(field, String(value), '0 to 2^64 - 1');
 };
 
 const flag: Check = (field, value) => {
-  if (typeof value !== 'boolean') refuse(field, value, 'true or false');
+  if (typeof value !== 'boolean') reject(field, value, 'true or false');
 };
 
 const callback: Check = (field, value) => {
-  if (typeof value !== 'function') refuse(field, value, 'a function');
+  if (typeof value !== 'function') reject(field, value, 'a function');
 };
 
 const signal: Check = (field, value) => {
-  if (!(value instanceof AbortSignal)) refuse(field, value, 'an AbortSignal');
+  if (!(value instanceof AbortSignal)) reject(field, value, 'an AbortSignal');
 };
 
 function oneOf(...values: readonly string[]): Check {
   return (field, value) => {
-    if (!values.includes(value as string)) refuse(field, value, `one of ${values.join(', ')}`);
+    if (!values.includes(value as string)) reject(field, value, `one of ${values.join(', ')}`);
   };
 }
 
 function listOf(check: Check): Check {
   return (field, value) => {
-    if (!Array.isArray(value)) refuse(field, value, 'an array');
+    if (!Array.isArray(value)) reject(field, value, 'an array');
     for (const [i, each] of value.entries()) check(`${field}[${i}]`, each);
   };
 }
@@ -67,12 +67,12 @@ function listOf(check: Check): Check {
 const texts = listOf(text);
 
 const setOfTexts: Check = (field, value) => {
-  if (!(value instanceof Set)) refuse(field, value, 'a Set');
+  if (!(value instanceof Set)) reject(field, value, 'a Set');
 };
 
 const textByKey: Check = (field, value) => {
   if (typeof value !== 'object' || Array.isArray(value) || value instanceof Map) {
-    refuse(field, value, 'a plain object of strings');
+    reject(field, value, 'a plain object of strings');
   }
   for (const [key, each] of Object.entries(value as object)) text(`${field}["${key}"]`, each);
 };
@@ -83,7 +83,7 @@ const anything: Check = () => undefined;
  * Rejects a misspelt option, which would be silently ignored. Other unknown names are allowed, because callers may pass
  * whole objects from this library, such as an instance or an entry.
  */
-function refuseMisspelt(field: string, given: Readonly<Record<string, unknown>>, known: readonly string[]): void {
+function rejectMisspelt(field: string, given: Readonly<Record<string, unknown>>, known: readonly string[]): void {
   for (const name of Object.keys(given)) {
     if (given[name] === undefined || known.includes(name)) continue;
     const meant = misspelt(name, known);
@@ -100,9 +100,9 @@ function objectOf(checks: Readonly<Record<string, Check>>, ...required: readonly
   const entries = Object.entries(checks);
   const known = Object.keys(checks);
   return (field, value) => {
-    if (typeof value !== 'object' || value === null) refuse(field === '' ? 'options' : field, value, 'an object');
+    if (typeof value !== 'object' || value === null) reject(field === '' ? 'options' : field, value, 'an object');
     const given = value as Readonly<Record<string, unknown>>;
-    refuseMisspelt(field, given, known);
+    rejectMisspelt(field, given, known);
     for (const name of required) {
       if ((given[name] ?? undefined) === undefined)
         throw ClientError.invalidField(fieldPath(field, name), 'is missing');
@@ -115,7 +115,7 @@ function objectOf(checks: Readonly<Record<string, Check>>, ...required: readonly
 }
 
 const configValue: Check = (field, value) => {
-  if (typeof value !== 'string' && !(value instanceof Uint8Array)) refuse(field, value, 'a string or a Uint8Array');
+  if (typeof value !== 'string' && !(value instanceof Uint8Array)) reject(field, value, 'a string or a Uint8Array');
 };
 
 const configOperation: Check = (field, value) => {
@@ -123,13 +123,13 @@ const configOperation: Check = (field, value) => {
   if (deleted === undefined)
     objectOf({ put: text, value: configValue, flags: keyFlags, secret: flag }, 'put', 'value')(field, value);
   else if (put === undefined) text(fieldPath(field, 'delete'), deleted);
-  else refuse(field, value, 'either put or delete');
+  else reject(field, value, 'either put or delete');
 };
 
 /** Applies `check` to every value of an object. */
 function byKey(check: Check, what: string): Check {
   return (field, value) => {
-    if (typeof value !== 'object') refuse(field, value, `a plain object of ${what}`);
+    if (typeof value !== 'object') reject(field, value, `a plain object of ${what}`);
     for (const [key, each] of Object.entries(value as object)) check(`${field}["${key}"]`, each);
   };
 }
@@ -195,7 +195,7 @@ const lifetime: Check = (field, value) => {
 
 function onlyTrue(instead: string): Check {
   return (field, value) => {
-    if (value !== true) refuse(field, value, `true; ${instead}`);
+    if (value !== true) reject(field, value, `true; ${instead}`);
   };
 }
 

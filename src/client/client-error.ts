@@ -162,13 +162,13 @@ export class ClientError extends Error {
 }
 
 /**
- * Whether `error` is more informative than `told`. From most to least informative: a response, a failed connection, a
+ * Whether `error` is more informative than `bestError`. From most to least informative: a response, a failed connection, a
  * refused connection, a timeout.
  */
-export function tellsMore(error: ClientError, told: ClientError | undefined): boolean {
+export function tellsMore(error: ClientError, bestError: ClientError | undefined): boolean {
   if (error.reason === 'TIMEOUT') return false;
-  if (error.reason !== 'UNREACHABLE' || told === undefined) return true;
-  return told.reason === 'UNREACHABLE' && (nothingListens(told) || !nothingListens(error));
+  if (error.reason !== 'UNREACHABLE' || bestError === undefined) return true;
+  return bestError.reason === 'UNREACHABLE' && (nothingListens(bestError) || !nothingListens(error));
 }
 
 function nothingListens({ message }: ClientError): boolean {

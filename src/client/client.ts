@@ -477,9 +477,9 @@ export class RollcallClient {
     const span = this.#spans?.continued(methods[method].slice(1));
     try {
       const bytes = await this.#calls.run(method, requestBytes(method, request), kind, span);
-      const answer = answerIn(method, bytes, 'a member', kind.write);
-      if (span?.isRecording) endRegistrySpan(span, method, answer);
-      return answer;
+      const response = answerIn(method, bytes, 'a member', kind.write);
+      if (span?.isRecording) endRegistrySpan(span, method, response);
+      return response;
     } catch (error) {
       if (span?.isRecording) endRegistrySpan(span, method, error);
       throw error;

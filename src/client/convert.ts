@@ -157,8 +157,8 @@ export function fromView(view: rollcall.v1.InstanceView.$Properties | null | und
   };
 }
 
-export function fromBatchRegistered(answer: rollcall.v1.BatchRegisterResponse): BatchRegistered {
-  const { header, leaseId, ttlMs, results } = answer;
+export function fromBatchRegistered(response: rollcall.v1.BatchRegisterResponse): BatchRegistered {
+  const { header, leaseId, ttlMs, results } = response;
   return {
     header: fromHeader(header),
     leaseId,

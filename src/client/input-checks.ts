@@ -121,8 +121,8 @@ export function checkFilter(filter: InstanceFilter): void {
     const path = `filter.except[${i}]`;
     checkConditions(path, exception);
     const { callable = false, ...texts } = exception;
-    const asks = callable || Object.values(texts).some((value) => value !== undefined && value.length > 0);
-    if (!asks) throw ClientError.invalidField(path, 'is empty, and would exclude every instance');
+    const isFiltered = callable || Object.values(texts).some((value) => value !== undefined && value.length > 0);
+    if (!isFiltered) throw ClientError.invalidField(path, 'is empty, and would exclude every instance');
   }
 }
 

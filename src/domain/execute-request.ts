@@ -1,4 +1,4 @@
-// ExecuteRequest of peer.proto, for src/gen/forwarding.ts. It is not generated, since it interleaves two fields.
+// ExecuteRequest of forwarding.proto, for src/gen/forwarding.ts. It is not generated, since it interleaves two fields.
 import { WireError, type WireReader } from '../base/encoding/wire-reader.ts';
 import type { WireWriter } from '../base/encoding/wire-writer.ts';
 

@@ -17,8 +17,8 @@ function rounded(value: number): string {
 }
 
 /** Formats the call statistics of an edge. Unknown values are ''. */
-export function formatCallStats(arrow: MapArrow): { rate: string; errors: string; mean: string; slowest: string } {
-  const { callsPerMinute: calls, errorsPerMinute, meanUs, reporting, slowestUs } = arrow;
+export function formatCallStats(edge: MapArrow): { rate: string; errors: string; mean: string; slowest: string } {
+  const { callsPerMinute: calls, errorsPerMinute, meanUs, reporting, slowestUs } = edge;
   const ms = (us: number): string => (calls === 0 ? '' : `${rounded(us / 1_000)} ms`);
   return {
     rate: reporting + calls === 0 ? '' : `${rounded(calls / 60)}/s`,

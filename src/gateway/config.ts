@@ -112,24 +112,24 @@ export function gatewayConfigOf(
     throw new FileError(problems.map((each) => document.problem(each.path, each.text)).sort((a, b) => a.line - b.line));
   }
   const config = parsed.data;
-  const refuse = (at: readonly string[], problem: string): never => {
+  const reject = (at: readonly string[], problem: string): never => {
     throw new FileError([document.problem(at, problem)]);
   };
-  if (Object.keys(config.services).length === 0) refuse(['services'], 'is empty; name the services that callers need');
+  if (Object.keys(config.services).length === 0) reject(['services'], 'is empty; name the services that callers need');
   if (Object.keys(config.callers).length === 0 && !config.anonymous) {
-    refuse(['callers'], 'is missing; name callers with their token files, or write `anonymous: true`');
+    reject(['callers'], 'is missing; name callers with their token files, or write `anonymous: true`');
   }
-  if ((config.tls.certificate === '') !== (config.tls.key === '')) refuse(['tls'], 'needs both certificate and key');
+  if ((config.tls.certificate === '') !== (config.tls.key === '')) reject(['tls'], 'needs both certificate and key');
   // Paths are relative to the configuration file, so that the whole folder can be moved.
   const folder = dirname(resolve(workingDirectory, path));
   const absolute = (each: string): string => (each === '' ? '' : resolve(folder, expandPath(each, environment)));
   const { ca, certificate, key, preferredServers, servers, tokenFile } = config.registry;
   const callers = Object.entries(config.callers).map(([name, caller]) => {
-    if (caller.tokenFile === '') refuse(['callers', name, 'tokenFile'], 'is empty; name the file with the token');
+    if (caller.tokenFile === '') reject(['callers', name, 'tokenFile'], 'is empty; name the file with the token');
     return [name, { ...caller, tokenFile: absolute(caller.tokenFile) }] as const;
   });
   const remotes = Object.entries(config.remotes).map(([name, remote]) => {
-    if (remote.tokenFile === '') refuse(['remotes', name, 'tokenFile'], 'is empty; name the file with the token');
+    if (remote.tokenFile === '') reject(['remotes', name, 'tokenFile'], 'is empty; name the file with the token');
     return [name, { tokenFile: absolute(remote.tokenFile), ca: absolute(remote.ca) }] as const;
   });
   const services = Object.entries(config.services).map(([name, service]) => {

@@ -1,11 +1,11 @@
 import type { ClientRequest } from 'node:http';
-import { retryBounds } from '../domain/balance/retries.ts';
+import { retryLimits } from '../domain/balance/retries.ts';
 import type { Clock, Timer } from '../base/clock.ts';
 import { forgive } from '../client/resolve/forgiving-socket.ts';
 
 /** Destroys `connection` after the connect timeout, unless the timer is cancelled. */
 export function setConnectTimer(clock: Clock, connection: { destroy(error: Error): unknown }): Timer {
-  let timer = clock.setTimer(retryBounds.connectMsMax, () => {
+  let timer = clock.setTimer(retryLimits.connectMsMax, () => {
     // After a process pause, timers run before the sockets are polled, so the connection may be established.
     timer = clock.nextTurn(() => connection.destroy(new Error('no connection in time')));
   });

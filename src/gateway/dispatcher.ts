@@ -12,9 +12,9 @@ export const dispatchLimits = {
   dispatchesMax: 16,
   /** Concurrent requests per dispatch. */
   callsMax: 32,
-  answerBytesMax: 1024 * 1024,
+  responseBytesMax: 1024 * 1024,
   /** The total response size per dispatch. */
-  answersBytesMax: 16 * 1024 * 1024,
+  responsesBytesMax: 16 * 1024 * 1024,
 } as const;
 
 /** An instance that returned no usable response. */
@@ -95,18 +95,18 @@ class Round {
     const { endpoints, response, timeoutMs } = this.#dispatch;
     const timer = this.#clock.setTimer(timeoutMs, () => this.#end.abort());
     response.once('close', () => this.#end.abort());
-    const answers: DispatchResult[] = [];
+    const responses: DispatchResult[] = [];
     const left = endpoints.entries();
     try {
       const send = await this.#prepare();
       const lane = async (): Promise<void> => {
-        for (const [i, endpoint] of left) answers[i] = await this.#call(endpoint, send);
+        for (const [i, endpoint] of left) responses[i] = await this.#call(endpoint, send);
       };
       await Promise.all(Array.from({ length: dispatchLimits.callsMax }, lane));
     } finally {
       timer.cancel();
     }
-    return answers;
+    return responses;
   }
 
   async #prepare(): Promise<Send> {
@@ -114,8 +114,8 @@ class Round {
     try {
       return await this.#dispatch.prepare(this.#body, signal);
     } catch (error) {
-      const isRefused = error instanceof Problem && (error.status < 500 || error.status === 501);
-      if (isRefused && !signal.aborted) throw error;
+      const isRejected = error instanceof Problem && (error.status < 500 || error.status === 501);
+      if (isRejected && !signal.aborted) throw error;
       // The instances are not responding: report the error for each one.
       return () => Promise.reject(error as Error);
     }
@@ -141,19 +141,19 @@ class Round {
   }
 
   async #read(body: AsyncIterable<Buffer>): Promise<Buffer> {
-    const { answerBytesMax, answersBytesMax } = dispatchLimits;
+    const { responseBytesMax, responsesBytesMax } = dispatchLimits;
     const chunks: Buffer[] = [];
     let bytes = 0;
     for await (const chunk of body) {
       chunks.push(chunk);
       bytes += chunk.length;
       this.#bytes += chunk.length;
-      const isTooLarge = bytes > answerBytesMax;
-      if (!isTooLarge && this.#bytes <= answersBytesMax) continue;
+      const isTooLarge = bytes > responseBytesMax;
+      if (!isTooLarge && this.#bytes <= responsesBytesMax) continue;
       this.#bytes -= bytes;
       const [what, max] = isTooLarge
-        ? ['its response has', answerBytesMax]
-        : ['all responses together have', answersBytesMax];
+        ? ['its response has', responseBytesMax]
+        : ['all responses together have', responsesBytesMax];
       throw new Error(`${what} more than ${max} bytes`);
     }
     return Buffer.concat(chunks);

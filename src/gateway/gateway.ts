@@ -43,7 +43,7 @@ export interface GatewayOptions {
   readonly onCall: (report: CallReport) => void;
   readonly onFault: (error: unknown) => void;
   /** Called if a changed file is invalid. Its previous content stays in use. */
-  readonly onRefused: (error: unknown) => void;
+  readonly onRejected: (error: unknown) => void;
   /** Called if the span collector or the cache fails, or the registry is late. Default: ignored. */
   readonly onWarning?: (message: string, error: unknown) => void;
 }
@@ -83,8 +83,8 @@ export class Gateway {
 
   /** Resolves with the ports. Rejects if a token cannot be read, or an address is not available. */
   async start(): Promise<GatewayPorts> {
-    const { clock, config, onCall, onFault, onRefused, random } = this.#options;
-    const far = await usable('remotes', openRemoteGateways(config, { clock, onRefused }));
+    const { clock, config, onCall, onFault, onRejected, random } = this.#options;
+    const far = await usable('remotes', openRemoteGateways(config, { clock, onRejected }));
     this.#files.push(far.files);
     const services = this.#services(far.findHop);
     const metrics = new GatewayMetrics(services);
@@ -96,13 +96,13 @@ export class Gateway {
       (loaded ??= import('./grpc/grpc-json.ts').then(({ GrpcJson }) => new GrpcJson(this.#grpc, clock, types)));
     const plain = new PlainRoutes({ client: this.#client, config, resolvers, grpcJson, clock });
     const pseudonym = `rollcall-${Buffer.from(random.bytes('pseudonym', 6)).toString('hex')}`;
-    const { callers, files } = await usable('callers', openCallers(config, { clock, onRefused }));
+    const { callers, files } = await usable('callers', openCallers(config, { clock, onRejected }));
     this.#files.push(files);
     const gateway = (this.#server = new GatewayServer({
       services,
       callers,
-      answerPlain: (call) => plain.answer(call),
-      forwardJson: async (call, answer) => (await grpcJson()).forward(call, answer),
+      respondPlain: (call) => plain.respond(call),
+      forwardJson: async (call, respond) => (await grpcJson()).forward(call, respond),
       pseudonym,
       isSecure: config.tls.certificate !== '',
       trustedProxies: config.trustedProxies,
@@ -179,10 +179,10 @@ export class Gateway {
 
   /** Resolves with the port for callers. */
   async #listen(gateway: GatewayServer, pseudonym: string): Promise<number> {
-    const { clock, config, onRefused } = this.#options;
+    const { clock, config, onRejected } = this.#options;
     let certificate: CertificateFiles | undefined;
     if (config.tls.certificate !== '') {
-      certificate = await usable('tls', openCertificate({ ...config.tls, clock, onRefused }));
+      certificate = await usable('tls', openCertificate({ ...config.tls, clock, onRejected }));
       this.#files.push(certificate);
     }
     const grpc = new GrpcProxy({
@@ -192,7 +192,7 @@ export class Gateway {
       trustedProxies: config.trustedProxies,
     });
     const http1 = gateway.server;
-    const http2 = createHttp2Server({ clock, http1, onGrpc: (...call) => void grpc.answer(...call) });
+    const http2 = createHttp2Server({ clock, http1, onGrpc: (...call) => void grpc.respond(...call) });
     hold(http2, 'session', this.#sessions);
     multiplexProtocols({ http1, http2, clock, certificate });
     // Must come after the protocol multiplexer, which removes existing listeners.

@@ -6,7 +6,7 @@ export interface RereadOptions<Content> {
   readonly read: () => Promise<Content>;
   readonly clock: Clock;
   /** Called once for each version of the files that cannot be used. The last good one stays in use. */
-  readonly onRefused: (error: unknown) => void;
+  readonly onRejected: (error: unknown) => void;
 }
 
 /** The polling interval, ms. Only polling detects changes on every file system. */
@@ -18,7 +18,7 @@ export class RereadFiles<Content> {
   readonly #listeners: (() => void)[] = [];
   #content: Content;
   /** The last reported error. */
-  #told = '';
+  #reported = '';
   #timer: Timer | undefined;
 
   private constructor(options: RereadOptions<Content>, content: Content) {
@@ -55,11 +55,11 @@ export class RereadFiles<Content> {
         this.#content = content;
         for (const listener of this.#listeners) listener();
       }
-      this.#told = '';
+      this.#reported = '';
     } catch (error) {
       // The files may be only partly updated; the next poll picks up the rest.
-      if (this.#told !== String(error)) this.#options.onRefused(error);
-      this.#told = String(error);
+      if (this.#reported !== String(error)) this.#options.onRejected(error);
+      this.#reported = String(error);
     }
     this.#arm();
   }

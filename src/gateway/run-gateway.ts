@@ -12,7 +12,7 @@ import type { CallReport } from './telemetry/call-record.ts';
 const stopGraceMs = 10_000;
 const logGraceMs = 1_000;
 
-const gatherMs = 100;
+const accessLogFlushMs = 100;
 
 /** Logs each call. Lines are batched briefly, because one write per call would cost more than formatting it. */
 class AccessLog {
@@ -26,7 +26,7 @@ class AccessLog {
   }
 
   add(report: CallReport): void {
-    if (this.#waiting.length === 0) this.#clock.setTimer(gatherMs, () => this.flush(), { unref: true });
+    if (this.#waiting.length === 0) this.#clock.setTimer(accessLogFlushMs, () => this.flush(), { unref: true });
     this.#waiting.push(report);
   }
 
@@ -50,7 +50,7 @@ export async function runGateway(config: GatewayConfig, signal: AbortSignal): Pr
     onCall: (report) => accessLog.add(report),
     onFault: (error) => log.logger.error({ err: error }, 'could not respond to a call'),
     onWarning: (message, error) => log.logger.warn({ err: error }, message),
-    onRefused: (error) =>
+    onRejected: (error) =>
       log.logger.error(
         { err: error },
         'a changed file cannot be used; its previous content stays in use until it is corrected',

@@ -7,20 +7,20 @@ export type ForwardRequest =
   | ({ readonly kind: 'execute' } & ExecuteRequest)
   | ({ readonly kind: 'renew' } & RenewRequest)
   | ({ readonly kind: 'hash-query' } & HashRequest)
-  | ({ readonly kind: 'hash-verdict' } & HashReport)
-  | ({ readonly kind: 'order' } & AdminRequest)
+  | ({ readonly kind: 'hash-report' } & HashReport)
+  | ({ readonly kind: 'admin' } & AdminRequest)
   | ({ readonly kind: 'state-wanted' } & SnapshotRequest)
-  | ({ readonly kind: 'question' } & QueryRequest);
+  | ({ readonly kind: 'query' } & QueryRequest);
 
 export function writeForwardRequest(writer: WireWriter, message: ForwardRequest): void {
   switch (message.kind) {
     case 'execute': writeExecuteRequest(writer.beginMessage(1), message); break;
     case 'renew': writeRenewRequest(writer.beginMessage(2), message); break;
     case 'hash-query': writeHashRequest(writer.beginMessage(3), message); break;
-    case 'hash-verdict': writeHashReport(writer.beginMessage(4), message); break;
-    case 'order': writeAdminRequest(writer.beginMessage(5), message); break;
+    case 'hash-report': writeHashReport(writer.beginMessage(4), message); break;
+    case 'admin': writeAdminRequest(writer.beginMessage(5), message); break;
     case 'state-wanted': writeSnapshotRequest(writer.beginMessage(6), message); break;
-    case 'question': writeQueryRequest(writer.beginMessage(7), message); break;
+    case 'query': writeQueryRequest(writer.beginMessage(7), message); break;
   }
   writer.endMessage();
 }
@@ -33,10 +33,10 @@ export function readForwardRequest(reader: WireReader): ForwardRequest {
     case 1: return { kind: 'execute', ...readExecuteRequest(body) };
     case 2: return { kind: 'renew', ...readRenewRequest(body) };
     case 3: return { kind: 'hash-query', ...readHashRequest(body) };
-    case 4: return { kind: 'hash-verdict', ...readHashReport(body) };
-    case 5: return { kind: 'order', ...readAdminRequest(body) };
+    case 4: return { kind: 'hash-report', ...readHashReport(body) };
+    case 5: return { kind: 'admin', ...readAdminRequest(body) };
     case 6: return { kind: 'state-wanted', ...readSnapshotRequest(body) };
-    case 7: return { kind: 'question', ...readQueryRequest(body) };
+    case 7: return { kind: 'query', ...readQueryRequest(body) };
     default: throw new WireError('unknown field ' + reader.field + ' of ForwardRequest', reader.offset);
   }
 }
@@ -45,16 +45,16 @@ export type ForwardResponse =
   | ({ readonly kind: 'executed' } & Outcomes)
   | ({ readonly kind: 'renewed' } & RenewResponse)
   | ({ readonly kind: 'hash' } & HashResponse)
-  | ({ readonly kind: 'ordered' } & Outcomes)
-  | ({ readonly kind: 'answered' } & QueryResponse);
+  | ({ readonly kind: 'admin' } & Outcomes)
+  | ({ readonly kind: 'query' } & QueryResponse);
 
 export function writeForwardResponse(writer: WireWriter, message: ForwardResponse): void {
   switch (message.kind) {
     case 'executed': writeOutcomes(writer.beginMessage(1), message); break;
     case 'renewed': writeRenewResponse(writer.beginMessage(2), message); break;
     case 'hash': writeHashResponse(writer.beginMessage(3), message); break;
-    case 'ordered': writeOutcomes(writer.beginMessage(4), message); break;
-    case 'answered': writeQueryResponse(writer.beginMessage(5), message); break;
+    case 'admin': writeOutcomes(writer.beginMessage(4), message); break;
+    case 'query': writeQueryResponse(writer.beginMessage(5), message); break;
   }
   writer.endMessage();
 }
@@ -67,8 +67,8 @@ export function readForwardResponse(reader: WireReader): ForwardResponse {
     case 1: return { kind: 'executed', ...readOutcomes(body) };
     case 2: return { kind: 'renewed', ...readRenewResponse(body) };
     case 3: return { kind: 'hash', ...readHashResponse(body) };
-    case 4: return { kind: 'ordered', ...readOutcomes(body) };
-    case 5: return { kind: 'answered', ...readQueryResponse(body) };
+    case 4: return { kind: 'admin', ...readOutcomes(body) };
+    case 5: return { kind: 'query', ...readQueryResponse(body) };
     default: throw new WireError('unknown field ' + reader.field + ' of ForwardResponse', reader.offset);
   }
 }
@@ -135,22 +135,22 @@ export function readHashReport(reader: WireReader): HashReport {
 }
 
 export interface AdminRequest {
-  readonly order: Uint8Array | undefined;
+  readonly operation: Uint8Array | undefined;
 }
 
 export function writeAdminRequest(writer: WireWriter, message: AdminRequest): void {
-  if (message.order !== undefined) writer.bytesPresent(1, message.order);
+  if (message.operation !== undefined) writer.bytesPresent(1, message.operation);
 }
 
 export function readAdminRequest(reader: WireReader): AdminRequest {
-  let $order: AdminRequest['order'];
+  let $operation: AdminRequest['operation'];
   while (reader.next()) {
     switch (reader.field) {
-      case 1: $order = reader.bytes(); break;
+      case 1: $operation = reader.bytes(); break;
       default: throw new WireError('unknown field ' + reader.field + ' of AdminRequest', reader.offset);
     }
   }
-  return { order: $order };
+  return { operation: $operation };
 }
 
 export interface SnapshotRequest {
@@ -170,25 +170,25 @@ export function readSnapshotRequest(reader: WireReader): SnapshotRequest {
 
 export interface QueryRequest {
   readonly topic: number;
-  readonly question: Uint8Array | undefined;
+  readonly query: Uint8Array | undefined;
 }
 
 export function writeQueryRequest(writer: WireWriter, message: QueryRequest): void {
   writer.uint(1, message.topic);
-  if (message.question !== undefined) writer.bytesPresent(2, message.question);
+  if (message.query !== undefined) writer.bytesPresent(2, message.query);
 }
 
 export function readQueryRequest(reader: WireReader): QueryRequest {
   let $topic: QueryRequest['topic'] = 0;
-  let $question: QueryRequest['question'];
+  let $query: QueryRequest['query'];
   while (reader.next()) {
     switch (reader.field) {
       case 1: $topic = reader.uint(); break;
-      case 2: $question = reader.bytes(); break;
+      case 2: $query = reader.bytes(); break;
       default: throw new WireError('unknown field ' + reader.field + ' of QueryRequest', reader.offset);
     }
   }
-  return { topic: $topic, question: $question };
+  return { topic: $topic, query: $query };
 }
 
 export interface Outcomes {
@@ -249,22 +249,22 @@ export function readHashResponse(reader: WireReader): HashResponse {
 }
 
 export interface QueryResponse {
-  readonly answer: Uint8Array | undefined;
+  readonly result: Uint8Array | undefined;
 }
 
 export function writeQueryResponse(writer: WireWriter, message: QueryResponse): void {
-  if (message.answer !== undefined) writer.bytesPresent(1, message.answer);
+  if (message.result !== undefined) writer.bytesPresent(1, message.result);
 }
 
 export function readQueryResponse(reader: WireReader): QueryResponse {
-  let $answer: QueryResponse['answer'];
+  let $result: QueryResponse['result'];
   while (reader.next()) {
     switch (reader.field) {
-      case 1: $answer = reader.bytes(); break;
+      case 1: $result = reader.bytes(); break;
       default: throw new WireError('unknown field ' + reader.field + ' of QueryResponse', reader.offset);
     }
   }
-  return { answer: $answer };
+  return { result: $result };
 }
 
 export interface MemberHash {

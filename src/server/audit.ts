@@ -9,25 +9,25 @@ export interface AuditOptions {
   readonly file: string;
   readonly maxBytes: number;
   readonly clock: Clock;
-  readonly tell: (line: LogLine) => void;
+  readonly log: (line: LogLine) => void;
 }
 
-const refusalsEveryMs = 10_000;
+const denialsEveryMs = 10_000;
 
 /** Records changes, reads of secrets and permission denials in the audit log. Denials also go to the member's log. */
 export class Audit {
   readonly #log: AuditLog | undefined;
   readonly #clock: Clock;
   readonly #gate: LogThrottle;
-  readonly #tell: (line: LogLine) => void;
+  readonly #writeLog: (line: LogLine) => void;
 
-  constructor({ clock, file, maxBytes, tell }: AuditOptions) {
+  constructor({ clock, file, maxBytes, log }: AuditOptions) {
     const onFailed = (error: Error): void =>
-      tell({ level: 'error', message: `the audit log cannot be written: ${error.message}`, fields: { file } });
+      log({ level: 'error', message: `the audit log cannot be written: ${error.message}`, fields: { file } });
     this.#log = file === '' ? undefined : new AuditLog({ file, maxBytes, clock, onFailed });
     this.#clock = clock;
-    this.#gate = new LogThrottle(clock, refusalsEveryMs);
-    this.#tell = tell;
+    this.#gate = new LogThrottle(clock, denialsEveryMs);
+    this.#writeLog = log;
   }
 
   /** Call once the data directory exists, since it may contain the file. */
@@ -45,13 +45,13 @@ export class Audit {
     return log && ((read) => log.write({ outcome: 'OK', ...read }));
   }
 
-  refused({ actor, error, isEnforced, method, origin, target }: AccessDenial): void {
+  rejected({ actor, error, isEnforced, method, origin, target }: AccessDenial): void {
     const outcome = isEnforced ? error.code : `${error.code} (trial)`;
     this.#log?.write({ actor, origin, method, outcome, target, message: error.message });
     const held = this.#gate.pass(isEnforced ? 'enforced' : 'trial');
     if (held === undefined) return;
     const message = isEnforced ? 'rejected a call' : 'would reject a call if permissions were enforced';
-    this.#tell({ level: 'warn', message, fields: { actor, origin, method, target, problem: error.message, held } });
+    this.#writeLog({ level: 'warn', message, fields: { actor, origin, method, target, problem: error.message, held } });
   }
 
   /** Flushes the log, waiting at most `graceMs`. */

@@ -82,7 +82,7 @@ export class BackupDirectory {
     for await (const { data, expectedBytes } of parts) {
       wholeBytes += expectedBytes;
       if (target.bytes >= lookAt) {
-        await this.#checkRoom(disk, Math.max(0, wholeBytes - target.bytes));
+        await this.#checkCapacity(disk, Math.max(0, wholeBytes - target.bytes));
         lookAt = target.bytes + lookEveryBytes;
       }
       await target.write(data);
@@ -90,7 +90,7 @@ export class BackupDirectory {
     }
   }
 
-  async #checkRoom(disk: Disk, bytes: number): Promise<void> {
+  async #checkCapacity(disk: Disk, bytes: number): Promise<void> {
     const { dataDirectory, path } = this.#options;
     // While a backup is read, the state keeps its old files.
     for (const [each, needed, where] of [

@@ -12,19 +12,19 @@ export interface CertificateOptions {
   readonly memberId: string;
   readonly clock: Clock;
   readonly metrics: MemberMetrics;
-  readonly tell: (line: LogLine) => void;
+  readonly log: (line: LogLine) => void;
 }
 
 /** Loads a member's certificates. Reports renewals and upcoming expiry in the log and metrics. */
 export async function openCertificates(options: CertificateOptions): Promise<TlsFiles> {
-  const { clock, memberId, metrics, paths, tell } = options;
+  const { clock, memberId, metrics, paths, log } = options;
   const expires = (validity: Validity): void => {
     metrics.certificateValidFrom.set(validity.validFromMs / 1_000);
     metrics.certificateExpires.set(validity.expiresMs / 1_000);
     const trouble = expiryWarning(validity, clock.wallMs());
     if (trouble === undefined) return;
     const message = `the certificate of this member ${trouble.problem}; ${trouble.next}`;
-    tell({ level: trouble.hasExpired ? 'error' : 'warn', message, fields: { certificate: paths.certificate } });
+    log({ level: trouble.hasExpired ? 'error' : 'warn', message, fields: { certificate: paths.certificate } });
   };
   const files = await TlsFiles.open({
     paths,
@@ -32,12 +32,12 @@ export async function openCertificates(options: CertificateOptions): Promise<Tls
     clock,
     onRenewed: (validity) => {
       const until = new Date(validity.expiresMs).toISOString();
-      tell({ level: 'info', message: 'uses renewed certificates', fields: { until } });
+      log({ level: 'info', message: 'uses renewed certificates', fields: { until } });
       expires(validity);
     },
-    onRefused: (error) => {
+    onRejected: (error) => {
       const message = `renewed certificates cannot be used, keeping the previous ones: ${error.message}`;
-      tell({ level: 'warn', message, fields: {} });
+      log({ level: 'warn', message, fields: {} });
     },
   });
   const look = (): void => {

@@ -33,7 +33,7 @@ export function warningsOf(config: CheckedConfig): ConfigProblem[] {
   return [
     ...uselessPlaintextRule(config),
     ...memberWarnings(config),
-    ...unheardAddresses(config),
+    ...ipv4OnlyListeners(config),
     ...wildcardAdministrators(config),
   ];
 }
@@ -62,7 +62,7 @@ function enforcement({ auth, tls }: PartialConfig): ConfigProblem[] {
 }
 
 /** An IPv4 listener does not accept IPv6 connections, even on the wildcard address. */
-function unheardAddresses({ initialMembers, listen, memberId }: CheckedConfig): ConfigProblem[] {
+function ipv4OnlyListeners({ initialMembers, listen, memberId }: CheckedConfig): ConfigProblem[] {
   const own = initialMembers.find(({ id }) => id === memberId);
   return (['client', 'peer'] as const).flatMap((name) => {
     const known = own?.[name];

@@ -117,12 +117,12 @@ export function memberConfigOf(
   const own = initialMembers.find(({ id }) => id === config.memberId);
   if (own === undefined) throw new FileError([document.problem(['memberId'], 'is not in initialMembers; add it')]);
   const directory = dataDirectoryOf(config.dataDirectory, workingDirectory, environment);
-  const toldAt = (what: string): FileProblem => document.problem(['dataDirectory'], what);
+  const problemAt = (what: string): FileProblem => document.problem(['dataDirectory'], what);
   // Relative to the configuration file, so that a folder with all of them can be moved.
   const folder = dirname(resolve(workingDirectory, file));
   const absolute = (path: string): string => resolve(folder, expandPath(path, environment));
   const written = (path: string): string => outputPath(expandPath(path, environment), folder, directory.path);
-  if (directory.problem !== undefined) throw new FileError([toldAt(directory.problem)]);
+  if (directory.problem !== undefined) throw new FileError([problemAt(directory.problem)]);
   return {
     ...config,
     initialMembers,
@@ -139,7 +139,7 @@ export function memberConfigOf(
     peerAddress: own.peerAddress,
     clientAddress: own.clientAddress,
     join: config.join.map(formatHostPort),
-    warnings: directory.warning === undefined ? warnings : [...warnings, toldAt(directory.warning)],
+    warnings: directory.warning === undefined ? warnings : [...warnings, problemAt(directory.warning)],
   };
 }
 

@@ -57,11 +57,11 @@ async function serve({ data, port }: ConsensusThreadStart): Promise<void> {
   const times = replicaTimes(rest.tickMs, heartbeatTicks, electionTicksMin, electionTicksMax);
   const { tls } = rest;
   // The main thread reports problems with renewed files.
-  const silent = { onRenewed: () => undefined, onRefused: () => undefined };
+  const silent = { onRenewed: () => undefined, onRejected: () => undefined };
   const source = tls && (await TlsFiles.open({ paths: tls.paths, memberId, clock, ...silent }));
   const heap = rest.garbageBytesMax < Infinity ? new HeapLimiter(clock, rest.garbageBytesMax) : undefined;
   const disk = measuredDisk(await NodeDisk.open(dataDirectory), clock, (path, bytes, ms) => {
-    consensusHost.tellDiskWrite(path, bytes, ms);
+    consensusHost.reportDiskWrite(path, bytes, ms);
     // The garbage of this thread is mostly entries, so check when some were written.
     heap?.check();
   });

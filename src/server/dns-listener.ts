@@ -25,7 +25,7 @@ export function memberDns(
 ): MemberDns {
   const given = new ResolverCacheTracker(() => replica.state, clock, dns.ttlSeconds * 1_000);
   traffic.addWatchers(given);
-  const answerer = new DnsResponder({
+  const responder = new DnsResponder({
     ...dns,
     given,
     noteLookup: traffic.noteLookup,
@@ -45,10 +45,10 @@ export function memberDns(
     telemetry.queried(outcome, address);
   };
   return {
-    server: new DnsServer({ ...dns, answerer, clock, onError, onQuery, quotas }),
+    server: new DnsServer({ ...dns, responder, clock, onError, onQuery, quotas }),
     resolve: async (bytes, { ednsBytes, ...source }) => {
       const query = readQuery(bytes);
-      const result = query && (await answerer.answer({ ...query, ednsBytes }, source));
+      const result = query && (await responder.answer({ ...query, ednsBytes }, source));
       if (result !== undefined) onQuery(result.code, source.address);
       return result;
     },

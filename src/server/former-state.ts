@@ -16,11 +16,11 @@ import type { FormerState } from './new-cluster.ts';
 /** @throws BackupFileError for a file that is not a complete backup. */
 export async function readBackupState(path: string): Promise<FormerState & { readonly head: BackupHeader }> {
   const registry = new RegistryState();
-  const found: { head?: BackupHeader; mark?: StateCheckpoint; membership?: Membership } = {};
+  const found: { head?: BackupHeader; checkpoint?: StateCheckpoint; membership?: Membership } = {};
   const read = (onHead?: Parameters<typeof readBackup>[1]): AsyncIterable<readonly StateChange[]> =>
     readBackup(createReadStream(path, { highWaterMark: chunkBytesMax }), onHead);
   const pairs = read((head, { mark, membership }) => {
-    Object.assign(found, { head, mark, membership });
+    Object.assign(found, { head, checkpoint: mark, membership });
     registry.beginLoad(mark);
   });
   for await (const batch of pairs) {
@@ -28,11 +28,11 @@ export async function readBackupState(path: string): Promise<FormerState & { rea
     for (const { key, value } of batch) if (value !== undefined) registry.addLoaded(key, value);
   }
   registry.finishLoad();
-  const { head, mark, membership } = found;
-  if (head === undefined || mark === undefined || membership === undefined) {
+  const { head, checkpoint, membership } = found;
+  if (head === undefined || checkpoint === undefined || membership === undefined) {
     throw new Error('a backup was read without its head');
   }
-  return { clusterId: head.clusterId, head, base: baseOf(mark), membership, registry, records: () => read() };
+  return { clusterId: head.clusterId, head, base: baseOf(checkpoint), membership, registry, records: () => read() };
 }
 
 export interface OwnState extends FormerState {
@@ -61,16 +61,16 @@ export async function withOwnState<R>(
   const { store, installed } = directory;
   try {
     const registry = await loadRegistry(store, () => new RegistryState());
-    const { index, prefixHash } = store.mark;
-    const { log, recovered, damage } = await storage.openLog({
+    const { index, prefixHash } = store.checkpoint;
+    const { log, recovered, corruption } = await storage.openLog({
       state: { index, prefixHash, isLost: false, installed },
       mayRepair: () => false,
       onFailure: () => undefined,
     });
     await log.close();
-    if (damage !== undefined) throw new StorageError('damaged', 'log', damage);
+    if (corruption !== undefined) throw new StorageError('damaged', 'log', corruption);
     const skipped = new Set(skipEntries.map(formatEntryName));
-    let base = baseOf(store.mark);
+    let base = baseOf(store.checkpoint);
     for (const entry of recovered.entries) {
       if (entry.index <= index) continue;
       const applied = forState(entry);

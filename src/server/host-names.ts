@@ -25,7 +25,7 @@ interface NamedAddress {
 }
 
 const namespace = 'default';
-const dns = { actor: 'dns', origin: '' };
+const dnsCaller = { actor: 'dns', origin: '' };
 
 export function hostNames(
   { access, clusters, replica }: { readonly access: Access; readonly clusters: ClusterView; readonly replica: Replica },
@@ -53,7 +53,7 @@ function nodeDirectory(replica: Replica, access: Access, clock: Clock): NodeDire
   const isVisible = (node: NamedAddress): boolean =>
     index()
       .onNode(namespace, node.name)
-      .some(({ name }) => access.sees(dns, serviceTarget(name)));
+      .some(({ name }) => access.sees(dnsCaller, serviceTarget(name)));
   return {
     memberAddresses: () => members().map(({ address }) => address),
     loading: () => (index().isWhole ? undefined : index().whole(new AbortController().signal)),

@@ -30,7 +30,7 @@ export interface ConfiguredIssuer extends Omit<JwtIssuer, 'keys'> {
 }
 
 const bytesMax = 256 * 1_024;
-const answerMsMax = 5_000;
+const responseMsMax = 5_000;
 /** Refresh intervals: for a file, for a server, and after a server failure or an unknown key. */
 const fileEveryMs = 5_000;
 const serverEveryMs = 3_600_000;
@@ -63,7 +63,7 @@ export function addressProblem({ protocol, hostname, username, password }: URL):
 export class JwtKeys implements KeySource {
   readonly #options: JwtKeysOptions;
   readonly #address: URL | undefined;
-  readonly #told = new Set<string>();
+  readonly #reported = new Set<string>();
   #current: JSONWebKeySet | undefined;
   #text: string | undefined;
   #reading: Promise<void> | undefined;
@@ -103,12 +103,12 @@ export class JwtKeys implements KeySource {
       const text = await (this.#address === undefined ? fileText(from) : this.#fetch(this.#address));
       if (text !== this.#text) this.#current = keySetIn(text);
       this.#text = text;
-      this.#told.clear();
+      this.#reported.clear();
       return true;
     } catch (error) {
       const problem = `the keys of ${from} cannot be read: ${causeOf(error)}`;
-      if (!this.#told.has(problem)) onFailed(problem);
-      this.#told.add(problem);
+      if (!this.#reported.has(problem)) onFailed(problem);
+      this.#reported.add(problem);
       return false;
     }
   }
@@ -121,7 +121,7 @@ export class JwtKeys implements KeySource {
     const options: RequestOptions = { agent: false, signal: late.signal };
     if (ca !== undefined) options.ca = [...certificatesIn(await fileText(ca), ca)];
     if (tokenFile !== undefined) options.headers = { authorization: `Bearer ${await tokenIn(tokenFile)}` };
-    const timer = clock.setTimer(answerMsMax, () => late.abort(), { unref: true });
+    const timer = clock.setTimer(responseMsMax, () => late.abort(), { unref: true });
     try {
       const request = address.protocol === 'http:' ? getPlain(address, options) : getSecure(address, options);
       const [response] = (await once(request, 'response')) as [IncomingMessage];
@@ -131,7 +131,7 @@ export class JwtKeys implements KeySource {
       request.destroy();
       throw new Error(`the server answered with status ${response.statusCode}`);
     } catch (error) {
-      throw late.signal.aborted ? new Error(`the server took longer than ${answerMsMax / 1_000} s`) : error;
+      throw late.signal.aborted ? new Error(`the server took longer than ${responseMsMax / 1_000} s`) : error;
     } finally {
       timer.cancel();
     }

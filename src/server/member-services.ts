@@ -68,7 +68,7 @@ export interface MemberServicesOptions {
   readonly alwaysEnforces?: boolean;
   readonly onSecretRead?: ((read: SecretRead) => void) | undefined;
   /** Called when a call is denied for lack of permission, or would be in trial mode. */
-  readonly onRefused?: (refusal: AccessDenial) => void;
+  readonly onRejected?: (rejection: AccessDenial) => void;
   /** Called after a client makes a change. */
   readonly onChanged?: (change: AccessChange) => void;
   /** A broken invariant: the owner ends the process. */
@@ -172,7 +172,7 @@ export function composeServices(options: MemberServicesOptions): MemberServices 
 }
 
 function accessOf(options: MemberServicesOptions): Access {
-  const { administrators = [], alwaysEnforces, clock, onChanged, onRefused, onSecretRead, replica } = options;
+  const { administrators = [], alwaysEnforces, clock, onChanged, onRejected, onSecretRead, replica } = options;
   return new Access({
     permissions,
     state: () => replica.state,
@@ -182,7 +182,7 @@ function accessOf(options: MemberServicesOptions): Access {
     isBehind: () => replica.ageMs() === unknownAgeMs,
     isRemoved: (memberId) => isRemoved(replica, memberId),
     wallMs: () => clock.wallMs(),
-    onRefused: onRefused ?? (() => undefined),
+    onRejected: onRejected ?? (() => undefined),
     onChanged: onChanged ?? (() => undefined),
   });
 }
@@ -212,7 +212,7 @@ function watchHubOf({ clock, limits, memory, onError, replica, watchLimits }: Me
     hasFallbacks: () => replica.state.table(policyTableName).count('fallback') > 0,
     onError,
     memory,
-    bounds: {
+    limits: {
       ...watchLimits,
       watchesPerStreamMax: limits.watchesPerConnectionMax,
       // For open watches, and as many rejected ones: see HubWatchSession.

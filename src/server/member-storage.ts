@@ -41,7 +41,7 @@ export async function openServingStorage(options: Omit<MemberStorageOptions, 'se
     fence: new DiskNote(disk, 'fenced'),
     replaces: new DiskNote(disk, 'replaces'),
     awaitedMembers: new DiskNote(disk, 'awaited-members'),
-    openState: (damaged) => openStateDirectory({ disk, engine, damaged: damaged ?? 'refuse' }),
+    openState: (ifCorrupt) => openStateDirectory({ disk, engine, ifCorrupt: ifCorrupt ?? 'reject' }),
     rebuildState: (stored) => rebuildState(disk, engine, stored),
     space: new DiskSpace(disk),
   };

@@ -73,7 +73,7 @@ export interface MemberTls extends ClientTlsOptions {
 
 /** A member's settings and dependencies. See MemberConfig for the configuration file. */
 export interface MemberOptions
-  extends Omit<MemberReplicaOptions, 'consensus' | 'createState' | 'duties' | 'observer' | 'storage' | 'times'> {
+  extends Omit<MemberReplicaOptions, 'consensus' | 'createState' | 'leaderTasks' | 'observer' | 'storage' | 'times'> {
   readonly memory?: ProcessMemory | undefined;
   readonly version: string;
   /** Default `dc1`. */
@@ -103,7 +103,7 @@ export interface MemberOptions
   /** If undefined, external JWTs are not accepted. */
   readonly jwt?: JwtVerifier | undefined;
   /** Called when a call is denied for lack of permission, or would be in trial mode. */
-  readonly onRefused: (refusal: AccessDenial) => void;
+  readonly onRejected: (rejection: AccessDenial) => void;
   readonly onChanged: (change: AccessChange) => void;
   readonly checks: {
     /** This member checks instances. */
@@ -268,7 +268,7 @@ export class Member {
         },
         times,
         createState: () => new RegistryState(stateMachineLimits, options.levels),
-        duties: (parts) => (made.member === undefined ? [] : made.member.#health.duties(parts)),
+        leaderTasks: (parts) => (made.member === undefined ? [] : made.member.#health.leaderTasks(parts)),
       });
       made.member = new Member(options, lock, replica);
       return made.member;

@@ -34,36 +34,36 @@ export async function openLog(storage: LogStorage, opening: LogOpening, read?: R
   const { disk } = storage;
   const { mayRepair, state } = opening;
   const note = new DiskNote(disk, 'log-damaged');
-  let damage = await note.read();
-  const isDoubtful = damage === undefined && state.isLost && state.index === 0;
+  let corruption = await note.read();
+  const isDoubtful = corruption === undefined && state.isLost && state.index === 0;
   // Write the marker first, since opening the log erases the torn write.
-  if (isDoubtful) await note.write((damage = doubt));
+  if (isDoubtful) await note.write((corruption = doubt));
   let opened;
   try {
-    opened = await open(storage, opening, damage !== undefined, read);
+    opened = await open(storage, opening, corruption !== undefined, read);
   } catch (error) {
     if (!(error instanceof StorageError) || error.kind !== 'damaged') throw error;
-    const mark = await findLogRestartPoint(disk, state);
-    if (!mayRepair(mark.membership)) throw beyondRepair(error.message);
-    await note.write((damage = error.message));
-    await beginLogAt(disk, mark, storage.segmentBytes);
+    const checkpoint = await findLogRestartPoint(disk, state);
+    if (!mayRepair(checkpoint.membership)) throw beyondRepair(error.message);
+    await note.write((corruption = error.message));
+    await beginLogAt(disk, checkpoint, storage.segmentBytes);
     opened = await open(storage, opening, true);
   }
-  if (damage === doubt && opened.recovered.torn === undefined && isDoubtful) {
+  if (corruption === doubt && opened.recovered.torn === undefined && isDoubtful) {
     await note.clear();
-    damage = undefined;
+    corruption = undefined;
   }
   const { entries, membership } = opened.recovered;
-  if (damage !== undefined && !mayRepair(membershipAfter(membership, entries))) {
+  if (corruption !== undefined && !mayRepair(membershipAfter(membership, entries))) {
     await opened.log.close();
-    throw beyondRepair(damage);
+    throw beyondRepair(corruption);
   }
   const { firstSegment } = (await requireLogCheckpoint(disk)).mark;
   const endRepair = async (): Promise<void> => {
     await note.clear();
     await removeSegmentsBefore(disk, firstSegment);
   };
-  return { ...opened, damage, endRepair };
+  return { ...opened, corruption, endRepair };
 }
 
 function beyondRepair(problem: string): StorageError {
@@ -75,15 +75,15 @@ function beyondRepair(problem: string): StorageError {
 async function open(
   { clock, disk, segmentBytes }: LogStorage,
   { onFailure, state: { index, installed } }: LogOpening,
-  isDamaged: boolean,
+  isCorrupt: boolean,
   read?: ReadLog,
 ): Promise<Pick<OpenedLog, 'log' | 'recovered'>> {
   const options = {
     clock,
     // A corrupt log may end before the state.
-    appliedIndex: isDamaged ? 0 : index,
+    appliedIndex: isCorrupt ? 0 : index,
     ...(installed === undefined ? {} : { installedIndex: installed.base.index }),
-    keepsEarlier: isDamaged,
+    keepsEarlier: isCorrupt,
     segmentBytes,
     onFailure,
   };

@@ -9,15 +9,15 @@ import { readOnlyCodes } from '../core/storage/disk/make-directories.ts';
 export function outputPath(written: string, folder: string, dataDirectory: string): string {
   if (written === '') return '';
   const path = resolve(folder, written);
-  return readOnlyCodes.has(refusalOf(path)?.code) ? resolve(dataDirectory, written) : path;
+  return readOnlyCodes.has(rejectionOf(path)?.code) ? resolve(dataDirectory, written) : path;
 }
 
 /** Returns why the audit log cannot be written, or undefined if it can. Creates nothing. */
 export function auditProblem(file: string, dataDirectory: string): string | undefined {
   // The member makes its data directory when it starts.
   if (file === '' || (dirname(file) === dataDirectory && !existsSync(dataDirectory))) return undefined;
-  const refusal = refusalOf(file);
-  return refusal && `the audit log cannot be written: ${refusal.message}`;
+  const rejection = rejectionOf(file);
+  return rejection && `the audit log cannot be written: ${rejection.message}`;
 }
 
 /** Returns why the backup directory cannot be written. The member creates it and its parents as needed. */
@@ -26,22 +26,22 @@ export function backupProblem(directory: string): string | undefined {
   let nearest = directory;
   while (!existsSync(nearest)) nearest = dirname(nearest);
   // A file of this name is not a directory, even if the member may write to it.
-  const refusal = refusalAt(`${nearest}/.`);
-  return refusal && `backups cannot be written: ${refusal.message}`;
+  const rejection = rejectionAt(`${nearest}/.`);
+  return rejection && `backups cannot be written: ${rejection.message}`;
 }
 
 /** Returns why the data directory cannot be written. */
 export function dataProblem(directory: string): string | undefined {
-  const refusal = existsSync(directory) ? refusalAt(directory) : undefined;
-  return refusal && `you cannot write there: ${refusal.message}`;
+  const rejection = existsSync(directory) ? rejectionAt(directory) : undefined;
+  return rejection && `you cannot write there: ${rejection.message}`;
 }
 
 /** A missing file needs a folder in which it can be created. */
-function refusalOf(file: string): NodeJS.ErrnoException | undefined {
-  return refusalAt(existsSync(file) ? file : dirname(file));
+function rejectionOf(file: string): NodeJS.ErrnoException | undefined {
+  return rejectionAt(existsSync(file) ? file : dirname(file));
 }
 
-function refusalAt(path: string): NodeJS.ErrnoException | undefined {
+function rejectionAt(path: string): NodeJS.ErrnoException | undefined {
   try {
     accessSync(path, constants.W_OK);
     return undefined;

@@ -10,11 +10,11 @@ export interface LogLine {
 }
 
 /** @param facts Defaults to the event's fields. */
-type Told = readonly [level: Level, message: string, facts?: object];
+type LogTemplate = readonly [level: Level, message: string, facts?: object];
 type EventOf<Kind> = Extract<ReplicaEvent, { readonly kind: Kind }>;
 
-const toldOf: {
-  readonly [Kind in ReplicaEvent['kind']]: Told | ((event: EventOf<Kind>, slowMs: number) => Told);
+const templates: {
+  readonly [Kind in ReplicaEvent['kind']]: LogTemplate | ((event: EventOf<Kind>, slowMs: number) => LogTemplate);
 } = {
   forming: ({ waitingFor }) => ['info', `forming a cluster, waits for ${waitingFor}`, {}],
   recovered: ({ torn }) =>
@@ -106,8 +106,8 @@ const toldOf: {
 /** The log line of an event of the replica. @param slowMs Longer operations get a warning. */
 export function logLineOf(event: ReplicaEvent, slowMs: number): LogLine {
   const { kind, ...facts } = event;
-  const told = toldOf[kind] as Told | ((event: ReplicaEvent, slowMs: number) => Told);
-  const [level, message, shown = facts] = typeof told === 'function' ? told(event, slowMs) : told;
+  const template = templates[kind] as LogTemplate | ((event: ReplicaEvent, slowMs: number) => LogTemplate);
+  const [level, message, shown = facts] = typeof template === 'function' ? template(event, slowMs) : template;
   const fields: Record<string, string | number | boolean> = {};
   for (const [name, value] of Object.entries(shown)) {
     if (typeof value === 'number') fields[name] = Number.isInteger(value) ? value : Math.round(value * 10) / 10;

@@ -88,7 +88,7 @@ export interface JoinRun {
    * Asks the cluster to add the member that listens for peers at this address, and retries until it has. Rejects with
    * RollcallError if the cluster rejects the member.
    */
-  readonly ask: (peerAddress: string) => Promise<RecordedMembership>;
+  readonly request: (peerAddress: string) => Promise<RecordedMembership>;
 }
 
 /** How often to check whether the member serves, if there are no events, ms. */
@@ -148,7 +148,7 @@ class MemberRun {
     this.#log = log;
     this.#clock = clock;
     this.#mesh = new MeshTelemetry({ metrics: this.#metrics, logger: log.logger, clock });
-    this.#audit = new Audit({ ...config.audit, clock, tell: (line) => this.#tell(line) });
+    this.#audit = new Audit({ ...config.audit, clock, log: (line) => this.#writeLog(line) });
   }
 
   async run(): Promise<number> {
@@ -182,9 +182,9 @@ class MemberRun {
     await checkAccess(dataDirectory);
     this.#tls = await this.#openTls();
     if (this.#stopping) return this.#finish(0);
-    await this.#awaitRoom();
+    await this.#awaitCapacity();
     if (this.#stopping) return this.#finish(0);
-    const memory = openMemory(this.#config.limits.memoryBytes, this.#clock, (line) => this.#tell(line));
+    const memory = openMemory(this.#config.limits.memoryBytes, this.#clock, (line) => this.#writeLog(line));
     this.#opening = memory.during(this.#open(memory));
     const member = await this.#opening;
     this.#member = member;
@@ -224,13 +224,13 @@ class MemberRun {
   }
 
   /** Waits for free disk space to avoid a crash loop. The health endpoints respond meanwhile. */
-  async #awaitRoom(): Promise<void> {
+  async #awaitCapacity(): Promise<void> {
     const { dataDirectory } = this.#config;
     await awaitStartupSpace({
       disk: await NodeDisk.open(dataDirectory),
       clock: this.#clock,
       onWait: async (facts) => {
-        this.#log.logger.error(facts, `waits for ${roomOn(dataDirectory)}`);
+        this.#log.logger.error(facts, `waits for ${freeSpaceOn(dataDirectory)}`);
         this.#metrics.diskFreeBytes.set(facts.freeBytes);
         await this.#startHttp();
       },
@@ -241,8 +241,8 @@ class MemberRun {
   async #openTls(): Promise<MemberTls | undefined> {
     const { anonymousClients, insecure, localPlaintext, memberId, tls: paths } = this.#config;
     if (paths === undefined) return undefined;
-    const tell = (line: LogLine): void => this.#tell(line);
-    const source = await openCertificates({ paths, memberId, clock: this.#clock, metrics: this.#metrics, tell });
+    const log = (line: LogLine): void => this.#writeLog(line);
+    const source = await openCertificates({ paths, memberId, clock: this.#clock, metrics: this.#metrics, log });
     const allowed = { allowsAnonymous: anonymousClients, allowsLocalPlaintext: localPlaintext };
     return { source, paths, validity: () => source.validity, allowsPlaintext: insecure, ...allowed };
   }
@@ -250,7 +250,7 @@ class MemberRun {
   async #open(memory: ProcessMemory): Promise<Member> {
     const config = this.#config;
     this.#jwt = await openJwtVerifier(config.issuers, this.#clock, (message) =>
-      this.#tell({ level: 'warn', message, fields: {} }),
+      this.#writeLog({ level: 'warn', message, fields: {} }),
     );
     const { logger } = this.#log;
     const { slowMs } = config.log;
@@ -260,9 +260,9 @@ class MemberRun {
       memberId: config.memberId,
       version,
       levels: supportedLevels,
-      ...(join === undefined ? {} : { join: { ask: join.ask } }),
-      ...(rejoin === undefined ? {} : { rejoin: { ask: rejoin.ask } }),
-      ...(joinRestored === undefined ? {} : { joinRestored: { ask: joinRestored.ask } }),
+      ...(join === undefined ? {} : { join: { request: join.request } }),
+      ...(rejoin === undefined ? {} : { rejoin: { request: rejoin.request } }),
+      ...(joinRestored === undefined ? {} : { joinRestored: { request: joinRestored.request } }),
       clusterName: config.clusterName,
       remoteTokens: config.remoteTokens,
       dataDirectory: config.dataDirectory,
@@ -286,7 +286,7 @@ class MemberRun {
       alwaysEnforces: config.alwaysEnforces,
       onSecretRead: this.#audit.onSecretRead,
       jwt: this.#jwt,
-      onRefused: (refusal) => this.#audit.refused(refusal),
+      onRejected: (rejection) => this.#audit.rejected(rejection),
       onChanged: (change) => this.#audit.changed(change),
       clock: this.#clock,
       random: new SystemRandom(),
@@ -339,7 +339,7 @@ class MemberRun {
       everyMs: backup.every,
       clock: this.#clock,
       read: () => replica.backup(this.#options.version),
-      tell: (line) => this.#tell(line),
+      log: (line) => this.#writeLog(line),
       onNewest: (timeMs) => this.#metrics.backupTimestamp.set(timeMs / 1_000),
     });
   }
@@ -384,7 +384,7 @@ class MemberRun {
     const health = (): HealthReport => {
       const { dataDirectory, memberId } = this.#config;
       return this.#member === undefined
-        ? waitingHealth(memberId, roomOn(dataDirectory))
+        ? waitingHealth(memberId, freeSpaceOn(dataDirectory))
         : healthOf(this.#member.status());
     };
     const ready = (): boolean => this.#member !== undefined && isReady(health(), this.#member.replica.ageMs());
@@ -417,7 +417,7 @@ class MemberRun {
   #event(event: ReplicaEvent): void {
     countReplicaEvent(this.#metrics, event);
     const line = logLineOf(event, this.#config.log.slowMs);
-    this.#tell({ ...line, fields: { ...line.fields, event: event.kind } });
+    this.#writeLog({ ...line, fields: { ...line.fields, event: event.kind } });
     // Checks in the next turn, after the event was handled.
     if (this.#lookDue) return;
     this.#lookDue = true;
@@ -427,13 +427,13 @@ class MemberRun {
     });
   }
 
-  #tell({ level, message, fields }: LogLine): void {
+  #writeLog({ level, message, fields }: LogLine): void {
     this.#log.logger[level](fields, message);
   }
 
   #watchHealth(member: Member): void {
     const { electionTicksMax, tickMs } = this.#config.raft;
-    const outages = new OutageLog({ afterMs: 2 * electionTicksMax * tickMs, tell: (line) => this.#tell(line) });
+    const outages = new OutageLog({ afterMs: 2 * electionTicksMax * tickMs, log: (line) => this.#writeLog(line) });
     this.#look = () => {
       if (this.#stopping) return;
       const status = member.status();
@@ -492,6 +492,6 @@ class MemberRun {
   }
 }
 
-function roomOn(dataDirectory: string): string {
+function freeSpaceOn(dataDirectory: string): string {
   return `room on the disk of ${dataDirectory}: free space there, or enlarge it`;
 }

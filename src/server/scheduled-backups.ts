@@ -11,7 +11,7 @@ export interface ScheduledBackupsOptions {
   readonly everyMs: number;
   readonly clock: Clock;
   readonly read: () => AsyncIterable<BackupPart>;
-  readonly tell: (line: LogLine) => void;
+  readonly log: (line: LogLine) => void;
   /** Called with the time of the last successful backup, Unix ms. */
   readonly onNewest: (timeMs: number) => void;
 }
@@ -43,7 +43,7 @@ export class ScheduledBackups {
   }
 
   async #run(): Promise<void> {
-    const { clock, directory, everyMs, onNewest, tell } = this.#options;
+    const { clock, directory, everyMs, onNewest, log } = this.#options;
     // If the directory is unreadable, the first write reports it.
     const newestMs = await directory.newestMs(clock.wallMs()).catch(() => undefined);
     if (newestMs !== undefined) onNewest(newestMs);
@@ -58,7 +58,7 @@ export class ScheduledBackups {
       } catch (error) {
         if (this.#isOver) return;
         this.#error = error instanceof Error ? error.message : String(error);
-        tell({ level: 'error', message: `no backup was written: ${this.#error}`, fields: {} });
+        log({ level: 'error', message: `no backup was written: ${this.#error}`, fields: {} });
         waitMs = Math.min(everyMs, retryMsMax);
       }
     }
@@ -76,12 +76,12 @@ export class ScheduledBackups {
   }
 
   async #write(): Promise<void> {
-    const { clock, directory, onNewest, read, tell } = this.#options;
+    const { clock, directory, onNewest, read, log } = this.#options;
     const startMs = clock.monotonicMs();
     const timeMs = clock.wallMs();
     const { bytes, file } = await directory.write(timeMs, read());
     onNewest(timeMs);
-    tell({
+    log({
       level: 'info',
       message: 'wrote a backup',
       fields: { file, bytes, ms: Math.round(clock.monotonicMs() - startMs) },

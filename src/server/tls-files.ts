@@ -21,7 +21,7 @@ export interface TlsFilesOptions {
   readonly memberId: string;
   readonly clock: Clock;
   /** Called once for each version of the files that cannot be used. The last good ones stay in use. */
-  readonly onRefused: (error: Error) => void;
+  readonly onRejected: (error: Error) => void;
   readonly onRenewed: (validity: Validity) => void;
 }
 
@@ -36,7 +36,7 @@ export class TlsFiles implements TlsSource {
   #validity: Validity;
   #seen: string;
   /** Why the files cannot be used; '': they can. */
-  #refusal = '';
+  #rejection = '';
 
   private constructor(options: TlsFilesOptions, texts: Texts) {
     const { material, validity } = checked(texts, options);
@@ -70,11 +70,11 @@ export class TlsFiles implements TlsSource {
   }
 
   async #look(): Promise<void> {
-    const { onRefused, onRenewed, paths } = this.#options;
+    const { onRejected, onRenewed, paths } = this.#options;
     try {
       const texts = await read(paths);
       const digest = digestOf(texts);
-      this.#refusal = '';
+      this.#rejection = '';
       if (digest === this.#seen) return;
       this.#seen = digest;
       const { material, validity } = checked(texts, this.#options);
@@ -84,9 +84,9 @@ export class TlsFiles implements TlsSource {
       onRenewed(validity);
     } catch (error) {
       // The renewal may be half done; the next poll picks up the remaining files.
-      const refused = error instanceof Error ? error : new Error(String(error));
-      if (refused.message !== this.#refusal) onRefused(refused);
-      this.#refusal = refused.message;
+      const rejected = error instanceof Error ? error : new Error(String(error));
+      if (rejected.message !== this.#rejection) onRejected(rejected);
+      this.#rejection = rejected.message;
     } finally {
       this.#arm();
     }
@@ -144,25 +144,25 @@ function checked(
   const clientAuthorities = paths.clientCa === undefined ? [] : certificatesIn(texts.clientCa, paths.clientCa);
   const [own = ''] = certificatesIn(texts.certificate, paths.certificate);
   const certificate = new X509Certificate(own);
-  const refuse = (path: string, text: string): never => {
+  const reject = (path: string, text: string): never => {
     throw new StorageError('refused', path, text);
   };
   const named = memberIn(certificate.subjectAltName);
   if (named !== memberId) {
     const found = named === undefined ? 'names no member' : `belongs to member ${named}`;
-    refuse(paths.certificate, `${found}; this member needs one with the URI ${memberUri(memberId)}`);
+    reject(paths.certificate, `${found}; this member needs one with the URI ${memberUri(memberId)}`);
   }
   try {
     if (!certificate.checkPrivateKey(createPrivateKey(texts.key)))
-      refuse(paths.key, 'is not the key of the certificate');
+      reject(paths.key, 'is not the key of the certificate');
   } catch (error) {
     if (error instanceof StorageError) throw error;
-    refuse(paths.key, `holds no private key: ${(error as Error).message}`);
+    reject(paths.key, `holds no private key: ${(error as Error).message}`);
   }
   const isSigned = memberAuthorities.some((pem) => certificate.verify(new X509Certificate(pem).publicKey));
   if (!isSigned) {
     const issuer = certificate.issuer.replaceAll('\n', ', ');
-    refuse(paths.certificate, `is not signed by any CA in ${paths.memberCa}; add the CA ${issuer} there`);
+    reject(paths.certificate, `is not signed by any CA in ${paths.memberCa}; add the CA ${issuer} there`);
   }
   const material = { certificate: texts.certificate, key: texts.key, memberAuthorities, clientAuthorities };
   return {

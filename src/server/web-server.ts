@@ -87,7 +87,7 @@ export function webServer(options: WebServerOptions): HttpServer {
   };
   const pages = new CrossSiteGuard({ credentials, isOwnName });
   return new HttpServer({
-    admit: (request, route) => pages.refuse(request, route),
+    admit: (request, route) => pages.reject(request, route),
     routes: [
       ...pageRoutes(),
       ...serviceMetricsRoutes({ counts, traffic, credentials, clock }),
@@ -171,12 +171,12 @@ function consulRoute(agents: AgentDrain, options: ConsulOptions): Route {
     isPrefix: true,
     methods: ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'],
     tokenOf: consulToken,
-    answer: async (request) => {
+    respond: async (request) => {
       loaded ??= import('../frontends/consul/consul-front-end.ts').then(
         ({ ConsulFrontEnd }) => new ConsulFrontEnd(options),
       );
-      const front = await loaded;
-      return agents.serve(request, () => front.answer(request));
+      const frontEnd = await loaded;
+      return agents.serve(request, () => frontEnd.respond(request));
     },
   };
 }
@@ -184,7 +184,7 @@ function consulRoute(agents: AgentDrain, options: ConsulOptions): Route {
 /** The JSON API is loaded on its first request, since its dependencies would slow down startup. */
 function jsonRoutes(options: JsonFrontEndOptions): readonly Route[] {
   let loaded: Promise<JsonFrontEnd> | undefined;
-  const front = (): Promise<JsonFrontEnd> => {
+  const frontEnd = (): Promise<JsonFrontEnd> => {
     loaded ??= import('../frontends/http/json-front-end.ts').then(({ JsonFrontEnd }) => new JsonFrontEnd(options));
     return loaded;
   };
@@ -196,8 +196,8 @@ function jsonRoutes(options: JsonFrontEndOptions): readonly Route[] {
         text,
         methods: ['GET'],
         byAnyName: 'programs',
-        refusal: problemPage,
-        answer: async (request) => (await front())[opens](request),
+        rejection: problemPage,
+        respond: async (request) => (await frontEnd())[opens](request),
       }),
     ),
     {
@@ -205,16 +205,16 @@ function jsonRoutes(options: JsonFrontEndOptions): readonly Route[] {
       methods,
       text: 'the OpenAPI document for /api/v1/',
       byAnyName: 'anybody',
-      answer: async (request) => (await front()).api.answer(request),
+      respond: async (request) => (await frontEnd()).api.respond(request),
     },
     {
       path: '/api/v1/',
       text: 'the JSON API',
       byAnyName: 'programs',
-      refusal: problemPage,
+      rejection: problemPage,
       isPrefix: true,
       methods,
-      answer: async (request) => (await front()).api.answer(request),
+      respond: async (request) => (await frontEnd()).api.respond(request),
     },
   ];
 }

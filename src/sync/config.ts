@@ -216,8 +216,8 @@ function urlMistake({ kind, url }: CheckedRegistry): string | undefined {
   const servers = serversIn(url);
   if (kind === 'zookeeper' || kind === 'dubbo') {
     const ensemble = ensembleIn(url);
-    const isRight = !ensemble.servers.includes(undefined) && nodePath.test(ensemble.chroot);
-    return isRight ? undefined : 'names no servers; write host:port of each, such as "10.0.0.1:2181,10.0.0.2:2181"';
+    const isValid = !ensemble.servers.includes(undefined) && nodePath.test(ensemble.chroot);
+    return isValid ? undefined : 'names no servers; write host:port of each, such as "10.0.0.1:2181,10.0.0.2:2181"';
   }
   if (kind === 'kubernetes' && url === '') return undefined;
   const urls = servers.map((each) => (URL.canParse(each) ? new URL(each) : undefined));

@@ -74,12 +74,12 @@ export class DelayedRemovals {
     const fresh = orphans
       .map(({ created, missing }) => ({ created, gone: missing.filter((copy) => !this.#held.has(keyOf(copy))) }))
       .filter(({ gone }) => gone.length > 0);
-    const isEmptyAnswer = fresh.length > 1 && fresh.reduce((sum, { gone }) => sum + gone.length, 0) === copies;
+    const isEmptyResponse = fresh.length > 1 && fresh.reduce((sum, { gone }) => sum + gone.length, 0) === copies;
     const lost = fresh.reduce(
       (sum, { created, gone }) => sum + Math.max(0, gone.filter(({ isCallable }) => isCallable).length - created),
       0,
     );
-    return isEmptyAnswer ? 'all' : lost >= Math.max(manyMin, copies * manyShare) ? 'many' : 'few';
+    return isEmptyResponse ? 'all' : lost >= Math.max(manyMin, copies * manyShare) ? 'many' : 'few';
   }
 }
 

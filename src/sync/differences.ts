@@ -36,7 +36,7 @@ interface Mirrored {
   unusable: readonly Unusable[];
   readonly present: Map<string, Copy>;
   /** Not tried again until the original changes, or the target is read again. */
-  readonly refused: Map<string, RejectedCopy>;
+  readonly rejected: Map<string, RejectedCopy>;
   /** Ids of existing copies that can be removed immediately. */
   readonly removed: Set<string>;
   /** Rejected removals, which are not tried again until the target is read again. */
@@ -102,9 +102,9 @@ export class Differences {
   }
 
   get leftOut(): readonly LeftOut[] {
-    return [...this.#services].flatMap(([service, { refused, unusable }]) => [
+    return [...this.#services].flatMap(([service, { rejected, unusable }]) => [
       ...unusable.map(({ id, original = id, reason }) => ({ service, id: original, reason })),
-      ...Array.from(refused.values(), ({ copy, reason }) => ({ service, id: copy.original ?? copy.id, reason })),
+      ...Array.from(rejected.values(), ({ copy, reason }) => ({ service, id: copy.original ?? copy.id, reason })),
     ]);
   }
 
@@ -128,10 +128,10 @@ export class Differences {
 
   /** Replaces the known target state with these copies. */
   read(copies: readonly Copy[]): void {
-    for (const { present, refused, stuck } of this.#services.values()) {
+    for (const { present, rejected, stuck } of this.#services.values()) {
       stuck.clear();
       present.clear();
-      refused.clear();
+      rejected.clear();
     }
     for (const copy of copies) this.#service(copy.service).present.set(copy.id, copy);
     this.#copies = copies.length;
@@ -154,20 +154,21 @@ export class Differences {
 
   toWrite(): readonly Copy[] {
     return [...this.#open].flatMap((name) => {
-      const { present, refused, wanted } = this.#service(name);
+      const { present, rejected, wanted } = this.#service(name);
       const differs = ({ content, id }: Copy): boolean =>
-        present.get(id)?.content !== content && refused.get(id)?.copy.content !== content;
+        present.get(id)?.content !== content && rejected.get(id)?.copy.content !== content;
       return [...wanted.values()].filter(differs);
     });
   }
 
   /** @returns The copies that were accepted. */
-  written(copies: readonly Copy[], refusals: readonly RejectedCopy[]): readonly Copy[] {
-    for (const refusal of refusals) this.#service(refusal.copy.service).refused.set(refusal.copy.id, refusal);
-    const accepted = copies.filter((copy) => this.#service(copy.service).refused.get(copy.id)?.copy !== copy);
+  written(copies: readonly Copy[], rejections: readonly RejectedCopy[]): readonly Copy[] {
+    for (const rejection of rejections)
+      this.#service(rejection.copy.service).rejected.set(rejection.copy.id, rejection);
+    const accepted = copies.filter((copy) => this.#service(copy.service).rejected.get(copy.id)?.copy !== copy);
     for (const copy of accepted) {
       const service = this.#service(copy.service);
-      service.refused.delete(copy.id);
+      service.rejected.delete(copy.id);
       if (!service.present.has(copy.id)) {
         service.created += 1;
         this.#copies += 1;
@@ -182,11 +183,11 @@ export class Differences {
   orphans(): readonly Orphans[] {
     return [...this.#open].flatMap((name) => {
       const service = this.#service(name);
-      const { created, found, present, refused, removed, stuck, wanted } = service;
+      const { created, found, present, rejected, removed, stuck, wanted } = service;
       service.created = 0;
       // If the target rejects the update that makes a copy uncallable, remove the copy instead.
       const isOutdated = ({ id, isCallable }: Copy): boolean =>
-        isCallable && refused.get(id)?.copy.isCallable === false;
+        isCallable && rejected.get(id)?.copy.isCallable === false;
       const isKnown = !service.unusable.some(({ id, isUnreadable }) => isUnreadable && id === '*');
       const isOrphan = (copy: Copy): boolean => (isKnown && !wanted.has(copy.id)) || isOutdated(copy);
       for (const [id, { copy }] of stuck) if (!isOrphan(copy)) stuck.delete(id);
@@ -226,7 +227,7 @@ export class Differences {
   #service(name: string): Mirrored {
     let service = this.#services.get(name);
     if (service === undefined) {
-      const maps = { found: new Map(), wanted: new Map(), present: new Map(), refused: new Map() };
+      const maps = { found: new Map(), wanted: new Map(), present: new Map(), rejected: new Map() };
       service = { ...maps, unusable: [], removed: new Set(), stuck: new Map(), created: 0 };
       this.#services.set(name, service);
     }
@@ -236,7 +237,7 @@ export class Differences {
   /** @param isReported The source has reported each removal since the last time. */
   #translate(name: string, isReported: boolean): void {
     const service = this.#service(name);
-    const { present, refused, removed } = service;
+    const { present, rejected, removed } = service;
     const candidates = [...service.found]
       .map(([from, all]) => ({ from, copies: this.#copiesOf(name, from, all) }))
       .filter(({ copies }) => copies.length > 0);
@@ -259,7 +260,7 @@ export class Differences {
     const isComplete = isReported && !unusable.some(({ isUnreadable }) => isUnreadable);
     if (isComplete) for (const id of service.wanted.keys()) removed.add(id);
     for (const id of wanted.keys()) removed.delete(id);
-    for (const [id, { copy }] of refused) if (wanted.get(id)?.content !== copy.content) refused.delete(id);
+    for (const [id, { copy }] of rejected) if (wanted.get(id)?.content !== copy.content) rejected.delete(id);
     Object.assign(service, { wanted, unusable });
     this.#open.add(name);
   }

@@ -110,19 +110,19 @@ export class Link {
     const { client, clock, config, logger } = this.#options;
     const { entry, header } = await client.config.get(this.name, { namespace: syncNamespace, signal });
     const before = statusIn(this.name, entry?.text ?? '')?.directions ?? [];
-    const ways = syncDirectionsOf({ client, clock, config, cluster: header.clusterId, isPersistent: false });
+    const byDirection = syncDirectionsOf({ client, clock, config, cluster: header.clusterId, isPersistent: false });
     const owner = new Owner(header.clusterId, this.#takesOver);
     this.#mirrors = directions.flatMap((direction) => {
-      const way: SyncDirection = ways[direction];
+      const syncDirection: SyncDirection = byDirection[direction];
       const former = before.find((each) => each.direction === direction);
       // A direction removed from the configuration keeps running until its copies are gone.
       if (config[direction].length === 0 && (former?.copies ?? 0) === 0) return [];
       return new Mirror({
-        ...way,
+        ...syncDirection,
         clock,
         waitMs: config.removalWait,
-        drainDelayMs: config.drainDelay ?? way.target.drainDelayMs ?? 0,
-        warnings: () => [...(direction === 'import' ? config.warnings : []), ...ways.http.warnings],
+        drainDelayMs: config.drainDelay ?? syncDirection.target.drainDelayMs ?? 0,
+        warnings: () => [...(direction === 'import' ? config.warnings : []), ...byDirection.http.warnings],
         owner: direction === 'export' ? owner : new Owner(header.clusterId, false),
         before: former,
         onChanged: (written, removed) => this.#changed(direction, written, removed),
@@ -131,31 +131,31 @@ export class Link {
     this.#problem = '';
     logger.info({ kind: config.kind, url: config.url }, 'syncing this registry');
     try {
-      await Promise.all([...this.#mirrors.map((mirror) => mirror.run(signal)), this.#report(ways, signal)]);
+      await Promise.all([...this.#mirrors.map((mirror) => mirror.run(signal)), this.#report(byDirection, signal)]);
     } finally {
       this.#takesOver = owner.takesOver;
       this.#mirrors = [];
-      await ways.close();
+      await byDirection.close();
     }
   }
 
   /** Writes the status, and renews the lease of the copies. */
-  async #report(ways: SyncDirections, signal: AbortSignal): Promise<void> {
+  async #report(directions: SyncDirections, signal: AbortSignal): Promise<void> {
     const { client, clock, config } = this.#options;
     const { kind, name, namespace } = config;
     let logged: readonly DirectionStatus[] = [];
     let written: { readonly essence: unknown; readonly untilMs: number } | undefined;
     let renewMs = 0;
     for (await pause(clock, linkTimes.lookMs, signal); !signal.aborted; await pause(clock, linkTimes.lookMs, signal)) {
-      const status: SyncStatus = { name, kind, url: ways.http.url, namespace, directions: this.directions };
+      const status: SyncStatus = { name, kind, url: directions.http.url, namespace, directions: this.directions };
       for (const [i, each] of status.directions.entries()) this.#log(each, logged[i]);
       logged = status.directions;
       const nowMs = clock.monotonicMs();
-      const essence = status.directions.map(essenceOf);
+      const essence = status.directions.map(withoutTimestamps);
       const imported = status.directions.find(({ direction }) => direction === 'import');
       try {
         if (nowMs >= renewMs && clock.wallMs() - (imported?.currentMs ?? 0) < linkTimes.silentMsMax) {
-          await ways.import.target.renew(signal);
+          await directions.import.target.renew(signal);
           renewMs = nowMs + linkTimes.renewMs;
         }
         if (written === undefined || nowMs >= written.untilMs || !isDeepStrictEqual(essence, written.essence)) {
@@ -205,7 +205,7 @@ export class Link {
 }
 
 /** Strips timestamps from a status, for change detection. */
-function essenceOf({ currentMs, problem, waiting, ...others }: DirectionStatus): unknown {
+function withoutTimestamps({ currentMs, problem, waiting, ...others }: DirectionStatus): unknown {
   return {
     ...others,
     problem: timeless(problem),

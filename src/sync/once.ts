@@ -30,8 +30,8 @@ export interface Copied {
 
 /** The copies stay until somebody removes them. @param prunes Remove the orphans. */
 export function copyOnce(options: OnceOptions, direction: Direction, prunes: boolean): Promise<Copied> {
-  return withDirections(options, async (ways, owner, signal) => {
-    const { names, source, target }: SyncDirection = ways[direction];
+  return withDirections(options, async (directions, owner, signal) => {
+    const { names, source, target }: SyncDirection = directions[direction];
     const differences = new Differences(names, target);
     const warnings = direction === 'import' ? [...options.config.warnings] : [];
     for await (const list of source.follow(signal)) {
@@ -43,8 +43,8 @@ export function copyOnce(options: OnceOptions, direction: Direction, prunes: boo
     owner.check(present);
     differences.read(present);
     const changed = differences.toWrite();
-    const refusals = options.isDryRun ? [] : await target.write(changed, signal);
-    const written = differences.written(changed, refusals);
+    const rejections = options.isDryRun ? [] : await target.write(changed, signal);
+    const written = differences.written(changed, rejections);
     // Orphans of other services may belong to another run.
     const orphans = differences
       .orphans()
@@ -59,16 +59,16 @@ export function copyOnce(options: OnceOptions, direction: Direction, prunes: boo
 /** Removes all that a sync has made, on both sides. Returns the copies. */
 export function removeCopies(options: OnceOptions): Promise<Readonly<Record<Direction, readonly Copy[]>>> {
   const { client, config, isDryRun } = options;
-  return withDirections(options, async (ways, owner, signal) => {
+  return withDirections(options, async (byDirection, owner, signal) => {
     const exports = await mayHaveExported(options);
     const found = {
-      import: await ways.import.target.read(signal),
-      export: exports ? await ways.export.target.read(signal) : [],
+      import: await byDirection.import.target.read(signal),
+      export: exports ? await byDirection.export.target.read(signal) : [],
     };
     owner.check(found.export);
     if (isDryRun) return found;
     for (const direction of directions) {
-      const target: Target = ways[direction].target;
+      const target: Target = byDirection[direction].target;
       if (found[direction].length > 0) await removeAll(target, found[direction], signal);
       await target.clear?.(signal);
     }
@@ -93,17 +93,17 @@ async function removeAll(target: Target, copies: readonly Copy[], signal: AbortS
 
 async function withDirections<Result>(
   { client, config, isDryRun, signal, takesOver }: OnceOptions,
-  use: (ways: SyncDirections, owner: Owner, signal: AbortSignal) => Promise<Result>,
+  use: (directions: SyncDirections, owner: Owner, signal: AbortSignal) => Promise<Result>,
 ): Promise<Result> {
   const lock = isDryRun ? undefined : await lockRegistry(client, config.name, signal, 0);
-  let ways: SyncDirections | undefined;
+  let byDirection: SyncDirections | undefined;
   try {
     const { clusterId: cluster } = await client.status({ signal });
-    ways = syncDirectionsOf({ client, clock: new SystemClock(), config, cluster, isPersistent: true });
+    byDirection = syncDirectionsOf({ client, clock: new SystemClock(), config, cluster, isPersistent: true });
     const ended = AbortSignal.any([signal, ...(lock === undefined ? [] : [lock.lost])]);
-    return await use(ways, new Owner(cluster, takesOver), ended);
+    return await use(byDirection, new Owner(cluster, takesOver), ended);
   } finally {
-    await ways?.close();
+    await byDirection?.close();
     await lock?.unlock();
   }
 }

@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 const host = '127.0.0.1';
 
 /** A caller's connection and the matching connection to the member. */
-interface Line {
+interface ProxiedConnection {
   readonly caller: Socket;
   readonly member: Socket;
 }
@@ -13,7 +13,7 @@ interface Line {
 export class Gate {
   /** Half-closes are forwarded in each direction. */
   readonly #server = createServer({ noDelay: true, allowHalfOpen: true }, (caller) => this.#accept(caller));
-  readonly #lines = new Set<Line>();
+  readonly #lines = new Set<ProxiedConnection>();
   readonly #memberPort: () => number;
   #isConnected = true;
   #isHeld = false;
@@ -87,7 +87,7 @@ export class Gate {
   }
 }
 
-function join({ caller, member }: Line): void {
+function join({ caller, member }: ProxiedConnection): void {
   caller.pipe(member);
   member.pipe(caller);
 }

@@ -21,12 +21,12 @@ const stopGraceMs = 30_000;
 const viewsPerPage = 1_000;
 const pageBytesMax = 4 * 1024 * 1024;
 
-const options = { recursive: true, force: true, maxRetries: 10 };
+const removalOptions = { recursive: true, force: true, maxRetries: 10 };
 
 /** Directories to remove on exit: a test runner may end the process before all registries are stopped. */
-const left = new Set<string>();
+const temporaryDirectories = new Set<string>();
 process.once('exit', () => {
-  for (const path of left) rmSync(path, options);
+  for (const path of temporaryDirectories) rmSync(path, removalOptions);
 });
 
 /** A member in this process, behind a gate. Call `start` once; `stop` also ends a start that has failed. */
@@ -174,11 +174,11 @@ async function endLease(replica: MemberReplica, leaseId: number): Promise<void> 
 
 async function makeTemporaryDirectory(): Promise<string> {
   const path = await mkdtemp(join(tmpdir(), 'rollcall-testkit-'));
-  left.add(path);
+  temporaryDirectories.add(path);
   return path;
 }
 
 async function removeTemporaryDirectory(path: string): Promise<void> {
-  await rm(path, options);
-  left.delete(path);
+  await rm(path, removalOptions);
+  temporaryDirectories.delete(path);
 }

@@ -26,7 +26,7 @@ const silent: GrpcObserver = {
   callEnded: () => undefined,
   streamsChanged: () => undefined,
   connectionsChanged: () => undefined,
-  connectionRefused: () => undefined,
+  connectionRejected: () => undefined,
   unknownFields: () => undefined,
 };
 
@@ -58,7 +58,7 @@ export function openMember({ onLeading, onFatal, ...options }: OpenMemberOptions
     listenPeer: peer,
     peerAddress,
     administrators: ['anonymous'],
-    onRefused: () => undefined,
+    onRejected: () => undefined,
     onChanged: () => undefined,
     checks: { enabled: true, networks: [] },
     furtherListeners: () => [],

@@ -4,9 +4,11 @@ export type Scrape = ReadonlyMap<string, number>;
 const scrapeTimeoutMs = 30_000;
 
 export async function scrape(httpPort: number): Promise<Scrape> {
-  const answer = await fetch(`http://127.0.0.1:${httpPort}/metrics`, { signal: AbortSignal.timeout(scrapeTimeoutMs) });
+  const response = await fetch(`http://127.0.0.1:${httpPort}/metrics`, {
+    signal: AbortSignal.timeout(scrapeTimeoutMs),
+  });
   const series = new Map<string, number>();
-  for (const line of (await answer.text()).split('\n')) {
+  for (const line of (await response.text()).split('\n')) {
     const at = line.lastIndexOf(' ');
     if (at > 0 && !line.startsWith('#')) series.set(line.slice(0, at), Number(line.slice(at + 1)));
   }

@@ -57,10 +57,10 @@ export class Clients {
       for (;;) {
         try {
           waiting += 1;
-          const answer = await this.#ask(`${path}&index=${index}`, server);
+          const response = await this.#ask(`${path}&index=${index}`, server);
           waiting -= 1;
-          ({ index } = answer);
-          answered[place]?.push(answer);
+          ({ index } = response);
+          answered[place]?.push(response);
         } catch (error) {
           if (isOver) return;
           throw error;
@@ -113,13 +113,13 @@ export class Clients {
     };
     // Each instance always registers through the same agent, as a program uses its local one.
     const pool = this.#pools[i % this.#pools.length];
-    const answer = await pool?.request({
+    const response = await pool?.request({
       method: 'PUT',
       path: '/v1/agent/service/register',
       body: JSON.stringify(instance),
     });
-    const text = await answer?.body.text();
-    if (answer?.statusCode !== 200) throw new Error(`a registration got ${String(answer?.statusCode)}: ${text}`);
+    const text = await response?.body.text();
+    if (response?.statusCode !== 200) throw new Error(`a registration got ${String(response?.statusCode)}: ${text}`);
   }
 
   async #ask(path: string, server: number): Promise<Answered> {

@@ -83,8 +83,8 @@ export async function startConsul(program: string, directory: string): Promise<S
 async function untilLed(urls: readonly string[]): Promise<void> {
   const isLed = async (url: string): Promise<boolean> => {
     try {
-      const answer = await fetch(`${url}/v1/catalog/nodes`);
-      return answer.ok && ((await answer.json()) as unknown[]).length === urls.length;
+      const response = await fetch(`${url}/v1/catalog/nodes`);
+      return response.ok && ((await response.json()) as unknown[]).length === urls.length;
     } catch {
       return false;
     }

@@ -21,8 +21,8 @@ export class EtcdStore implements LoadStore {
 
   async remove({ service, id }: LoadKey, { address, timeoutMs, isRepeat }: Attempt): Promise<boolean> {
     const range = new WireWriter().string(1, `${service}/${id}`).finish();
-    const answer = await this.#call(address, '/etcdserverpb.KV/DeleteRange', range, timeoutMs);
-    const reader = new WireReader(answer);
+    const response = await this.#call(address, '/etcdserverpb.KV/DeleteRange', range, timeoutMs);
+    const reader = new WireReader(response);
     let deleted = 0;
     while (reader.next()) {
       if (reader.field === 2) deleted = reader.uint();
@@ -36,8 +36,8 @@ export class EtcdStore implements LoadStore {
     // In etcd, a range whose start and end are both a zero byte selects all keys.
     const range = new WireWriter().bytes(1, new Uint8Array(1)).bytes(2, new Uint8Array(1));
     if (consistency === 'stale') range.uint(7, 1);
-    const answer = await this.#call(address, '/etcdserverpb.KV/Range', range.finish(), readTimeoutMs);
-    const reader = new WireReader(answer);
+    const response = await this.#call(address, '/etcdserverpb.KV/Range', range.finish(), readTimeoutMs);
+    const reader = new WireReader(response);
     const found = new Map<string, number>();
     while (reader.next()) {
       if (reader.field !== 2) {

@@ -61,7 +61,7 @@ export function renderResults(results: readonly GapResult[], command: string): s
       const setup = results.find((result) => result.name === name)?.setup ?? '';
       return `- ${name} (${setup}): ${acknowledged} acknowledged writes in ${seconds} s, ${breaches} breaches`;
     }),
-    ...results.flatMap(({ name, breaches }) => breaches.map((breach) => `- BREACH of ${name}: ${breach}`)),
+    ...results.flatMap(({ name, breaches }) => breaches.map((violation) => `- BREACH of ${name}: ${violation}`)),
     '',
   ].join('\n');
 }

@@ -5,9 +5,9 @@ const [from, to] = process.argv.slice(2).map(Number);
 const agent = new Agent({ keepAlive: true });
 const server = createServer((call, response) => {
   const { headers, method, url } = call;
-  const upstream = request({ agent, port: to, path: url, method, headers }, (answer) => {
-    response.writeHead(answer.statusCode ?? 502, answer.headers);
-    answer.pipe(response);
+  const upstream = request({ agent, port: to, path: url, method, headers }, (reply) => {
+    response.writeHead(reply.statusCode ?? 502, reply.headers);
+    reply.pipe(response);
   });
   call.pipe(upstream);
 });

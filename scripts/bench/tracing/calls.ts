@@ -17,8 +17,8 @@ async function measure([checkout = '', kind = '', side = '', servers = '']: read
     api.context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
     api.propagation.setGlobalPropagator(new W3CTraceContextPropagator());
   }
-  const answer = new Response();
-  globalThis.fetch = async () => answer;
+  const response = new Response();
+  globalThis.fetch = async () => response;
   const isTraced = side === 'traced' && kind !== 'option not set';
   const client = new RollcallClient({ servers, ...(isTraced && { openTelemetry: api }) });
   const parent = { traceId: 'a'.repeat(32), spanId: 'b'.repeat(16), traceFlags: Number(kind === 'sampled') };

@@ -60,7 +60,7 @@ export class Keeper {
     this.#client = new Client(address, credentials.createInsecure(), own);
     const stream = this.#client.makeBidiStreamRequest('/rollcall.v1.Registry/KeepAlive', same, same);
     this.#stream = stream;
-    stream.on('data', (bytes: Buffer) => this.#answer(bytes));
+    stream.on('data', (bytes: Buffer) => this.#respond(bytes));
     stream.on('error', () => this.#broke(stream));
     stream.on('end', () => this.#broke(stream));
     this.#ask();
@@ -79,7 +79,7 @@ export class Keeper {
     }, answerTimeoutMs);
   }
 
-  #answer(bytes: Buffer): void {
+  #respond(bytes: Buffer): void {
     const asked = this.#asked;
     if (asked === undefined) return;
     this.#asked = undefined;

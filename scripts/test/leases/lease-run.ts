@@ -122,7 +122,7 @@ export class LeaseRun {
       everyMs: this.#options.ttlMs / 5,
       leases,
       onGone: (lease) => {
-        if (lease.leftMs === Infinity) this.#breach(lease, 'is said to be unknown');
+        if (lease.leftMs === Infinity) this.#violation(lease, 'is said to be unknown');
       },
     });
     this.#keepers.push(keeper);
@@ -197,18 +197,18 @@ export class LeaseRun {
     if (lease === undefined) return;
     this.#byInstance.delete(instance);
     if (lease.leftMs === Infinity) {
-      this.#breach(lease, 'ended though it is kept');
+      this.#violation(lease, 'ended though it is kept');
       return;
     }
     this.#ended++;
     const { ttlMs, electionTimeoutMs } = this.#options;
     const earlyMs = lease.sentMs + ttlMs - nowMs;
-    if (earlyMs > 0) this.#breach(lease, `ended ${earlyMs.toFixed(0)} ms early`);
+    if (earlyMs > 0) this.#violation(lease, `ended ${earlyMs.toFixed(0)} ms early`);
     this.#lateMs.push(-earlyMs);
     // An unacknowledged renewal may have been accepted, and each leader change restarts the TTL.
     const changes = this.#changesMs.filter((ms) => ms > lease.sentMs && ms < nowMs).length;
     const latestMs = lease.leftMs + ttlMs * (1 + changes) + electionTimeoutMs + 2_000;
-    if (nowMs > latestMs) this.#breach(lease, `ended ${(nowMs - latestMs).toFixed(0)} ms too late`);
+    if (nowMs > latestMs) this.#violation(lease, `ended ${(nowMs - latestMs).toFixed(0)} ms too late`);
   }
 
   async #compare(): Promise<void> {
@@ -220,7 +220,7 @@ export class LeaseRun {
     }
   }
 
-  #breach(lease: KeptLease, problem: string): void {
+  #violation(lease: KeptLease, problem: string): void {
     const sinceMs = (performance.now() - lease.sentMs).toFixed(0);
     this.#breaches.push(`lease ${lease.leaseId} of ${lease.instance}, last renewed ${sinceMs} ms ago, ${problem}`);
   }

@@ -13,7 +13,7 @@ export interface ConfigFile {
   readonly content: unknown;
 }
 
-const main = `
+const hclWorkerSource = `
 const { parentPort, workerData: { source, texts } } = require('node:worker_threads');
 const parser = { exports: {} };
 new Function('module', 'exports', 'require', Buffer.from(source).toString())(parser, parser.exports, require);
@@ -87,7 +87,7 @@ async function hclToJson(texts: readonly string[]): Promise<readonly string[]> {
   const path = isBundled ? packagePath('dist/cli/hcl.cjs') : createRequire(import.meta.url).resolve('js-hcl-parser');
   // Passed as source text, since a worker in the single executable cannot `require` files.
   const source = new Uint8Array(readPackageFile(path));
-  const worker = new Worker(main, {
+  const worker = new Worker(hclWorkerSource, {
     eval: true,
     execArgv: [],
     workerData: { source, texts },

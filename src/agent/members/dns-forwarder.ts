@@ -48,7 +48,7 @@ export class DnsForwarder {
     return { bytes, code: codeNames.find((name) => responseCodes[name] === (bytes.readUInt8(3) & 0xf)) ?? 'SERVFAIL' };
   }
 
-  refusal(query: Query, isTruncated: boolean): DnsResult {
+  rejection(query: Query, isTruncated: boolean): DnsResult {
     return empty(query, isTruncated ? 'NOERROR' : 'REFUSED', isTruncated);
   }
 

@@ -37,7 +37,7 @@ export class Forwarder {
     const blocksMs = index > 0 ? givenMs : undefined;
     const options = { signal, waitMs: blocksMs, retryMs: isStale ? blocksMs : undefined };
     if (!cacheablePaths.test(path)) return members.send(request, options);
-    const key = keyPrefixOf(request.token) + parameters.question;
+    const key = keyPrefixOf(request.token) + parameters.cacheKey;
     const cached = isStale || path === 'agent/self' ? this.#cache.get(key) : undefined;
     if (cached === undefined) {
       const response = await members.send(request, options);

@@ -71,7 +71,7 @@ export class LocalEntries {
     );
     if (owner.id === '') checkNodeCapacity(written);
     try {
-      validatedSpec(spec);
+      validatedSpec(spec, false);
     } catch (error) {
       throw error instanceof RollcallError ? new BadRequest(error.message) : error;
     }

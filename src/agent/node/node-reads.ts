@@ -103,7 +103,7 @@ export class NodeReads {
     if (!['', 'default'].includes(parameters.text('ns'))) return response;
     await started();
     await node.sync();
-    const again = await members.send({ ...request, path: parameters.question });
+    const again = await members.send({ ...request, path: parameters.cacheKey });
     if (node.isInSyncWith(again)) return again;
     throw new ServerError("The agent has not registered its node yet; retry, or see the agent's log");
   }

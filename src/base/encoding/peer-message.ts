@@ -9,7 +9,7 @@ export interface PeerMessage<T> {
   /** Throws WireError for malformed bytes. */
   decode(bytes: Uint8Array): T;
   /** Decodes a response; undefined if it is missing or this version cannot read it. */
-  answerIn(bytes: Uint8Array | undefined): T | undefined;
+  responseIn(bytes: Uint8Array | undefined): T | undefined;
 }
 
 /**
@@ -28,7 +28,7 @@ export function peerMessage<T>(what: string, shape: Shape<T>): PeerMessage<T> {
   return {
     encode: (value) => encoded(shape, value),
     decode,
-    answerIn: (bytes) => {
+    responseIn: (bytes) => {
       try {
         return bytes && decode(bytes);
       } catch (thrown) {

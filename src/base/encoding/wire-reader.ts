@@ -5,9 +5,9 @@ const fieldNumberMax = 536_870_911;
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /** Most names, tags and zones are shorter. */
-export const rememberedBytesMax = 24;
+export const cachedTextBytesMax = 24;
 /** String cache, indexed by hash. On a collision, the later string wins. */
-const remembered = Array.from({ length: 4_096 }, () => '');
+const asciiCache = Array.from({ length: 4_096 }, () => '');
 
 /**
  * Malformed bytes. The caller handles it according to their source: a client (respond with MALFORMED_MESSAGE), a peer
@@ -238,13 +238,13 @@ export class WireReader {
  */
 export function asciiText(bytes: Uint8Array, start: number, end: number): string | undefined {
   for (let at = start; at < end; at += 1) if ((bytes[at] as number) >= 0x80) return undefined;
-  if (end - start > rememberedBytesMax) return newText(bytes, start, end);
+  if (end - start > cachedTextBytesMax) return newText(bytes, start, end);
   let hash = 0;
   for (let at = start; at < end; at += 1) hash = (hash * 31 + (bytes[at] as number)) & 0xffffff;
-  const place = hash % remembered.length;
-  const known = remembered[place] as string;
+  const place = hash % asciiCache.length;
+  const known = asciiCache[place] as string;
   if (known.length === end - start && standsAt(known, bytes, start)) return known;
-  return (remembered[place] = newText(bytes, start, end));
+  return (asciiCache[place] = newText(bytes, start, end));
 }
 
 function standsAt(text: string, bytes: Uint8Array, start: number): boolean {

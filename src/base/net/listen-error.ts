@@ -5,8 +5,8 @@ export function isListenError(error: unknown): error is NodeJS.ErrnoException {
 
 /** Describes the error and its likely cause. */
 export function listenErrorText({ code, message }: NodeJS.ErrnoException): string {
-  const told = `cannot listen: ${message}`;
-  if (code === 'EADDRNOTAVAIL') return `${told}. This machine does not have the address.`;
-  if (code === 'EACCES') return `${told}. Ports below 1024 require privileges.`;
-  return `${told}. Is another member running here?`;
+  const text = `cannot listen: ${message}`;
+  if (code === 'EADDRNOTAVAIL') return `${text}. This machine does not have the address.`;
+  if (code === 'EACCES') return `${text}. Ports below 1024 require privileges.`;
+  return `${text}. Is another member running here?`;
 }

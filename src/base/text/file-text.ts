@@ -43,20 +43,20 @@ const byteOrderMarks = [
  */
 export function textOf(bytes: Uint8Array, file: string): string {
   const [encoding] = byteOrderMarks.find(([, mark]) => mark.every((byte, i) => bytes[i] === byte)) ?? ['UTF-8'];
-  const refuse = (line: number, text: string): never => {
+  const reject = (line: number, text: string): never => {
     throw new FileError([{ file, line, field: '', text: `${text}; save the file as UTF-8` }]);
   };
-  if (encoding === 'UTF-32') return refuse(1, 'is in UTF-32');
+  if (encoding === 'UTF-32') return reject(1, 'is in UTF-32');
   if (encoding === 'UTF-8') {
     const zero = bytes.indexOf(0);
-    if (zero >= 0) refuse(linesIn(bytes.subarray(0, zero)), 'is not text, or is UTF-16 without a byte-order mark');
+    if (zero >= 0) reject(linesIn(bytes.subarray(0, zero)), 'is not text, or is UTF-16 without a byte-order mark');
     if (!isUtf8(bytes)) {
       const { line, byte } = firstForeign(bytes);
       const code = `0x${byte.toString(16).toUpperCase()}`;
-      refuse(line, `is not in UTF-8, but probably in Windows-1252 or ISO 8859-1 (byte ${code})`);
+      reject(line, `is not in UTF-8, but probably in Windows-1252 or ISO 8859-1 (byte ${code})`);
     }
   }
-  const text = decoded(bytes, encoding) ?? refuse(1, `starts like ${encoding} but is not valid ${encoding}`);
+  const text = decoded(bytes, encoding) ?? reject(1, `starts like ${encoding} but is not valid ${encoding}`);
   return text.replace(/\r\n?/g, '\n');
 }
 

@@ -5,13 +5,13 @@
  * Control characters, format characters (such as bidi marks) and line separators. U+200C and U+200D are allowed: they
  * only join or separate letters, and Persian, Hindi and many emoji need them.
  */
-const steering = /(?![\u200c\u200d])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
-/** Like `steering`, without the characters that JSON already escapes. */
+const unsafeCharacters = /(?![\u200c\u200d])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
+/** Like `unsafeCharacters`, without the characters that JSON already escapes. */
 const steeringInJson = /(?![\u200c\u200d])[\u007f-\u009f\p{Cf}\p{Zl}\p{Zp}]/gu;
 
 /** Replaces each unsafe character with U+FFFD, which leaves a single line. */
 export function printable(text: string): string {
-  return text.replace(steering, '\ufffd');
+  return text.replace(unsafeCharacters, '\ufffd');
 }
 
 /** Equivalent JSON with each unsafe character escaped as `\uXXXX`. */

@@ -74,12 +74,12 @@ export function readYaml(text: string, file: string, asWritten = false): YamlDoc
   const at = (offset: number, what: string, field = ''): FileProblem => {
     return { file, line: lineAt(lines, offset), field, text: what };
   };
-  const tell = (...told: Parameters<typeof at>): void => void problems.push(at(...told));
+  const report = (...args: Parameters<typeof at>): void => void problems.push(at(...args));
   const read = (document: Document): YamlDocument => {
     // Later errors are consequences of the first.
     for (const { message, pos } of document.errors.slice(0, 1)) malformed.push(at(pos[0], notYaml(message)));
-    for (const warning of document.warnings) if (isTag(warning)) tell(warning.pos[0], unknownTag(warning));
-    const value = document.errors.length > 0 ? undefined : new YamlValues(tell, asWritten).of(document.contents);
+    for (const warning of document.warnings) if (isTag(warning)) report(warning.pos[0], unknownTag(warning));
+    const value = document.errors.length > 0 ? undefined : new YamlValues(report, asWritten).of(document.contents);
     return new YamlDocument(value, document.contents, lines, file);
   };
   try {

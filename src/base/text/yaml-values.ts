@@ -23,7 +23,7 @@ export function keyOf(key: unknown): string | undefined {
  * limited to protect code that traverses them.
  */
 export class YamlValues {
-  readonly #tell: (offset: number, problem: string, field?: string) => void;
+  readonly #report: (offset: number, problem: string, field?: string) => void;
   readonly #asWritten: boolean;
   /** Undefined: the anchor is still open, so an alias to it would be circular. */
   readonly #anchors = new Map<string, Anchored | undefined>();
@@ -31,8 +31,8 @@ export class YamlValues {
   #repeated = 0;
 
   /** @param asWritten Numbers, dates, true and false keep their source text: `1.10` is not 1.1. */
-  constructor(tell: (offset: number, problem: string, field?: string) => void, asWritten = false) {
-    this.#tell = tell;
+  constructor(report: (offset: number, problem: string, field?: string) => void, asWritten = false) {
+    this.#report = report;
     this.#asWritten = asWritten;
   }
 
@@ -57,14 +57,14 @@ export class YamlValues {
     const isBroken = typeof value === 'string' && /\p{Surrogate}/u.test(value);
     const broken = isBroken ? 'has a lone surrogate (\\ud800 to \\udfff); write the whole character' : undefined;
     const mistake = type === 'PLAIN' ? pastedMistake(source, isValue) : broken;
-    if (mistake !== undefined) this.#tell(node.range?.[0] ?? 0, mistake);
+    if (mistake !== undefined) this.#report(node.range?.[0] ?? 0, mistake);
     return this.#asWritten && type === 'PLAIN' && value !== null ? source : value;
   }
 
   #alias(name: string, offset: number): unknown {
     const anchored = this.#anchors.get(name);
     if (anchored === undefined) {
-      this.#tell(offset, `*${name} has no &${name} before it; write the value itself`);
+      this.#report(offset, `*${name} has no &${name} before it; write the value itself`);
       return null;
     }
     this.#weight += anchored.weight;
@@ -73,7 +73,7 @@ export class YamlValues {
     if (this.#repeated <= repeatedWeightMax) return anchored.value;
     if (before <= repeatedWeightMax) {
       const max = `${repeatedWeightMax / 1024 / 1024} MiB`;
-      this.#tell(offset, `*${name}: aliases repeat more than ${max} of text; write a smaller file`);
+      this.#report(offset, `*${name}: aliases repeat more than ${max} of text; write a smaller file`);
     }
     return null;
   }
@@ -86,9 +86,9 @@ export class YamlValues {
       const offset = (isScalar(key) ? key.range?.[0] : undefined) ?? 0;
       if (isScalar(key)) this.#scalar(key, false);
       const value = this.of(node, true);
-      if (name === undefined) this.#tell(offset, 'has a list or a map as a key; write text');
+      if (name === undefined) this.#report(offset, 'has a list or a map as a key; write text');
       else if (name === mergeKey && isScalar(key) && key.type === 'PLAIN' && isMergeable(value)) merged.push(value);
-      else if (map.has(name)) this.#tell(offset, 'is a duplicate key; write it once', name);
+      else if (map.has(name)) this.#report(offset, 'is a duplicate key; write it once', name);
       else map.set(name, value);
     }
     // The map's own keys take precedence, then earlier merges.

@@ -64,8 +64,8 @@ async function givenToken({ io, tokenFile }: CliContext): Promise<string> {
   const text =
     tokenFile !== undefined
       ? await readFile(resolve(io.workingDirectory, tokenFile), 'utf8')
-      : io.ask !== undefined
-        ? await io.ask('Token: ')
+      : io.prompt !== undefined
+        ? await io.prompt('Token: ')
         : Buffer.from(await bytesOf('-', io, tokenBytesMax)).toString('utf8');
   const token = (text ?? '').trim();
   if (/^[!-~]+$/.test(token)) return token;

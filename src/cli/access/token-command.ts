@@ -129,7 +129,7 @@ async function create(context: CliContext, options: CreateTokenOptions, file: st
   const { name, renew } = options;
   const token = file === undefined ? undefined : await tokenIn(file, context.io);
   const created = await withRetryNotices(context, async (client) => {
-    if (token !== undefined) await refuseKnown(token, client);
+    if (token !== undefined) await rejectKnown(token, client);
     return client.access.createToken({ ...options, token });
   }).catch((error: unknown) => {
     if (!(error instanceof ClientError)) throw error;
@@ -167,7 +167,7 @@ async function tokenIn(file: string, io: CliIo): Promise<string> {
 }
 
 /** Checks for a duplicate here, because members accept the same token and name again to make retries safe. */
-async function refuseKnown(token: string, client: RollcallClient): Promise<void> {
+async function rejectKnown(token: string, client: RollcallClient): Promise<void> {
   const hash = hashOfToken(token);
   const known = (await client.access.tokens()).find(({ id }) => id !== '' && hash.startsWith(id));
   if (known === undefined) return;

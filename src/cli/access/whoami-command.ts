@@ -34,13 +34,13 @@ export function addWhoAmICommand(program: Command, io: CliIo): void {
     .action(async ({ can }: Flags, command: Command) => {
       const context = contextOf(command, io);
       const { namespace, output } = context;
-      const question = can === undefined ? undefined : asked(can, namespace);
-      const answer = await withRetryNotices(context, (client) =>
-        client.access.whoAmI(question === undefined ? {} : { can: question.right }),
+      const query = can === undefined ? undefined : permissionQueryOf(can, namespace);
+      const response = await withRetryNotices(context, (client) =>
+        client.access.whoAmI(query === undefined ? {} : { can: query.right }),
       );
-      const { allowed, enforcement, expiresMs, identity, problem } = answer;
+      const { allowed, enforcement, expiresMs, identity, problem } = response;
       if (output.format === 'json') {
-        const isAllowed = question === undefined ? null : allowed && problem === '';
+        const isAllowed = query === undefined ? null : allowed && problem === '';
         await output.json('rollcall.whoami.v1', { identity, expiresMs, enforcement, problem, allowed: isAllowed });
       } else {
         const until = expiresMs === 0 ? '' : `  valid until ${formatDateTime(expiresMs)}`;
@@ -48,30 +48,33 @@ export function addWhoAmICommand(program: Command, io: CliIo): void {
         if (problem !== '') output.message(`Your token is not valid: ${problem}`);
         output.message(enforcementText(enforcement));
       }
-      if (question === undefined) return;
-      const right = `${question.right.verb} ${question.name}`;
+      if (query === undefined) return;
+      const permission = `${query.right.verb} ${query.name}`;
       const denied = { reason: 'PERMISSION_DENIED', code: 'PERMISSION_DENIED' } as const;
       if (problem !== '') {
         // While permissions are enforced, members reject an invalid token even where anonymous clients are allowed.
         const hint = 'name another token with --token-file';
-        throw new CliError(exitCodes.denied, `you may not ${right} with this token`, hint, denied);
+        throw new CliError(exitCodes.denied, `you may not ${permission} with this token`, hint, denied);
       }
       if (!allowed) {
-        const rule = `--allow ${question.right.verb}=${quoteIfNeeded(question.name)} --for ${identity}`;
+        const rule = `--allow ${query.right.verb}=${quoteIfNeeded(query.name)} --for ${identity}`;
         const hint = `an administrator can allow it: \`rollcall role set ROLE ${rule}\``;
-        throw new CliError(exitCodes.denied, `${identity} has no right to ${right}`, hint, denied);
+        throw new CliError(exitCodes.denied, `${identity} has no right to ${permission}`, hint, denied);
       }
-      if (output.format !== 'json') await output.lines([`may ${right}`]);
+      if (output.format !== 'json') await output.lines([`may ${permission}`]);
     });
 }
 
-interface Question {
+interface PermissionQuery {
   readonly right: NonNullable<WhoAmIOptions['can']>;
   /** The service, key or lock, written as in a rule. */
   readonly name: string;
 }
 
-function asked([verb = '', records = '', ...others]: readonly string[], namespace: string): Question {
+function permissionQueryOf(
+  [verb = '', records = '', ...others]: readonly string[],
+  namespace: string,
+): PermissionQuery {
   if (records === '' || others.length > 0) {
     const hint = 'name a verb and a service: `rollcall whoami --can register web`';
     throw new CliError(exitCodes.usage, '--can needs two arguments', hint, { field: 'can' });

@@ -32,18 +32,18 @@ const splitPage = '"If both clusters run" in docs/operating/disaster.md';
 
 /** Derives cluster health from the status responses. Pure. @param servers The addresses that were queried first. */
 export function healthOf(view: ClusterView, servers: readonly string[], nowMs: number): ClusterHealth {
-  const { asked, leader } = view;
-  const reports = reportsOf(asked);
+  const { surveyed, leader } = view;
+  const reports = reportsOf(surveyed);
   const best = leader ?? mostUpToDate(reports);
   const problems =
     best === undefined
-      ? nobodyAnswers(asked, servers)
-      : [...problemsOfAll(view), ...asked.flatMap((each) => problemsOf(each, nowMs))];
+      ? nobodyResponds(surveyed, servers)
+      : [...problemsOfAll(view), ...surveyed.flatMap((each) => problemsOf(each, nowMs))];
   return {
     verdict: verdictOf(leader !== undefined, problems),
-    members: asked.filter(({ memberId }) => memberId !== undefined).length,
+    members: surveyed.filter(({ memberId }) => memberId !== undefined).length,
     answering: reports.length,
-    readReplicas: asked.filter(isReadReplica).flatMap(({ memberId }) => memberId ?? []),
+    readReplicas: surveyed.filter(isReadReplica).flatMap(({ memberId }) => memberId ?? []),
     services: best?.services ?? null,
     instances: best?.instances ?? null,
     problems,
@@ -75,18 +75,19 @@ function problem(kind: Problem['kind'], memberId: string | null, message: string
 }
 
 /** Reports why each given address failed, such as a wrong port. */
-function nobodyAnswers(asked: readonly SurveyedMember[], servers: readonly string[]): Problem[] {
-  if (asked.length === 0) return [problem('no-answer', null, `no member answers at ${servers.join(', ')}`, startHint)];
-  return asked.flatMap(silence).map((each) => ({ ...each, kind: 'no-answer' }));
+function nobodyResponds(surveyed: readonly SurveyedMember[], servers: readonly string[]): Problem[] {
+  if (surveyed.length === 0)
+    return [problem('no-answer', null, `no member answers at ${servers.join(', ')}`, startHint)];
+  return surveyed.flatMap(silence).map((each) => ({ ...each, kind: 'no-answer' }));
 }
 
 function problemsOfAll(view: ClusterView): Problem[] {
-  const { asked, clusters, leader } = view;
+  const { surveyed, clusters, leader } = view;
   const found: Problem[] = [];
   if (leader === undefined) {
-    found.push(problem('no-leader', null, 'no member leads with a majority', leaderlessHint(asked)));
+    found.push(problem('no-leader', null, 'no member leads with a majority', leaderlessHint(surveyed)));
   }
-  const splits = reportsOf(asked).flatMap(splitCluster);
+  const splits = reportsOf(surveyed).flatMap(splitCluster);
   found.push(...splits);
   if (clusters.length > 1 && splits.length === 0) {
     const message = `the addresses belong to ${clusters.length} clusters: ${clusterIdsOf(view).join(', ')}`;
@@ -156,9 +157,9 @@ const nextOfJoining =
   'wait; if there is no leader, start the silent members; if more than half of the voters have lost their disks, ' +
   'recover the cluster: see docs/operating/disaster.md';
 
-function problemsOf(asked: SurveyedMember, nowMs: number): Problem[] {
-  const { report, memberId = null, cluster } = asked;
-  if (report === undefined) return silence(asked);
+function problemsOf(surveyed: SurveyedMember, nowMs: number): Problem[] {
+  const { report, memberId = null, cluster } = surveyed;
+  if (report === undefined) return silence(surveyed);
   const who = `member ${memberId}`;
   const found: Problem[] = [];
   const add = (kind: Problem['kind'], message: string, next: string): void => {
@@ -170,7 +171,7 @@ function problemsOf(asked: SurveyedMember, nowMs: number): Problem[] {
     add('not-ready', `waits for ${report.waitingFor}${isJoining ? '' : ' to form the cluster'}`, next);
   } else if (report.role === 'starting') {
     add('not-ready', 'is starting: it reads its data directory', 'ask again in a moment');
-  } else if (cluster?.leader !== undefined && peerOf(asked)?.reachable === false) {
+  } else if (cluster?.leader !== undefined && peerOf(surveyed)?.reachable === false) {
     add(
       'unheard',
       'answers here, but the leader does not hear it',
@@ -183,12 +184,12 @@ function problemsOf(asked: SurveyedMember, nowMs: number): Problem[] {
     add('not-ready', `waits for ${report.waitingFor}`, next);
   }
   if (report.fenced) {
-    const next = `wait while it takes the state of the leader; if it stays fenced: ${replaceWith(asked)}`;
+    const next = `wait while it takes the state of the leader; if it stays fenced: ${replaceWith(surveyed)}`;
     add('fenced', 'is fenced: its state differs from that of the majority, so it serves nothing', next);
   }
-  const lag = lagOf(asked) ?? 0;
+  const lag = lagOf(surveyed) ?? 0;
   // A learner may still be catching up.
-  if (lag > lagMax && kindOf(asked) !== 'learner') {
+  if (lag > lagMax && kindOf(surveyed) !== 'learner') {
     add('behind', `is behind: its state lacks ${lag} committed entries`, lagAdvice);
   }
   if (report.diskFreeBytes < diskFreeBytesMin) {
@@ -215,14 +216,14 @@ function problemsOf(asked: SurveyedMember, nowMs: number): Problem[] {
   return found;
 }
 
-function silence(asked: SurveyedMember): Problem[] {
-  const { memberId, address, cluster, error = '' } = asked;
+function silence(surveyed: SurveyedMember): Problem[] {
+  const { memberId, address, cluster, error = '' } = surveyed;
   const why = error.startsWith(`${address}: `) ? error.slice(address.length + 2) : error;
   if (memberId === undefined) {
     const next = 'correct --server or ROLLCALL_SERVER, or start the member there';
     return [problem('silent', null, `no member answers at ${address}: ${why}`, next)];
   }
-  const peer = peerOf(asked);
+  const peer = peerOf(surveyed);
   if (cluster?.leader !== undefined && peer?.reachable === true && peer.lastContactMs < heardMsMax) {
     // Without an address it could not be queried, which is not a cluster problem.
     if (address === '') return [];
@@ -230,12 +231,14 @@ function silence(asked: SurveyedMember): Problem[] {
     return [problem('silent', memberId, message, `check whether ${address} reaches it from here`)];
   }
   const next =
-    cluster?.leader === undefined ? 'start it again' : `start it again; if it is lost for good: ${replaceWith(asked)}`;
+    cluster?.leader === undefined
+      ? 'start it again'
+      : `start it again; if it is lost for good: ${replaceWith(surveyed)}`;
   return [problem('silent', memberId, `member ${memberId} does not answer: ${why}`, next)];
 }
 
 /** Only a note, not a problem: a learner that is about to replace a voter also looks like a lagging replica. */
-export function replicaNotes({ asked: members }: ClusterView): Fields['notes'] {
+export function replicaNotes({ surveyed: members }: ClusterView): Fields['notes'] {
   return members
     .filter((each) => each.report !== undefined && isReadReplica(each) && (lagOf(each) ?? 0) > lagMax)
     .map((each) => ({

@@ -11,7 +11,7 @@ export interface StatusResult {
   readonly report: MemberReport | undefined;
   readonly error: string | undefined;
   /** Set if the member is up but denied the caller access. */
-  readonly refusal?: ClientError;
+  readonly rejection?: ClientError;
 }
 
 /** A member, or an address that did not respond. */
@@ -36,7 +36,7 @@ export interface FoundCluster {
 }
 
 export interface ClusterView {
-  readonly asked: readonly SurveyedMember[];
+  readonly surveyed: readonly SurveyedMember[];
   /** More than one: the addresses belong to different clusters. */
   readonly clusters: readonly FoundCluster[];
   /** The leader of the first cluster that has one. */
@@ -56,40 +56,43 @@ export async function surveyCluster(
   timeoutMs: number,
   withActivity: boolean = false,
 ): Promise<ClusterView> {
-  const asked = new Map<string, StatusResult>();
+  const surveyed = new Map<string, StatusResult>();
   const options = { timeoutMs, withActivity };
   let next = addresses.map((address) => ({ address, expected: given }));
   while (next.length > 0) {
-    for (const each of await Promise.all(next.map((one) => ask(client, one, options)))) asked.set(each.address, each);
-    next = namedBy([...asked.values()])
-      .filter((address) => asked.get(address)?.expected !== true)
-      .slice(0, clientLimits.addressesMax - asked.size)
+    for (const each of await Promise.all(next.map((one) => survey(client, one, options))))
+      surveyed.set(each.address, each);
+    next = namedBy([...surveyed.values()])
+      .filter((address) => surveyed.get(address)?.expected !== true)
+      .slice(0, clientLimits.addressesMax - surveyed.size)
       .flatMap((address) => {
-        const before = asked.get(address);
+        const before = surveyed.get(address);
         if (before === undefined) return [{ address, expected: true }];
-        asked.set(address, { ...before, expected: true });
+        surveyed.set(address, { ...before, expected: true });
         return [];
       });
   }
-  const answers = [...asked.values()];
-  const refusal = answers.find((answer) => answer.refusal !== undefined)?.refusal;
-  if (refusal !== undefined && reportsOf(answers).length === 0) throw refusal;
-  return viewOf(answers);
+  const responses = [...surveyed.values()];
+  const rejection = responses.find((response) => response.rejection !== undefined)?.rejection;
+  if (rejection !== undefined && reportsOf(responses).length === 0) throw rejection;
+  return viewOf(responses);
 }
 
 /** Pure: combines the responses of all addresses. */
 export function viewOf(all: readonly StatusResult[]): ClusterView {
-  const answers = onceEach(all);
-  const clusters = clustersOf(reportsOf(answers));
+  const responses = onceEach(all);
+  const clusters = clustersOf(reportsOf(responses));
   return {
-    asked: [...named(answers, clusters), ...unasked(clusters)].sort((a, b) => (rowOrder(a) < rowOrder(b) ? -1 : 1)),
+    surveyed: [...named(responses, clusters), ...unsurveyed(clusters)].sort((a, b) =>
+      rowOrder(a) < rowOrder(b) ? -1 : 1,
+    ),
     clusters,
     leader: clusters.find(({ leader }) => leader !== undefined)?.leader,
   };
 }
 
-export function reportsOf(asked: readonly StatusResult[]): MemberReport[] {
-  return asked.flatMap(({ report }) => (report === undefined ? [] : [report]));
+export function reportsOf(surveyed: readonly StatusResult[]): MemberReport[] {
+  return surveyed.flatMap(({ report }) => (report === undefined ? [] : [report]));
 }
 
 /** The member with the highest applied index. */
@@ -98,9 +101,9 @@ export function mostUpToDate(reports: readonly MemberReport[]): MemberReport | u
 }
 
 /** Whether a member votes, according to the leader or else any member. */
-export function kindOf(asked: SurveyedMember): MemberKind {
-  const own = asked.report?.members.find((member) => member.memberId === asked.memberId);
-  return (peerOf(asked) ?? own)?.kind ?? 'unknown';
+export function kindOf(surveyed: SurveyedMember): MemberKind {
+  const own = surveyed.report?.members.find((member) => member.memberId === surveyed.memberId);
+  return (peerOf(surveyed) ?? own)?.kind ?? 'unknown';
 }
 
 export function isReadReplica(member: SurveyedMember): boolean {
@@ -130,7 +133,7 @@ export function peerOf({ cluster, memberId }: SurveyedMember): PeerReport | unde
   return undefined;
 }
 
-async function ask(
+async function survey(
   client: RollcallClient,
   { address, expected }: { readonly address: string; readonly expected: boolean },
   options: { readonly timeoutMs: number; readonly withActivity: boolean },
@@ -140,8 +143,8 @@ async function ask(
     return { address, expected, report, error: undefined };
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    const isRefusal = error.code === 'UNAUTHENTICATED' || error.code === 'PERMISSION_DENIED';
-    return { address, expected, report: undefined, error: error.message, ...(isRefusal ? { refusal: error } : {}) };
+    const isRejection = error.code === 'UNAUTHENTICATED' || error.code === 'PERMISSION_DENIED';
+    return { address, expected, report: undefined, error: error.message, ...(isRejection ? { rejection: error } : {}) };
   }
 }
 
@@ -154,8 +157,8 @@ function clustersOf(reports: readonly MemberReport[]): FoundCluster[] {
       : [{ clusterId: ids[0] ?? '', reports }];
   return groups.flatMap((group) => {
     const leader = leaderOf(group.reports);
-    const witness = leader ?? mostUpToDate(group.reports);
-    return witness === undefined ? [] : [{ ...group, leader, witness }];
+    const referenceReport = leader ?? mostUpToDate(group.reports);
+    return referenceReport === undefined ? [] : [{ ...group, leader, witness: referenceReport }];
   });
 }
 
@@ -163,45 +166,45 @@ function clustersOf(reports: readonly MemberReport[]): FoundCluster[] {
  * Identifies unresponsive members from their cluster's membership. A member that responded at another address is not
  * silent: its advertised address may not work from here, as with published container ports.
  */
-function named(answers: readonly StatusResult[], clusters: readonly FoundCluster[]): SurveyedMember[] {
-  return answers.flatMap((answer) => {
-    const { report, address } = answer;
+function named(responses: readonly StatusResult[], clusters: readonly FoundCluster[]): SurveyedMember[] {
+  return responses.flatMap((response) => {
+    const { report, address } = response;
     if (report !== undefined) {
       const cluster = clusters.find(({ reports }) => reports.includes(report));
-      return { ...answer, memberId: report.memberId, cluster };
+      return { ...response, memberId: report.memberId, cluster };
     }
     for (const cluster of clusters) {
       const peer = cluster.witness.members.find(({ clientAddress }) => clientAddress === address);
       if (peer === undefined) continue;
-      return hasAnswered(cluster, peer.memberId) ? [] : { ...answer, memberId: peer.memberId, cluster };
+      return hasResponded(cluster, peer.memberId) ? [] : { ...response, memberId: peer.memberId, cluster };
     }
-    return { ...answer, memberId: undefined, cluster: undefined };
+    return { ...response, memberId: undefined, cluster: undefined };
   });
 }
 
 /** Members whose client address is unknown. */
-function unasked(clusters: readonly FoundCluster[]): SurveyedMember[] {
+function unsurveyed(clusters: readonly FoundCluster[]): SurveyedMember[] {
   const error = 'no other member knows its address for clients';
   return clusters.flatMap((cluster) =>
     cluster.witness.members
-      .filter(({ memberId, clientAddress }) => clientAddress === '' && !hasAnswered(cluster, memberId))
+      .filter(({ memberId, clientAddress }) => clientAddress === '' && !hasResponded(cluster, memberId))
       .map(({ memberId }) => ({ address: '', memberId, cluster, expected: true, report: undefined, error })),
   );
 }
 
-function hasAnswered({ reports }: FoundCluster, id: string): boolean {
+function hasResponded({ reports }: FoundCluster, id: string): boolean {
   return reports.some(({ memberId }) => memberId === id);
 }
 
-function namedBy(asked: readonly StatusResult[]): string[] {
-  const addresses = asked.flatMap(({ report }) => report?.members.map(({ clientAddress }) => clientAddress) ?? []);
+function namedBy(surveyed: readonly StatusResult[]): string[] {
+  const addresses = surveyed.flatMap(({ report }) => report?.members.map(({ clientAddress }) => clientAddress) ?? []);
   return [...new Set(addresses)].filter((address) => address !== '');
 }
 
 /** One row per member, even if it responded at several addresses, and one per expected address that failed. */
-function onceEach(asked: readonly StatusResult[]): StatusResult[] {
+function onceEach(surveyed: readonly StatusResult[]): StatusResult[] {
   const rows = new Map<string, StatusResult>();
-  for (const each of asked) {
+  for (const each of surveyed) {
     const { report, address, expected } = each;
     if (report === undefined && !expected) continue;
     const key = report === undefined ? `address ${address}` : `member ${report.clusterId}/${report.memberId}`;

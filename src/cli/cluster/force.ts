@@ -34,13 +34,13 @@ export async function confirmForce(context: CliContext, { force, yes }: ForceFla
  * @throws CliError 1 if the user declines: nothing was changed.
  */
 export async function confirmOrThrow(
-  { ask }: CliIo,
+  { prompt }: CliIo,
   yes: boolean | undefined,
   hint: string = 'see the state of the members: `rollcall cluster status`; --yes does not ask',
 ): Promise<void> {
-  if (yes === true || ask === undefined) return;
-  const answer = await ask('continue? [y/N] ');
-  if (/^y(?:es)?$/i.test(answer.trim())) return;
+  if (yes === true || prompt === undefined) return;
+  const response = await prompt('continue? [y/N] ');
+  if (/^y(?:es)?$/i.test(response.trim())) return;
   throw new CliError(exitCodes.other, 'nothing was changed: the answer was not yes', hint, {
     reason: 'CANCELLED',
     code: 'CANCELLED',

@@ -19,7 +19,7 @@ Examples:
   rollcall status > /dev/null || echo 'the cluster has problems'`;
 
 /** A healthy member responds in milliseconds. The timeout is extended only if no leader responds. */
-const answerMsMax = 1_000;
+const responseMsMax = 1_000;
 
 const exitCodeOf: Readonly<Record<Verdict, number>> = {
   well: exitCodes.ok,
@@ -44,11 +44,11 @@ export function addHealthCommand(program: Command, io: CliIo, done: (exitCode: n
       const nowMs = new SystemClock().wallMs();
       const [found, notes] = await withClient(context, async (client) => {
         const survey = (waitMs: number): Promise<ClusterView> => surveyCluster(client, servers, serversGiven, waitMs);
-        const first = await survey(timeoutGiven ? timeoutMs : answerMsMax);
+        const first = await survey(timeoutGiven ? timeoutMs : responseMsMax);
         const last = first.leader === undefined && !timeoutGiven ? await survey(timeoutMs) : first;
-        const signal = AbortSignal.timeout(answerMsMax);
+        const signal = AbortSignal.timeout(responseMsMax);
         const ofCluster = last.leader === undefined ? [] : await notesOf(client, signal, nowMs);
-        const reports = last.asked.flatMap(({ report }) => report ?? []);
+        const reports = last.surveyed.flatMap(({ report }) => report ?? []);
         return [
           last,
           [
@@ -82,14 +82,14 @@ export function addHealthCommand(program: Command, io: CliIo, done: (exitCode: n
 /** ROLLCALL_SERVER may still list a member that was replaced long ago. That is not a cluster problem. */
 function withoutStrays(view: ClusterView, output: Output): ClusterView {
   const isStray = ({ memberId }: SurveyedMember): boolean => memberId === undefined;
-  const strays = view.leader === undefined ? [] : view.asked.filter(isStray);
+  const strays = view.leader === undefined ? [] : view.surveyed.filter(isStray);
   if (strays.length === 0) return view;
   const addresses = strays.map(({ address }) => address).join(', ');
   // After a restore, these may be the members that have yet to join.
-  if (!awaitsMembers(reportsOf(view.asked))) {
+  if (!awaitsMembers(reportsOf(view.surveyed))) {
     output.message(`ROLLCALL_SERVER names ${addresses}, where no member of this cluster is: remove it there`);
   }
-  return { ...view, asked: view.asked.filter((each) => !isStray(each)) };
+  return { ...view, surveyed: view.surveyed.filter((each) => !isStray(each)) };
 }
 
 function linesOf(output: Output, health: ClusterHealth, notes: readonly Note[], leaderId: string): string[] {
@@ -100,6 +100,6 @@ function linesOf(output: Output, health: ClusterHealth, notes: readonly Note[], 
     services === null || instances === null
       ? []
       : [`${counted(services, 'service')}, ${counted(instances, 'instance')}`];
-  const told = [...problems, ...notes].flatMap(({ message, next }) => ['', message, `  next: ${output.advice(next)}`]);
-  return [verdictText(health, leaderId), ...held, ...replicas, ...told].map(printable);
+  const lines = [...problems, ...notes].flatMap(({ message, next }) => ['', message, `  next: ${output.advice(next)}`]);
+  return [verdictText(health, leaderId), ...held, ...replicas, ...lines].map(printable);
 }

@@ -79,7 +79,7 @@ function addAdd(cluster: Command, io: CliIo): void {
       const membership = await ordered(context, (client) =>
         client.cluster.addMember({ peerAddress, learnerOnly, reason }),
       );
-      await told(context, membership, addedText(membership, peerAddress));
+      await printMembership(context, membership, addedText(membership, peerAddress));
     });
 }
 
@@ -104,7 +104,7 @@ function addPromote(cluster: Command, io: CliIo): void {
       const force = await confirmForce(context, flags, promoteRisk);
       const { reason = '' } = flags;
       const membership = await ordered(context, (client) => client.cluster.promoteMember({ memberId, force, reason }));
-      await told(context, membership, `${memberId} is a voter`);
+      await printMembership(context, membership, `${memberId} is a voter`);
     });
 }
 
@@ -123,7 +123,7 @@ function addRemove(cluster: Command, io: CliIo): void {
       const force = await confirmForce(context, flags, removeRisk);
       const { reason = '' } = flags;
       const membership = await ordered(context, (client) => client.cluster.removeMember({ memberId, force, reason }));
-      await told(context, membership, `removed ${memberId}: its id can never be used again`);
+      await printMembership(context, membership, `removed ${memberId}: its id can never be used again`);
     });
 }
 
@@ -143,15 +143,15 @@ function addTransfer(cluster: Command, io: CliIo): void {
 }
 
 /** @throws CliError with what to try next. */
-async function ordered<A>(context: CliContext, order: (client: RollcallClient) => Promise<A>): Promise<A> {
+async function ordered<A>(context: CliContext, operation: (client: RollcallClient) => Promise<A>): Promise<A> {
   try {
-    return await withRetryNotices(context, order);
+    return await withRetryNotices(context, operation);
   } catch (error) {
     throw operationErrorOf(error);
   }
 }
 
-async function told(context: CliContext, membership: Membership, what: string): Promise<void> {
+async function printMembership(context: CliContext, membership: Membership, what: string): Promise<void> {
   await showMembership(context, membership, what);
   warnIfEvenVoters(context, membership);
 }

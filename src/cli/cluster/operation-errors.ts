@@ -32,11 +32,11 @@ const exitCodeByProblem: Readonly<Record<string, number>> = {
 /** Converts the error of a cluster operation to a CliError with a hint. */
 export function operationErrorOf(error: unknown): unknown {
   if (!(error instanceof ClientError)) return error;
-  const told = cliErrorOf(error);
-  if (error.mayHaveApplied) return withHint(told, `check whether it was done: \`${members}\`, \`${status}\``);
-  if (error.reason !== 'MEMBERSHIP_REFUSED') return told;
+  const cliError = cliErrorOf(error);
+  if (error.mayHaveApplied) return withHint(cliError, `check whether it was done: \`${members}\`, \`${status}\``);
+  if (error.reason !== 'MEMBERSHIP_REFUSED') return cliError;
   const problem = problemOf(error);
-  return withHint(told, hints[problem] ?? told.hint, exitCodeByProblem[problem]);
+  return withHint(cliError, hints[problem] ?? cliError.hint, exitCodeByProblem[problem]);
 }
 
 /** Whether a promotion was rejected because the learner has not caught up. */

@@ -69,7 +69,7 @@ async function recover(
       output.message('Any writes that the cluster acknowledged after that are lost.');
       check(own);
       const reports = await reportsOfOthers(context, config);
-      if (!hasServerFlag) await checkAllAsked(context, config, own, reports);
+      if (!hasServerFlag) await checkAllSurveyed(context, config, own, reports);
       checkAlone(own, reports, gone.flat());
       if (dryRun === true) return undefined;
       await confirmOrThrow(io, yes);
@@ -79,21 +79,21 @@ async function recover(
   if (made !== undefined) await showRestored(context, made, config);
 }
 
-const otherWay = 'recover another member, or restore a backup: `rollcall snapshot restore --help`';
+const otherDirection = 'recover another member, or restore a backup: `rollcall snapshot restore --help`';
 
 async function checkUsable(
   { dataDirectory, memberId }: MemberConfig,
   storage: StoppedMember['storage'],
 ): Promise<void> {
   if (storage.identity.current?.phase !== 'formed') {
-    throw new CliError(exitCodes.conflict, `${dataDirectory} contains no member data`, otherWay);
+    throw new CliError(exitCodes.conflict, `${dataDirectory} contains no member data`, otherDirection);
   }
   const fenced = await storage.fence.read();
   if (fenced === undefined) return;
   throw new CliError(
     exitCodes.conflict,
     `the state of ${memberId} differs from that of the majority: ${fenced}`,
-    otherWay,
+    otherDirection,
   );
 }
 
@@ -112,7 +112,7 @@ async function reportsOfOthers(context: CliContext, config: MemberConfig): Promi
     ...(tls === undefined ? {} : { tls: { ca: tls.memberCa, certificate: tls.certificate, key: tls.key } }),
   });
   try {
-    return reportsOf((await surveyCluster(client, servers, true, surveyTimeoutMs(context))).asked);
+    return reportsOf((await surveyCluster(client, servers, true, surveyTimeoutMs(context))).surveyed);
   } finally {
     client.close();
   }
@@ -123,16 +123,16 @@ async function reportsOfOthers(context: CliContext, config: MemberConfig): Promi
  *
  * @throws CliError if a voter seems to run but was not queried: it must not count as lost.
  */
-async function checkAllAsked(
+async function checkAllSurveyed(
   context: CliContext,
   { tls }: MemberConfig,
   own: OwnState,
   reports: readonly MemberReport[],
 ): Promise<void> {
   const { listeningMembers } = await import('../../server/listening-members.ts');
-  const asked = new Set(reports.map(({ memberId }) => configuredIdOf(memberId)));
+  const surveyed = new Set(reports.map(({ memberId }) => configuredIdOf(memberId)));
   const silent = own.voters.filter(
-    ({ directoryId, id }) => directoryId !== own.directoryId && !asked.has(configuredIdOf(id)),
+    ({ directoryId, id }) => directoryId !== own.directoryId && !surveyed.has(configuredIdOf(id)),
   );
   const [running] = await listeningMembers(silent, tls !== undefined, surveyTimeoutMs(context));
   if (running === undefined) return;
@@ -152,7 +152,9 @@ export function checkAlone(
   reports: readonly MemberReport[],
   gone: readonly string[],
 ): void {
-  const answers = new Map(reports.filter((each) => each.clusterId === clusterId).map((each) => [each.memberId, each]));
+  const responses = new Map(
+    reports.filter((each) => each.clusterId === clusterId).map((each) => [each.memberId, each]),
+  );
   const isNamed = (id: string): boolean => gone.includes(id) || gone.includes(configuredIdOf(id));
   const stranger = gone.find((id) => !voters.some((voter) => voter.id === id || configuredIdOf(voter.id) === id));
   if (stranger !== undefined) {
@@ -160,26 +162,26 @@ export function checkAlone(
     throw new CliError(exitCodes.usage, `--gone: ${stranger} is not a voter of the cluster`, hint, { field: 'gone' });
   }
   const others = voters.filter((voter) => voter.directoryId !== directoryId);
-  const answering = others.filter(({ id }) => answers.has(id));
+  const responding = others.filter(({ id }) => responses.has(id));
   const ids = (members: readonly { readonly id: string }[]): string => members.map(({ id }) => id).join(' and ');
-  if (areMajority((id) => answering.some((other) => other.id === id) || !others.some((other) => other.id === id))) {
+  if (areMajority((id) => responding.some((other) => other.id === id) || !others.some((other) => other.id === id))) {
     const hint = 'start this member: together they elect a leader';
     const problem =
-      answering.length === 0 ? 'this member is a majority' : `a majority is there: this member and ${ids(answering)}`;
+      responding.length === 0 ? 'this member is a majority' : `a majority is there: this member and ${ids(responding)}`;
     throw new CliError(exitCodes.conflict, problem, hint);
   }
-  const wronglyNamed = answering.find(({ id }) => isNamed(id));
+  const wronglyNamed = responding.find(({ id }) => isNamed(id));
   if (wronglyNamed !== undefined) {
     const problem = `--gone: ${wronglyNamed.id} is running and still has its data`;
     throw new CliError(exitCodes.conflict, problem, 'remove it from --gone');
   }
-  const unnamed = others.filter(({ id }) => !answers.has(id) && !isNamed(id));
+  const unnamed = others.filter(({ id }) => !responses.has(id) && !isNamed(id));
   if (unnamed.length > 0) {
     const lost = unnamed.map(({ id }) => id).join(',');
     const hint = `start ${ids(unnamed)}; or if the data is lost for good, say so: --gone ${lost}`;
     throw new CliError(exitCodes.conflict, `no answer from ${ids(unnamed)}`, hint);
   }
-  const better = [...answers.values()].find(({ lastIndex, lastTerm }) => {
+  const better = [...responses.values()].find(({ lastIndex, lastTerm }) => {
     // Versions that do not report the term are compared by the index alone.
     const term = lastTerm === 0 ? base.term : lastTerm;
     return term > base.term || (term === base.term && lastIndex > base.index);

@@ -55,7 +55,7 @@ export function addRemoteCommand(program: Command, io: CliIo): void {
         const set = await client.setRemote(name, { servers, ca, gateway }, { reason });
         const contact = await firstContact(client, name);
         if (contact?.clusterId === set.header.clusterId) await rejectOwnCluster(client, name, set);
-        await tell(context, name, 'named', set);
+        await print(context, name, 'named', set);
         if (contact !== undefined && context.output.format === 'table') context.output.message(contactText(contact));
       });
     });
@@ -67,7 +67,7 @@ export function addRemoteCommand(program: Command, io: CliIo): void {
     .addHelpText('after', '\nExamples:\n  rollcall remote remove eu')
     .action(async (name: string, { reason }: Pick<AddFlags, 'reason'>, command: Command) => {
       const context = contextOf(command, io);
-      await tell(
+      await print(
         context,
         name,
         'removed',
@@ -93,7 +93,7 @@ async function textOf(file: string, { workingDirectory }: CliIo): Promise<string
   }
 }
 
-async function tell(
+async function print(
   { output }: CliContext,
   name: string,
   done: 'named' | 'removed',

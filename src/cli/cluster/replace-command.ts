@@ -29,7 +29,7 @@ const risk =
 /** How long the new member may take to catch up, without --timeout. */
 const waitMsDefault = 600_000;
 /** Poll interval for the learner's progress. */
-const lookMs = 1_000;
+const pollMs = 1_000;
 
 export function addReplaceCommand(cluster: Command, io: CliIo): void {
   const replace = cluster
@@ -83,7 +83,7 @@ class Replacement {
     for (;;) {
       try {
         const membership = await unlessAborted(signal, () => this.#client.cluster.replaceMember(this.#wanted));
-        if (membership === undefined) throw this.#interruptedWhileAsking();
+        if (membership === undefined) throw this.#interruptedAtPrompt();
         return membership;
       } catch (error) {
         if (!isLagging(error)) throw operationErrorOf(error);
@@ -91,7 +91,7 @@ class Replacement {
       await unlessAborted(signal, () => this.#reportProgress());
       const leftMs = endMs - performance.now();
       if (leftMs <= 0) throw this.#notInTime();
-      await sleep(Math.min(lookMs, leftMs), undefined, { signal }).catch(() => undefined);
+      await sleep(Math.min(pollMs, leftMs), undefined, { signal }).catch(() => undefined);
       if (signal.aborted) throw this.#interrupted();
     }
   }
@@ -120,7 +120,7 @@ class Replacement {
     return new CliError(exitCodes.timeout, message, hint, { reason: 'TIMEOUT' });
   }
 
-  #interruptedWhileAsking(): CliError {
+  #interruptedAtPrompt(): CliError {
     const { memberId, byMemberId } = this.#wanted;
     const message = `interrupted before the answer: ${byMemberId} may have taken the place of ${memberId}`;
     const facts = { reason: 'CANCELLED', code: 'CANCELLED', mayHaveApplied: true } as const;

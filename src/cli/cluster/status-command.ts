@@ -25,7 +25,7 @@ const columns: readonly Column<SurveyedMember>[] = [
   { title: 'TERM', cell: said(({ term }) => String(term)), wide: true },
   { title: 'COMMIT', cell: said(({ commitIndex }) => String(commitIndex)), wide: true },
   { title: 'APPLIED', cell: said(({ appliedIndex }) => String(appliedIndex)), wide: true },
-  { title: 'LAG', cell: (asked) => String(lagOf(asked) ?? '') },
+  { title: 'LAG', cell: (surveyed) => String(lagOf(surveyed) ?? '') },
   { title: 'REVISION', cell: said(({ revision }) => String(revision)), wide: true },
   { title: 'STATE HASH', cell: said(({ stateHash }) => stateHash.slice(0, hashDigitsShown)), wide: true },
   { title: 'HEARD', cell: lastContactText },
@@ -36,7 +36,7 @@ const columns: readonly Column<SurveyedMember>[] = [
 ];
 
 /** Builds a cell that is empty for an unresponsive member. */
-function said(text: (report: MemberReport) => string): (asked: SurveyedMember) => string {
+function said(text: (report: MemberReport) => string): (surveyed: SurveyedMember) => string {
   return ({ report }) => (report === undefined ? '' : text(report));
 }
 
@@ -67,9 +67,9 @@ export function surveyTimeoutMs({ timeoutMs }: CliContext): number {
 }
 
 async function show({ output }: CliContext, view: ClusterView, isWide: boolean): Promise<void> {
-  const { asked, leader } = view;
+  const { surveyed, leader } = view;
   if (output.format === 'json') {
-    const members = asked.map((each) => {
+    const members = surveyed.map((each) => {
       const { address, memberId, report, error = null } = each;
       const own = memberId === undefined ? {} : { memberId };
       return { address, error, ...own, kind: kindOf(each), lag: lagOf(each) ?? null, ...report };
@@ -82,14 +82,14 @@ async function show({ output }: CliContext, view: ClusterView, isWide: boolean):
     });
     return;
   }
-  if (asked.length === 0) return;
-  await output.columns(columns, asked, isWide);
-  for (const { address, memberId, error } of asked) {
+  if (surveyed.length === 0) return;
+  await output.columns(columns, surveyed, isWide);
+  for (const { address, memberId, error } of surveyed) {
     if (error === undefined) continue;
     const who = address === '' ? `member ${memberId}` : address;
     output.message(error.startsWith(who) ? error : `${who}: ${error}`);
   }
-  for (const { report } of asked) {
+  for (const { report } of surveyed) {
     if (report?.role === 'forming') output.message(`member ${report.memberId} waits for ${report.waitingFor}`);
   }
 }
@@ -100,23 +100,23 @@ function levelText({ featureLevel, featureLevelMax }: MemberReport): string {
 }
 
 /** `leader`, `follower`, `learner (read replica)`, `follower (leaving)`, `leader (fenced)`, `silent`. */
-export function roleText(asked: SurveyedMember): string {
-  const { report } = asked;
+export function roleText(surveyed: SurveyedMember): string {
+  const { report } = surveyed;
   if (report === undefined) return 'silent';
-  const kind = kindOf(asked);
+  const kind = kindOf(surveyed);
   const role = kind === 'learner' && report.role === 'follower' ? 'learner' : report.role;
   const notes = [
     ...(report.fenced ? ['fenced'] : []),
     ...(kind === 'outgoing' ? ['leaving'] : []),
-    ...(isReadReplica(asked) ? ['read replica'] : []),
+    ...(isReadReplica(surveyed) ? ['read replica'] : []),
   ];
   return notes.length === 0 ? role : `${role} (${notes.join(', ')})`;
 }
 
 /** Time since the leader last heard from it; `never` if not since the leader started. */
-export function lastContactText(asked: SurveyedMember): string {
-  const leader = asked.cluster?.leader;
-  const peer = peerOf(asked);
+export function lastContactText(surveyed: SurveyedMember): string {
+  const leader = surveyed.cluster?.leader;
+  const peer = peerOf(surveyed);
   if (leader === undefined || peer === undefined || peer.memberId === leader.memberId) return '';
   return peer.lastContactMs >= leader.uptimeMs ? 'never' : formatDuration(peer.lastContactMs);
 }
@@ -127,21 +127,21 @@ export function clusterIdsOf({ clusters }: ClusterView): string[] {
 
 /** @throws CliError 5 if no leader with a majority responds. */
 export function requireLeader({ output, servers }: CliContext, view: ClusterView): void {
-  const { asked, leader } = view;
+  const { surveyed, leader } = view;
   const clusterIds = clusterIdsOf(view);
   if (clusterIds.length > 1)
     output.message(`the members belong to ${clusterIds.length} clusters: ${clusterIds.join(', ')}`);
   if (leader !== undefined) return;
-  if (asked.every(({ report }) => report === undefined)) {
+  if (surveyed.every(({ report }) => report === undefined)) {
     const message = `no member answers at ${servers.join(', ')}`;
     throw new CliError(exitCodes.unavailable, message, startHint, { reason: 'UNREACHABLE' });
   }
   const message = 'no leader with a majority answers';
-  throw new CliError(exitCodes.unavailable, message, leaderlessHint(asked), { reason: 'NO_LEADER' });
+  throw new CliError(exitCodes.unavailable, message, leaderlessHint(surveyed), { reason: 'NO_LEADER' });
 }
 
-export function leaderlessHint(asked: readonly SurveyedMember[]): string {
-  const roles = asked.map(({ report }) => report?.role);
+export function leaderlessHint(surveyed: readonly SurveyedMember[]): string {
+  const roles = surveyed.map(({ report }) => report?.role);
   if (roles.includes('forming')) return 'start the members that it waits for';
   if (roles.includes(undefined)) return 'start the silent members; a majority of them must hear each other';
   if (roles.includes('starting')) return 'ask again when the starting members have read their data';

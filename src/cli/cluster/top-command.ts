@@ -29,7 +29,7 @@ interface TopFlags {
 type TopActivity = Pick<JsonFields<'rollcall.top.v1'>, 'callers' | 'flapping'>;
 
 /** With three members, both tables fit a terminal of 24 lines. */
-const rowsMax = 5;
+const activityRowsMax = 5;
 
 export function addTopCommand(program: Command, io: CliIo): void {
   const top = program
@@ -141,17 +141,17 @@ class TopRun {
       sessions: best?.sessions ?? null,
       watches,
       sessionStreams,
-      ...topActivity(reportsOf(view.asked)),
-      members: members.map(({ asked, appliedPerSecond }) => {
-        const { address, memberId, report } = asked;
+      ...topActivity(reportsOf(view.surveyed)),
+      members: members.map(({ surveyed, appliedPerSecond }) => {
+        const { address, memberId, report } = surveyed;
         return {
           address,
           memberId: memberId ?? null,
           role: report?.role ?? null,
-          kind: kindOf(asked),
+          kind: kindOf(surveyed),
           appliedIndex: report?.appliedIndex ?? null,
           appliedPerSecond: appliedPerSecond ?? null,
-          lag: lagOf(asked) ?? null,
+          lag: lagOf(surveyed) ?? null,
           watches: report?.watches ?? null,
           sessionStreams: report?.sessionStreams ?? null,
           diskFreeBytes: report?.diskFreeBytes ?? null,
@@ -171,7 +171,7 @@ function linesOf(figures: TopStats): string[] {
     ...topLines(figures).map(printable),
     '',
     ...table,
-    ...activityLines(topActivity(reportsOf(figures.view.asked))),
+    ...activityLines(topActivity(reportsOf(figures.view.surveyed))),
   ];
 }
 
@@ -236,5 +236,5 @@ function activityLines({ callers, flapping }: TopActivity): string[] {
 }
 
 function section(header: readonly string[], rows: readonly (readonly string[])[]): string[] {
-  return rows.length === 0 ? [] : ['', ...tableLines(header, rows.slice(0, rowsMax))];
+  return rows.length === 0 ? [] : ['', ...tableLines(header, rows.slice(0, activityRowsMax))];
 }

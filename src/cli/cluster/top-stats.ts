@@ -12,7 +12,7 @@ export interface TopSample {
 }
 
 export interface TopMember {
-  readonly asked: SurveyedMember;
+  readonly surveyed: SurveyedMember;
   /** Entries applied per second; undefined if it did not respond twice. */
   readonly appliedPerSecond: number | undefined;
 }
@@ -34,8 +34,8 @@ export interface TopStats {
 /** Pure. A member that was restarted or restored between the two has no rate. */
 export function topStats(before: TopSample, now: TopSample): TopStats {
   const intervalMs = now.atMs - before.atMs;
-  const reports = reportsOf(now.view.asked);
-  const earlier = reportsOf(before.view.asked);
+  const reports = reportsOf(now.view.surveyed);
+  const earlier = reportsOf(before.view.surveyed);
   const best = mostUpToDate(reports);
   const first = mostUpToDate(earlier);
   const isSame = best?.clusterId === first?.clusterId;
@@ -46,10 +46,10 @@ export function topStats(before: TopSample, now: TopSample): TopStats {
     writesPerSecond: isSame ? rate(first?.revision, best?.revision, intervalMs) : undefined,
     watches: reports.reduce((sum, { watches }) => sum + watches, 0),
     sessionStreams: reports.reduce((sum, { sessionStreams }) => sum + sessionStreams, 0),
-    members: now.view.asked.map((asked) => {
-      const { report } = asked;
+    members: now.view.surveyed.map((surveyed) => {
+      const { report } = surveyed;
       const same = earlier.find(({ directoryId, boot }) => directoryId === report?.directoryId && boot === report.boot);
-      return { asked, appliedPerSecond: rate(same?.appliedIndex, report?.appliedIndex, intervalMs) };
+      return { surveyed, appliedPerSecond: rate(same?.appliedIndex, report?.appliedIndex, intervalMs) };
     }),
   };
 }
@@ -62,13 +62,13 @@ function rate(from: number | undefined, to: number | undefined, ms: number): num
 /** Fits 80 characters: wider tables are cut off at the edge of the terminal. */
 export const topHeader = ['ID', 'ROLE', 'APPLIED/S', 'LAG', 'WATCHES', 'STREAMS', 'HEARD', 'DISK FREE', 'UP'];
 
-export function topRow({ asked, appliedPerSecond }: TopMember): string[] {
-  const { report, memberId } = asked;
-  const lag = lagOf(asked);
-  const heard = lastContactText(asked);
+export function topRow({ surveyed, appliedPerSecond }: TopMember): string[] {
+  const { report, memberId } = surveyed;
+  const lag = lagOf(surveyed);
+  const heard = lastContactText(surveyed);
   return [
-    memberId ?? asked.address,
-    roleText(asked),
+    memberId ?? surveyed.address,
+    roleText(surveyed),
     rateText(appliedPerSecond),
     lag === undefined ? '' : String(lag),
     report === undefined ? '' : String(report.watches),
@@ -88,7 +88,7 @@ export function topLines(figures: TopStats): string[] {
   return [
     [
       who,
-      answeringText(view),
+      respondingText(view),
       ...(clusters.length > 1 ? [`the members belong to ${clusters.length} clusters`] : []),
     ].join('; '),
     [
@@ -107,12 +107,12 @@ export function topLines(figures: TopStats): string[] {
 }
 
 /** Addresses that no member lists are counted separately, since they may not belong to the cluster. */
-function answeringText({ asked }: ClusterView): string {
-  const answering = reportsOf(asked).length;
-  const members = asked.filter(({ memberId }) => memberId !== undefined).length;
-  const others = asked.length - members;
+function respondingText({ surveyed }: ClusterView): string {
+  const responding = reportsOf(surveyed).length;
+  const members = surveyed.filter(({ memberId }) => memberId !== undefined).length;
+  const others = surveyed.length - members;
   const silent = others === 0 ? '' : `, ${others} other ${others === 1 ? 'address does' : 'addresses do'} not`;
-  return `${answering} of ${members} members answer${silent}`;
+  return `${responding} of ${members} members answer${silent}`;
 }
 
 /** Small rates with a decimal: `0.4`, `12`, `3456`. */

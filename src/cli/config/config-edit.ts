@@ -49,7 +49,7 @@ async function editKey(context: CliContext, key: string, reason: string | undefi
     const before = entry?.text ?? '';
     await writeFile(file, before, { mode: 0o600 });
     await openEditor(file, context.io);
-    const after = asBefore(await readFile(file), before);
+    const after = stripAddedNewline(await readFile(file), before);
     if (Buffer.compare(after, Buffer.from(before)) === 0) {
       output.message(`${key} is as it was: nothing was changed`);
       return;
@@ -69,7 +69,7 @@ async function editKey(context: CliContext, key: string, reason: string | undefi
 }
 
 /** Strips the trailing newline that most editors add, unless the original value had one. */
-function asBefore(after: Buffer, before: string): Buffer {
+function stripAddedNewline(after: Buffer, before: string): Buffer {
   return !before.endsWith('\n') && after.at(-1) === 0x0a ? after.subarray(0, -1) : after;
 }
 
@@ -77,7 +77,7 @@ function asBefore(after: Buffer, before: string): Buffer {
 async function openEditor(file: string, io: CliIo): Promise<void> {
   const { EDITOR = '', VISUAL = '' } = io.environment;
   const editor = VISUAL || EDITOR || 'vi';
-  if (editor === 'vi' && io.ask === undefined) {
+  if (editor === 'vi' && io.prompt === undefined) {
     const hint = 'set VISUAL or EDITOR to an editor that needs none, or use `rollcall config set`';
     throw new CliError(exitCodes.usage, 'vi needs a terminal', hint, { field: 'EDITOR' });
   }

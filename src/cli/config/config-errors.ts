@@ -18,9 +18,9 @@ export async function withKeyAdvice<R>(
 }
 
 export function keyError(error: ClientError, key: string): CliError {
-  const told = cliErrorOf(error);
-  const hint = hintOf(error, quoteIfNeeded(key)) ?? told.hint;
-  return new CliError(told.exitCode, told.message, hint, told);
+  const cliError = cliErrorOf(error);
+  const hint = hintOf(error, quoteIfNeeded(key)) ?? cliError.hint;
+  return new CliError(cliError.exitCode, cliError.message, hint, cliError);
 }
 
 function hintOf({ field, mayHaveApplied, reason }: ClientError, key: string): string | undefined {

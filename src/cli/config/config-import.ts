@@ -68,7 +68,7 @@ export async function importKeys(context: CliContext, { keys, notes }: KeyFile, 
       failure = await writeKeys(client, context.namespace, batch, versions, flags.reason);
       if (failure !== undefined) break;
     }
-    await tell(context, steps, versions, flags);
+    await report(context, steps, versions, flags);
     await noteReleases(client, context, [...versions.keys()]);
     if (failure === undefined) return;
     const { hint, message } = failure;
@@ -171,7 +171,7 @@ async function noteReleases(client: RollcallClient, context: CliContext, written
   }
 }
 
-async function tell(
+async function report(
   { namespace, output }: CliContext,
   steps: readonly Step[],
   versions: ReadonlyMap<Step, number>,

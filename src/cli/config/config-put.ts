@@ -42,8 +42,8 @@ export async function putPreserving(
     } catch (error) {
       const isOvertaken =
         error instanceof ClientError && ['CHANGED_MEANWHILE', 'ALREADY_REGISTERED'].includes(error.reason);
-      const isAsked = ifAbsent || ifVersion !== undefined;
-      if (!isOvertaken || isAsked || attempt === attemptsMax) throw error;
+      const isConditional = ifAbsent || ifVersion !== undefined;
+      if (!isOvertaken || isConditional || attempt === attemptsMax) throw error;
     }
   }
 }

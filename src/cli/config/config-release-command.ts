@@ -30,7 +30,7 @@ interface ReleaseFlags extends ValueFlags {
 const attemptsMax = 5;
 
 /** Maximum number of instances listed in a message. */
-const namedMax = 10;
+const namedInstancesMax = 10;
 
 export function addReleases(config: Command, io: CliIo, given: readonly string[] | undefined): void {
   const release = config
@@ -64,7 +64,7 @@ Examples:
       const bytes = isGiven ? await givenValue(value, flags, given, context) : undefined;
       await withKeyAdvice(context, nextKeyOf(key), async (client) => {
         const written = await start(client, context, key, bytes, flags);
-        await tellStarted(client, context, key, flags, written);
+        await printStarted(client, context, key, flags, written);
       });
     });
   addEnds(config, io);
@@ -169,7 +169,7 @@ async function promoted(
   });
 }
 
-async function tellStarted(
+async function printStarted(
   client: RollcallClient,
   { namespace, output }: CliContext,
   key: string,
@@ -230,9 +230,9 @@ async function reachedText(
   if (ids.length === 0) return undefined;
   const reached = ids.filter((id) => isReached(id, share));
   if (reached.length > 0) {
-    const rest = reached.length > namedMax ? ', ...' : '';
+    const rest = reached.length > namedInstancesMax ? ', ...' : '';
     const present = `${counted(ids.length, 'instance')} of ${service}`;
-    const names = `${reached.slice(0, namedMax).join(', ')}${rest}`;
+    const names = `${reached.slice(0, namedInstancesMax).join(', ')}${rest}`;
     return `the new value of ${key} goes to ${reached.length} of ${present}: ${names}`;
   }
   let enough = share;

@@ -32,14 +32,14 @@ Examples:
       const signal = AbortSignal.any([io.interrupted(), io.readerGone()]);
       const startedMs = performance.now();
       let isBegun = false;
-      let isTold = false;
+      let isReported = false;
       await withClient(
         context,
         async (client) => {
           const onInterrupted = (error: Parameters<typeof failureSummary>[0]): void => {
             // Report once per disconnection, not once per attempt.
-            if (isTold || (!isBegun && performance.now() - startedMs < silentMs)) return;
-            isTold = true;
+            if (isReported || (!isBegun && performance.now() - startedMs < silentMs)) return;
+            isReported = true;
             output.message(isBegun ? `${failureSummary(error)}; continuing on another member` : retryNotice(error));
           };
           const changes = client.config.watch({ namespace, prefix: prefix ?? '', signal, onInterrupted });
@@ -52,10 +52,10 @@ Examples:
                 : output.lines(changed.map((entry) => changeLine(entry, reveal, isBegun))),
             );
             isBegun = true;
-            isTold = false;
+            isReported = false;
           }
         },
-        { patient: true },
+        { isLongRunning: true },
       );
     });
 }

@@ -62,20 +62,20 @@ function yamlText(text: string): Scalar<string> {
 }
 
 function envLine(name: string, entry: ConfigEntry, format: 'env' | 'docker'): string {
-  const refuse = (why: string): never => {
+  const reject = (why: string): never => {
     const file = format === 'env' ? 'a .env file' : 'a file for `docker run --env-file`';
     const hint = `leave out --format ${format}, or choose other keys with --prefix`;
     throw new CliError(exitCodes.usage, `${entry.key} cannot be put in ${file}: ${why}`, hint, { field: 'format' });
   };
-  if (!/^[A-Za-z_][\w.-]*$/.test(name)) refuse(`"${name}" is not a valid variable name`);
-  if (!isText(entry.value)) refuse('its value is binary');
+  if (!/^[A-Za-z_][\w.-]*$/.test(name)) reject(`"${name}" is not a valid variable name`);
+  if (!isText(entry.value)) reject('its value is binary');
   if (format === 'docker') {
     const line = `${name}=${entry.text}\n`;
-    if (/[\r\n]/.test(entry.text)) refuse('its value has more than one line');
-    if (Buffer.byteLength(line) > dockerLineBytesMax) refuse(`a line has at most ${dockerLineBytesMax} bytes`);
+    if (/[\r\n]/.test(entry.text)) reject('its value has more than one line');
+    if (Buffer.byteLength(line) > dockerLineBytesMax) reject(`a line has at most ${dockerLineBytesMax} bytes`);
     return line;
   }
   const value = envValue(entry.text);
-  if (value === undefined) refuse('parsers disagree about the quotes, backslashes or line endings in its value');
+  if (value === undefined) reject('parsers disagree about the quotes, backslashes or line endings in its value');
   return `${name}=${value}\n`;
 }

@@ -65,11 +65,11 @@ function keysOfYaml(text: string, file: string, problems: FileProblem[], notes: 
   return readYaml(text, file, true).flatMap((document) => {
     const { value } = document;
     if (value === null) return [];
-    const tell = (path: Path, what: string): void => void problems.push(document.problem(path, what));
-    const exported = exportedKeys(document, tell, notes);
+    const report = (path: Path, what: string): void => void problems.push(document.problem(path, what));
+    const exported = exportedKeys(document, report, notes);
     if (exported !== undefined) return exported;
-    if (isGroup(value)) return keysOfGroup(value, [], '', document, tell);
-    tell([], 'holds no keys; write them as `web/timeout: 30s`');
+    if (isGroup(value)) return keysOfGroup(value, [], '', document, report);
+    report([], 'holds no keys; write them as `web/timeout: 30s`');
     return [];
   });
 }
@@ -77,14 +77,14 @@ function keysOfYaml(text: string, file: string, problems: FileProblem[], notes: 
 /** Properties that restrict a Spring document to certain profiles or platforms. */
 const springCondition = /^spring\.(?:profiles|config\.activate\.[\w-]+)$/;
 
-type Tell = (path: Path, text: string) => void;
+type Report = (path: Path, text: string) => void;
 
 function keysOfGroup(
   group: Readonly<Record<string, unknown>>,
   path: Path,
   parent: string,
   document: YamlDocument,
-  tell: Tell,
+  report: Report,
 ): PlacedKey[] {
   return Object.entries(group).flatMap(([name, value]) => {
     const at = [...path, name];
@@ -92,19 +92,19 @@ function keysOfGroup(
     const problem = (text: string): FileProblem => document.problem(at, text);
     // A mapping is not a condition: `spring.profiles.active` applies to the whole program.
     if (!isGroup(value) && springCondition.test(at.join('.'))) {
-      tell(at, 'limits this document to some instances; put it into a file of its own, without this line');
+      report(at, 'limits this document to some instances; put it into a file of its own, without this line');
       return [];
     }
     if (typeof value === 'string') return [{ key, value: Buffer.from(value), problem }];
     if (isGroup(value) && Object.keys(value).length > 0) {
       if (Object.keys(value).some((each) => each.startsWith('$'))) {
-        const marked = markedValue(value, at, tell);
+        const marked = markedValue(value, at, report);
         return marked === undefined ? [] : [{ key, ...marked, problem }];
       }
-      return keysOfGroup(value, at, key.endsWith('/') ? key : `${key}/`, document, tell);
+      return keysOfGroup(value, at, key.endsWith('/') ? key : `${key}/`, document, report);
     }
-    if (Array.isArray(value)) tell(at, `is a list; write it as one string, such as '["a", "b"]'`);
-    else tell(at, 'has no value; write "" if it is to be empty');
+    if (Array.isArray(value)) report(at, `is a list; write it as one string, such as '["a", "b"]'`);
+    else report(at, 'has no value; write "" if it is to be empty');
     return [];
   });
 }
@@ -113,13 +113,13 @@ function keysOfGroup(
 function markedValue(
   marked: Readonly<Record<string, unknown>>,
   path: Path,
-  tell: Tell,
+  report: Report,
 ): Omit<FileKey, 'key'> | undefined {
   const { base64, flags, secret, value } = valueFields;
   const known: readonly string[] = Object.values(valueFields);
   const foreign = Object.keys(marked).find((name) => !known.includes(name));
   if (foreign !== undefined) {
-    tell(
+    report(
       [...path, foreign],
       `is not allowed here: keys with "$" in a group are ${known.join(', ')}; write the whole key`,
     );
@@ -127,13 +127,13 @@ function markedValue(
   }
   const given = [marked[value], marked[base64]].filter((each) => each !== undefined);
   const bytes = given.length !== 1 ? undefined : marked[value] === undefined ? bytesOf(given[0]) : textIn(given[0]);
-  if (bytes === undefined) tell(path, `needs either ${value} with a string, or ${base64} with bytes in base64`);
+  if (bytes === undefined) report(path, `needs either ${value} with a string, or ${base64} with bytes in base64`);
   const isSecret = marked[secret];
   if (![undefined, 'true', 'false'].includes(isSecret as string | undefined)) {
-    tell([...path, secret], 'write true or false');
+    report([...path, secret], 'write true or false');
   }
   const number = flagsOf(marked[flags] ?? '0');
-  if (number === undefined) tell([...path, flags], 'write a whole number below 2^64');
+  if (number === undefined) report([...path, flags], 'write a whole number below 2^64');
   if (bytes === undefined || number === undefined) return undefined;
   return {
     value: bytes,

@@ -6,7 +6,7 @@ const usualColumns = 80;
 const usualRows = 24;
 
 /** Resolves with the line that is typed, or with an empty one after Ctrl-C or the end of the input. */
-export function askOnTerminal(question: string): Promise<string> {
+export function promptOnTerminal(question: string): Promise<string> {
   const lines = createInterface({ input: process.stdin, output: process.stderr });
   return new Promise((resolve) => {
     lines.once('close', () => resolve(''));

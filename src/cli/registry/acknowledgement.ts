@@ -9,8 +9,8 @@ import { CliError, exitCodes } from '../exit-codes.ts';
 import { formatDuration } from '../values.ts';
 
 /** Initial and maximum poll interval. */
-const askMsMin = 100;
-const askMsMax = 1_000;
+const pollMsMin = 100;
+const pollMsMax = 1_000;
 
 /** A service revision that its watchers must acknowledge. */
 export interface AwaitedRevision {
@@ -42,7 +42,7 @@ export async function watchersBehind(
   const late = AbortSignal.any([signal, limit.signal]);
   let behind: LaggingWatchers | undefined;
   try {
-    for (let pauseMs = askMsMin; !late.aborted; pauseMs = Math.min(askMsMax, pauseMs * 2)) {
+    for (let pauseMs = pollMsMin; !late.aborted; pauseMs = Math.min(pollMsMax, pauseMs * 2)) {
       try {
         behind = await client.listWatchers(service, { namespace, behindRevision: revision, signal: late });
         if (isOver(behind)) break;

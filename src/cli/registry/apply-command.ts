@@ -61,7 +61,7 @@ export function addApplyCommand(program: Command, io: CliIo): void {
       const declared = await readDeclared(files, context);
       const batches = batchesOf(declared);
       // Validate everything first: a member would find a mistake only after applying the earlier batches.
-      await refuseAsMembers(declared);
+      await validateLocally(declared);
       if (dryRun === true) {
         const plan = batches.map((batch) => batch.map(({ instance }) => instance));
         await context.output.json('rollcall.apply-request.v1', { dryRun: true, batches: plan });
@@ -93,7 +93,7 @@ async function readDeclared(files: readonly string[], { io, namespace }: CliCont
   return declared;
 }
 
-async function refuseAsMembers(declared: readonly Declared[]): Promise<void> {
+async function validateLocally(declared: readonly Declared[]): Promise<void> {
   const { rejectionsOf } = await import('./apply-file.ts');
   const problems = await rejectionsOf(declared);
   if (problems.length > 0) throw invalidFileError(new FileError(problems), applyHint);
@@ -138,21 +138,21 @@ async function applyAll(client: RollcallClient, context: CliContext, batches: re
   let failure: CliError | undefined;
   for (const batch of batches) {
     try {
-      const answer = await client.batchRegister({
+      const response = await client.batchRegister({
         instances: batch.map(({ instance }) => ({ ...instance, keepEqual: true })),
         lifetime: { persistent: true },
       });
-      ({ member } = answer.header);
-      const told = outcomesOf(batch, answer);
-      applied.push(...told);
+      ({ member } = response.header);
+      const outcomes = outcomesOf(batch, response);
+      applied.push(...outcomes);
       if (output.format === 'table') {
         await output.lines(
-          told.map(({ outcome, service, id, incarnation }) => line(outcome, service, id, incarnation)),
+          outcomes.map(({ outcome, service, id, incarnation }) => line(outcome, service, id, incarnation)),
         );
       }
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      failure = refusedBy(error, batch);
+      failure = rejectedBy(error, batch);
       break;
     }
   }
@@ -186,15 +186,15 @@ function outcomesOf(batch: readonly Declared[], { header, results }: BatchRegist
 }
 
 /** Translates the batch index in a server error into a file position. */
-function refusedBy(error: ClientError, batch: readonly Declared[]): CliError {
-  const told = cliErrorOf(error);
+function rejectedBy(error: ClientError, batch: readonly Declared[]): CliError {
+  const outcomes = cliErrorOf(error);
   const [whole = '', index = '', field = ''] = /^items\[(\d+)\](?:\.instance)?\.?(.*)$/.exec(error.field ?? '') ?? [];
   const declared = batch[Number(index)];
-  if (whole === '' || declared === undefined) return told;
+  if (whole === '' || declared === undefined) return outcomes;
   const { file, line: at, path } = declared;
   const place = [path, field].filter((part) => part !== '').join('.');
-  const text = told.message.replace(whole, '').replace(/^: /, '');
-  const { hint, reason, code, mayHaveApplied } = told;
+  const text = outcomes.message.replace(whole, '').replace(/^: /, '');
+  const { hint, reason, code, mayHaveApplied } = outcomes;
   const message = `${file}:${at}: ${place === '' ? '' : `${place}: `}${text}`;
-  return new CliError(told.exitCode, message, hint, { reason, code, mayHaveApplied, field: place });
+  return new CliError(outcomes.exitCode, message, hint, { reason, code, mayHaveApplied, field: place });
 }

@@ -162,14 +162,14 @@ export function parseDeclared(content: string, file: string, namespace: string):
     if (document.value === null) continue;
     for (const { path, raw } of instancesOf(document, problems)) {
       const result = instanceSchema.safeParse(raw);
-      const tell = ({ path: field, text: what }: FieldProblem): void =>
+      const report = ({ path: field, text: what }: FieldProblem): void =>
         void problems.push(document.problem([...path, ...field], what));
       if (!result.success) {
-        problemsOf(result.error, raw, (field) => document.quoted([...path, ...field])).forEach(tell);
+        problemsOf(result.error, raw, (field) => document.quoted([...path, ...field])).forEach(report);
         continue;
       }
       const instance = withNamespace(result.data, namespace);
-      namesWrong(instance).forEach(tell);
+      namesWrong(instance).forEach(report);
       const lineOf = (field: Path): number => document.lineOf([...path, ...field]);
       declared.push({ instance, file, line: lineOf([]), lineOf, path: formatYamlPath(path) });
     }
@@ -209,10 +209,10 @@ export function checkUnique(declared: readonly Declared[]): void {
 export async function rejectionsOf(declared: readonly Declared[]): Promise<FileProblem[]> {
   const { specRejectionOf } = await import('../../server/member-rules.ts');
   return declared.flatMap(({ instance, file, lineOf, path }): FileProblem[] => {
-    const refusal = specRejectionOf(encodedSpec(instance));
-    if (refusal === undefined) return [];
-    const field = [path, refusal.field].filter((part) => part !== '').join('.');
-    return [{ file, line: lineOf(pathOf(refusal.field)), field, text: refusal.text }];
+    const rejection = specRejectionOf(encodedSpec(instance));
+    if (rejection === undefined) return [];
+    const field = [path, rejection.field].filter((part) => part !== '').join('.');
+    return [{ file, line: lineOf(pathOf(rejection.field)), field, text: rejection.text }];
   });
 }
 

@@ -31,13 +31,13 @@ export function addCheckCommand(program: Command, io: CliIo, done: (exitCode: nu
       for (const file of files) checked.push({ file, ...(await checkNamed(file, context)) });
       const isWell = checked.every(({ problems }) => problems.length === 0);
       if (context.output.format === 'json') {
-        const told = checked.map(({ file, kind, problems, warnings }) => ({
+        const reports = checked.map(({ file, kind, problems, warnings }) => ({
           file,
           kind,
           problems: problems.map(jsonOf),
           warnings: warnings.map(jsonOf),
         }));
-        await context.output.json('rollcall.check.v1', { ok: isWell, files: told });
+        await context.output.json('rollcall.check.v1', { ok: isWell, files: reports });
       } else {
         for (const each of checked)
           await context.output.lines(linesOf(each).map((line) => context.output.advice(line)));
@@ -61,12 +61,12 @@ async function checkNamed(file: string, { io, namespace }: CliContext): Promise<
 }
 
 function linesOf({ file, content, problems, warnings }: Checked & { readonly file: string }): string[] {
-  const told = [
+  const reports = [
     ...problems.map(formatFileProblem),
     ...warnings.map((each) => `${formatFileProblem(each)} (a warning)`),
   ];
   const sum = problems.length === 0 ? `ok: ${content}` : counted(problems.length, 'mistake');
-  return [...told, `${file}: ${sum}`];
+  return [...reports, `${file}: ${sum}`];
 }
 
 function jsonOf({ line, field, text }: FileProblem) {

@@ -103,16 +103,16 @@ async function checkCertificate(
 ): Promise<Pick<Checked, 'problems' | 'warnings'>> {
   if (tls === undefined) return { problems: [], warnings: [] };
   const { validityOf } = await import('../../server/tls-files.ts');
-  const told = (text: string): FileProblem[] => [{ file, line: 0, field: 'tls', text }];
+  const problemsOf = (text: string): FileProblem[] => [{ file, line: 0, field: 'tls', text }];
   try {
     const trouble = expiryWarning(await validityOf(tls, memberId), new SystemClock().wallMs());
     return {
       problems: [],
-      warnings: trouble === undefined ? [] : told(`the certificate ${trouble.problem}; ${trouble.next}`),
+      warnings: trouble === undefined ? [] : problemsOf(`the certificate ${trouble.problem}; ${trouble.next}`),
     };
   } catch (error) {
     if (!(error instanceof StorageError)) throw error;
-    return { problems: told(error.message), warnings: [] };
+    return { problems: problemsOf(error.message), warnings: [] };
   }
 }
 

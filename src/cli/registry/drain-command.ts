@@ -111,7 +111,7 @@ async function begin(client: RollcallClient, context: CliContext, request: Drain
   if (output.format === 'table') {
     const count = counted(instances, 'instance');
     await output.lines([`drained ${coveredText(service, selector)}: ${count}, revision ${revision}`]);
-    await tellRest(client, context, request, { instances, revision });
+    await reportRemaining(client, context, request, { instances, revision });
   }
   const signal = io.interrupted();
   const behind =
@@ -156,7 +156,7 @@ function acknowledgedText(service: string, watchers: number | undefined): string
 }
 
 /** Reports if the drain covers nothing yet, or leaves nothing to call. */
-async function tellRest(
+async function reportRemaining(
   client: RollcallClient,
   { namespace, output }: CliContext,
   { selector, service }: DrainRequest,

@@ -66,12 +66,12 @@ export function addFallbackCommand(program: Command, io: CliIo): void {
 
 function checkUsage(service: string | undefined, { length }: readonly string[], flags: FallbackFlags): void {
   const { atLeast, history, reason, remove } = flags;
-  const refuse = (message: string): never => {
+  const reject = (message: string): never => {
     throw new CliError(exitCodes.usage, message, 'write e.g. `rollcall fallback web eu`');
   };
-  if (service === undefined && (history ?? remove)) refuse('the service is missing');
-  if (length > 0 && (history ?? remove)) refuse(`clusters conflict with --${history ? 'history' : 'remove'}`);
-  if (length === 0 && !remove && (reason ?? atLeast) !== undefined) refuse('the clusters are missing');
+  if (service === undefined && (history ?? remove)) reject('the service is missing');
+  if (length > 0 && (history ?? remove)) reject(`clusters conflict with --${history ? 'history' : 'remove'}`);
+  if (length === 0 && !remove && (reason ?? atLeast) !== undefined) reject('the clusters are missing');
 }
 
 async function showEffect(client: RollcallClient, { namespace, output }: CliContext, service: string): Promise<void> {

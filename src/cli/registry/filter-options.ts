@@ -49,7 +49,7 @@ export function filterOf(flags: FilterFlags): { readonly filter?: InstanceFilter
   const { callable, tag, meta, versionRange, zone, region, status } = flags;
   const lists = { tags: tag, metadata: meta, zones: zone, regions: region, statuses: status };
   const filter: InstanceFilter = { ...lists, versionRange, callable };
-  return Object.values(filter).some((asked) => asked !== undefined) ? { filter } : {};
+  return Object.values(filter).some((value) => value !== undefined) ? { filter } : {};
 }
 
 /** `key=value`, `key in a,b`, or `key`. Keys with spaces or equal signs can only be used by programs. */

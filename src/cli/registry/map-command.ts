@@ -20,10 +20,10 @@ const columns: readonly Column<Row>[] = [
   { title: 'CALLER', cell: callerText },
   { title: 'SERVICE', cell: ({ target, version }) => `${shortName(target)}${version ? `@${version}` : ''}` },
   { title: 'PROGRAMS', cell: ({ programs, version }) => (version ? '' : `${programs}`) },
-  { title: 'CALLS', cell: (arrow) => formatCallStats(arrow).rate },
-  { title: 'ERRORS', cell: (arrow) => formatCallStats(arrow).errors },
-  { title: 'MEAN', cell: (arrow) => formatCallStats(arrow).mean },
-  { title: 'SLOWEST', cell: (arrow) => formatCallStats(arrow).slowest },
+  { title: 'CALLS', cell: (edge) => formatCallStats(edge).rate },
+  { title: 'ERRORS', cell: (edge) => formatCallStats(edge).errors },
+  { title: 'MEAN', cell: (edge) => formatCallStats(edge).mean },
+  { title: 'SLOWEST', cell: (edge) => formatCallStats(edge).slowest },
 ];
 
 export function addMapCommand(program: Command, io: CliIo): void {
@@ -51,9 +51,9 @@ export function addMapCommand(program: Command, io: CliIo): void {
 }
 
 /** A version with all calls of its edge gets no row, which would only repeat the totals. */
-function rowsOf(arrow: MapArrow): Row[] {
-  const versions = arrow.versions.filter(({ callsPerMinute }) => callsPerMinute < arrow.callsPerMinute);
-  return [arrow, ...versions.map((figures) => ({ ...arrow, ...figures }))];
+function rowsOf(edge: MapArrow): Row[] {
+  const versions = edge.versions.filter(({ callsPerMinute }) => callsPerMinute < edge.callsPerMinute);
+  return [edge, ...versions.map((figures) => ({ ...edge, ...figures }))];
 }
 
 /** Maximum number of callers listed by name before a drain. */
@@ -67,7 +67,7 @@ export async function printCallers(client: RollcallClient, context: CliContext, 
     const callers = arrows
       .filter(({ target }) => target === `${namespace}/${service}`)
       .toSorted((a, b) => b.callsPerMinute - a.callsPerMinute)
-      .map((arrow) => `${callerText(arrow)}${arrow.reporting === 0 ? '' : ` (${formatCallStats(arrow).rate})`}`);
+      .map((edge) => `${callerText(edge)}${edge.reporting === 0 ? '' : ` (${formatCallStats(edge).rate})`}`);
     const more = callers.length > namedMax ? ` and ${callers.length - namedMax} more` : '';
     if (callers.length > 0) output.message(`${service} is called by ${callers.slice(0, namedMax).join(', ')}${more}`);
   } catch (error) {

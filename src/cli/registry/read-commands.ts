@@ -73,7 +73,7 @@ async function showServices({ output, namespace }: CliContext, listed: ServicesL
   }
   const rows = services.map((each) => [each.service, String(each.instances), String(each.modifyRevision)]);
   await output.table(['SERVICE', 'INSTANCES', 'CHANGED AT REVISION'], rows);
-  tellFreshness(output, counted(services.length, 'service'), listed);
+  reportFreshness(output, counted(services.length, 'service'), listed);
 }
 
 export function addDiscoverCommand(program: Command, io: CliIo): void {
@@ -113,7 +113,7 @@ async function showInstances(
   }
   if (!known) return;
   await output.columns(instanceColumns, instances, isWide);
-  tellFreshness(output, counted(instances.length, 'instance'), found);
+  reportFreshness(output, counted(instances.length, 'instance'), found);
 }
 
 function freshness({ header, firstRevision, exact }: Paged) {
@@ -126,7 +126,7 @@ function printedAge(ageMs: number): string {
   return ageMs === Number.MAX_SAFE_INTEGER ? 'of unknown age' : `up to ${formatDuration(ageMs)} old`;
 }
 
-function tellFreshness(output: Output, what: string, { header, firstRevision, exact }: Paged): void {
+function reportFreshness(output: Output, what: string, { header, firstRevision, exact }: Paged): void {
   const { revision, member, consistency, ageMs } = header;
   const at = exact ? `revision ${revision}` : `revisions ${firstRevision} to ${revision}, not at one moment`;
   const age = consistency === 'stale' ? `, ${printedAge(ageMs)}` : '';

@@ -73,7 +73,7 @@ export function addRegisterCommand(program: Command, io: CliIo): void {
       const options = requestOf(service, flags, context);
       const { ttl: ttlMs, keepAlive, dryRun, versionLabel } = flags;
       noteVersion(context.output, versionLabel);
-      if (dryRun === true) await tellRequest(context, options);
+      if (dryRun === true) await printRequest(context, options);
       else if (keepAlive === true && ttlMs !== undefined) {
         await withRetryNotices(context, (client) => keep(client, context, { ...options, ttlMs }));
       } else await withRetryNotices(context, (client) => register(client, context, options));
@@ -97,18 +97,18 @@ function lifetimeOf({ ttl, lease, persistent, keepAlive }: RegisterFlags): Lifet
 }
 
 async function register(client: RollcallClient, context: CliContext, options: RegisterOptions): Promise<void> {
-  const answer = await client.register(options);
-  await tell(context, options.instance, answer);
-  tellHowLong(context, answer);
+  const response = await client.register(options);
+  await report(context, options.instance, response);
+  printLifetime(context, response);
 }
 
-async function tell(
+async function report(
   { output }: CliContext,
   instance: InstanceInput,
-  answer: Omit<Registered, 'id' | 'endpoints'>,
+  response: Omit<Registered, 'id' | 'endpoints'>,
 ): Promise<void> {
   const { namespace = 'default', service, id } = instance;
-  const { header, incarnation, leaseId, ttlMs, replaced } = answer;
+  const { header, incarnation, leaseId, ttlMs, replaced } = response;
   if (output.format === 'json') {
     const fields = { namespace, service, id, incarnation, leaseId, ttlMs, replaced, ...writtenBy(header) };
     await output.json('rollcall.register.v1', fields);
@@ -118,15 +118,15 @@ async function tell(
   await output.lines([`${how} ${service}/${id}: incarnation ${incarnation}, revision ${header.revision}`]);
 }
 
-async function tellRequest({ output }: CliContext, { instance, lifetime, ifAbsent }: RegisterOptions): Promise<void> {
+async function printRequest({ output }: CliContext, { instance, lifetime, ifAbsent }: RegisterOptions): Promise<void> {
   const { specRejectionOf } = await import('../../server/member-rules.ts');
-  const refusal = specRejectionOf(encodedSpec(instance));
-  if (refusal !== undefined) throw ClientError.invalidField(`instance.${refusal.field}`, refusal.text);
+  const rejection = specRejectionOf(encodedSpec(instance));
+  if (rejection !== undefined) throw ClientError.invalidField(`instance.${rejection.field}`, rejection.text);
   const request = { instance, lifetime, ifAbsent: ifAbsent === true };
   return output.json('rollcall.register-request.v1', { dryRun: true, ...request });
 }
 
-function tellHowLong({ output }: CliContext, { leaseId, ttlMs }: Registered): void {
+function printLifetime({ output }: CliContext, { leaseId, ttlMs }: Registered): void {
   if (leaseId === 0) {
     output.message('the instance stays until `rollcall deregister` removes it');
     return;
@@ -157,7 +157,7 @@ async function keep(
         onRegistered: (registered, leaseId) => {
           isThere = true;
           const replaced = registered.replaced && !ifAbsent;
-          void tell(context, instance, { ...registered, replaced, leaseId, ttlMs });
+          void report(context, instance, { ...registered, replaced, leaseId, ttlMs });
           output.message(`renewing its lease of ${formatDuration(ttlMs)}; Ctrl-C deregisters it and ends`);
         },
         onDeregistered: () => output.message(`deregistered ${name}`),
@@ -165,7 +165,7 @@ async function keep(
         onBack: () => output.message('its lease is renewed again'),
         onRestored: () => output.message(`registered ${name} again: its lease had ended`),
         onLost: (lost) => reject(lostError(lost)),
-        onRefused: reject,
+        onRejected: reject,
       },
     });
     const leave = (): void => {

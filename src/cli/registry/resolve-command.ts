@@ -63,7 +63,7 @@ export function addResolveCommand(program: Command, io: CliIo): void {
 async function show(client: RollcallClient, context: CliContext, service: string, flags: ResolveFlags): Promise<void> {
   const { namespace, output } = context;
   const { caller, cluster, endpoint, limit, protocol, zone } = flags;
-  const answer = await client.resolve(service, {
+  const response = await client.resolve(service, {
     ...readOptions(context, flags),
     caller,
     cluster,
@@ -73,7 +73,7 @@ async function show(client: RollcallClient, context: CliContext, service: string
     zone,
     ...filterOf({ ...flags, zone: undefined }),
   });
-  const { header, ...found } = answer;
+  const { header, ...found } = response;
   if (flags.shares && found.endpoints.length > 0 && found.endpoints.every(({ share }) => share === 0)) {
     const message = `member ${header.member} is too old for --shares`;
     throw new CliError(exitCodes.usage, message, 'upgrade it, or leave out --shares', { field: 'shares' });
@@ -85,11 +85,11 @@ async function show(client: RollcallClient, context: CliContext, service: string
   }
   const { place } = found;
   if (place?.stale) output.message(`${place.cluster} does not answer: this is ${formatAge(header.ageMs)} old`);
-  if (place !== undefined && found.endpoints.length === 0) throw nothingThere(service, answer, place);
+  if (place !== undefined && found.endpoints.length === 0) throw nothingThere(service, response, place);
   const abroad = new Set(found.endpoints.flatMap((each) => each.cluster ?? []));
   if (place === undefined && abroad.size > 0)
     output.message(`the fallback adds instances from ${[...abroad].join(' and ')}`);
-  if (found.endpoints.length === 0) throw await notCallableError(client, context, service, answer, flags);
+  if (found.endpoints.length === 0) throw await notCallableError(client, context, service, response, flags);
   if (found.degraded) {
     const which = found.callable === 0 ? 'all instances' : 'too many instances';
     output.message(`${which} of ${service} fail their checks or are missing; see \`rollcall explain ${service}\``);

@@ -72,13 +72,13 @@ export function addRouteCommand(program: Command, io: CliIo): void {
 
 function checkUsage(service: string | undefined, { length }: Route['shares'], flags: RouteFlags): void {
   const { history, reason, remove, review } = flags;
-  const refuse = (message: string): never => {
+  const reject = (message: string): never => {
     throw new CliError(exitCodes.usage, message, 'write e.g. `rollcall route web v2=10`');
   };
   if (service === undefined ? (history ?? remove ?? flags.window) : service.includes('='))
-    refuse('the service is missing');
-  if (length > 0 && (history ?? remove)) refuse(`shares conflict with --${history ? 'history' : 'remove'}`);
-  if (length === 0 && !remove && (reason ?? review) !== undefined) refuse('the shares of the versions are missing');
+    reject('the service is missing');
+  if (length > 0 && (history ?? remove)) reject(`shares conflict with --${history ? 'history' : 'remove'}`);
+  if (length === 0 && !remove && (reason ?? review) !== undefined) reject('the shares of the versions are missing');
 }
 
 function shareOf(word: string): Route['shares'][number] {

@@ -72,11 +72,12 @@ async function walk(
   const startMs = clock.monotonicMs();
   // Use a stale read, as clients do: it works without a leader.
   const read = { namespace, consistency: 'stale' } as const;
-  const answer = await client.resolve(service, { ...read, endpoint, zone, caller: caller.join('/') });
-  const { endpoints } = answer;
+  const response = await client.resolve(service, { ...read, endpoint, zone, caller: caller.join('/') });
+  const { endpoints } = response;
   const ms = Math.round(clock.monotonicMs() - startMs);
-  steps.push({ step: 'registry', ms, ok: endpoints.length > 0, text: answerText(answer) });
-  const { instances } = answer.callable < answer.registered ? await client.explain(service, read) : { instances: [] };
+  steps.push({ step: 'registry', ms, ok: endpoints.length > 0, text: responseText(response) });
+  const { instances } =
+    response.callable < response.registered ? await client.explain(service, read) : { instances: [] };
   for (const report of instances.filter(({ instance }) => !instance.callable).slice(0, leftOutMax)) {
     steps.push({
       step: 'left-out',
@@ -85,7 +86,7 @@ async function walk(
       text: `${report.instance.id}: ${whyText(report, clock.wallMs())}`,
     });
   }
-  if (endpoints.length === 0) throw await notCallableError(client, context, service, answer, {});
+  if (endpoints.length === 0) throw await notCallableError(client, context, service, response, {});
   const chosen = endpoints.filter((each) => (id === undefined ? each.priority === 0 : each.id === id));
   if (chosen.length === 0) {
     const hint = `see the instances: \`rollcall explain ${service}\``;
@@ -112,7 +113,7 @@ async function callEach(
   if (failure !== undefined) throw failure.reason;
 }
 
-function answerText({ callable, degraded, header: { ageMs, member }, registered }: Resolved): string {
+function responseText({ callable, degraded, header: { ageMs, member }, registered }: Resolved): string {
   const rest = degraded ? '; callers get those excluded only by a failing check' : '';
   const age = ageMs < Number.MAX_SAFE_INTEGER ? `${formatAge(ageMs)} old` : 'of unknown age';
   return `member ${member}, ${age}: ${callable} of ${registered} can be called${rest}`;

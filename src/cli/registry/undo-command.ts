@@ -94,7 +94,7 @@ async function undo(
       );
     if (history.truncated) output.message(`warning: ${historyEndText(history)}`);
   }
-  const dryRun = flags.dryRun === true || (flags.yes !== true && (isJson || io.ask === undefined));
+  const dryRun = flags.dryRun === true || (flags.yes !== true && (isJson || io.prompt === undefined));
   if (!dryRun && planned.length > 0) {
     await confirmOrThrow(io, flags.yes, 'select fewer instances with a service, --since or --by');
     const results = await restore(client, planned, { reason, dryRun });

@@ -113,10 +113,10 @@ function checkGrpc(check: Extract<Check, { kind: 'grpc' }>, timeoutMs: number): 
       healthOf,
       check.service,
       { deadline },
-      (error, answer) => {
+      (error, response) => {
         client.close();
         if (error !== null) resolve(`${address}: ${status[error.code]}: ${error.details}`);
-        else resolve(answer === serving ? undefined : `${address} reports that it is not serving`);
+        else resolve(response === serving ? undefined : `${address} reports that it is not serving`);
       },
     );
   });

@@ -81,7 +81,7 @@ export function addLockCommands(
         graceMs: grace,
         quiet: quiet === true,
       };
-      done(await withClient(context, (client) => new LockRunner(plan, context, client).run(), { patient: true }));
+      done(await withClient(context, (client) => new LockRunner(plan, context, client).run(), { isLongRunning: true }));
     });
   withReadOptions(
     program

@@ -33,12 +33,12 @@ const lastShare = 0.7;
 const guardMs = 500;
 
 /** Deadlines closer than this count as equal. */
-const sameMs = 100;
+const deadlineToleranceMs = 100;
 /**
  * On some systems `sleep` accepts only whole seconds. The trap lets the shell reap `sleep` before exiting: otherwise
  * PID 1 would have to, and in some containers it does not.
  */
-const script = 'trap exit TERM; sleep "$0" && kill -s KILL -- "-$1"';
+const guardScript = 'trap exit TERM; sleep "$0" && kill -s KILL -- "-$1"';
 
 /**
  * A watchdog that kills a process group at a deadline, even if this program has died or stalled. A separate shell waits
@@ -56,11 +56,14 @@ export class LockGuard {
   /** Extends the deadline to `ms` from now. Never shortens it. */
   allow(ms: number): void {
     const untilMs = performance.now() + ms;
-    if (untilMs < this.#untilMs + sameMs) return;
+    if (untilMs < this.#untilMs + deadlineToleranceMs) return;
     this.#untilMs = untilMs;
     const former = this.#shell;
     const seconds = Math.max(0, Math.floor(ms / 1_000));
-    this.#shell = spawn('/bin/sh', ['-c', script, `${seconds}`, `${this.#group}`], { detached: true, stdio: 'ignore' });
+    this.#shell = spawn('/bin/sh', ['-c', guardScript, `${seconds}`, `${this.#group}`], {
+      detached: true,
+      stdio: 'ignore',
+    });
     // Without a shell, only this program stops the command.
     this.#shell.on('error', () => undefined);
     this.#shell.unref();

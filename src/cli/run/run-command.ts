@@ -48,7 +48,7 @@ const ttlMsMin = 1_000;
 const ttlMsMax = 86_400_000;
 
 /** Replaced by the port that --port-env has found. */
-const portMark = '{port}';
+const portPlaceholder = '{port}';
 
 interface RunFlags extends InstanceFlags {
   readonly id?: string;
@@ -133,7 +133,7 @@ export function addRunCommand(
         const config = configured && (await RunConfig.open(configured, context, client));
         return new Supervisor(plan, context, client, config).run();
       };
-      done(await withClient(context, use, { patient: true }));
+      done(await withClient(context, use, { isLongRunning: true }));
     });
 }
 
@@ -209,12 +209,12 @@ function configPlanOf(instance: string, service: string, flags: RunFlags, { io }
 
 /** Validates now, so that an error names its option. The port placeholder is replaced later. */
 function endpointText(text: string): string {
-  parseEndpoint(withHost(text, '127.0.0.1').replaceAll(portMark, '1'));
+  parseEndpoint(withHost(text, '127.0.0.1').replaceAll(portPlaceholder, '1'));
   return text;
 }
 
 function checkText(text: string): string {
-  parseCheck(text.replaceAll(portMark, '1'));
+  parseCheck(text.replaceAll(portPlaceholder, '1'));
   return text;
 }
 
@@ -234,7 +234,7 @@ async function planOf(
     const hint = 'write it after --, as in `rollcall run web --endpoint main=http://127.0.0.1:80 -- node server.js`';
     throw new CliError(exitCodes.usage, 'the command to run is missing', hint, { field: 'CMD' });
   }
-  if (portEnv === undefined && [...flags.endpoint, flags.check ?? ''].some((text) => text.includes(portMark))) {
+  if (portEnv === undefined && [...flags.endpoint, flags.check ?? ''].some((text) => text.includes(portPlaceholder))) {
     const hint = 'add e.g. --port-env PORT: CMD then gets its port in $PORT';
     throw new CliError(exitCodes.usage, '{port} is used without --port-env', hint, { field: 'port-env' });
   }
@@ -273,11 +273,11 @@ async function planOf(
 
 function checkOf({ check, checkCommand }: RunFlags, port: string, environment: NodeJS.ProcessEnv): Check | undefined {
   if (checkCommand !== undefined) return { kind: 'script', text: checkCommand, environment };
-  return check === undefined ? undefined : parseCheck(check.replaceAll(portMark, port));
+  return check === undefined ? undefined : parseCheck(check.replaceAll(portPlaceholder, port));
 }
 
 function runInstanceOf(service: string, flags: RunFlags, port: string, { namespace }: CliContext): InstanceInput {
-  const endpoints = flags.endpoint.map((text) => parseEndpoint(text.replaceAll(portMark, port)));
+  const endpoints = flags.endpoint.map((text) => parseEndpoint(text.replaceAll(portPlaceholder, port)));
   // The default id is stable across restarts, so a new process replaces the old one, and unique on a host.
   const id = flags.id ?? `${hostname()}-${endpoints[0]?.port}`;
   return instanceOf({ namespace, service, id }, endpoints, flags);

@@ -32,7 +32,7 @@ export interface Configured {
   notify(signal: PassedSignal): boolean;
   /** Restarts the command with new settings, and rolls back if it does not become ready. */
   restart(change: Change): Promise<void>;
-  tell(text: string): void;
+  report(text: string): void;
 }
 
 /** One change of the settings. */
@@ -74,15 +74,15 @@ export class RunConfig {
     const { output } = context;
     const clock = clockOf(context);
     const startedMs = clock.monotonicMs();
-    let isTold = false;
+    let isReported = false;
     const config = new RunConfig(plan, context, client, (error) => {
-      if (isTold || clock.monotonicMs() - startedMs < silentMs) return;
-      isTold = true;
+      if (isReported || clock.monotonicMs() - startedMs < silentMs) return;
+      isReported = true;
       output.message(`rollcall: the command waits for its settings: ${retryNotice(error)}`);
     });
     await config.#read();
     // Later outages are not reported: the command keeps its current settings.
-    isTold = true;
+    isReported = true;
     if (config.#latest.size === 0) output.message(`rollcall: there is no key that begins with ${plan.prefix}`);
     config.#apply(config.#latest);
     return config;
@@ -125,7 +125,7 @@ export class RunConfig {
       while (await this.#read()) this.#wake?.();
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      command.tell(`its settings can no longer be watched: ${failureSummary(error)}`);
+      command.report(`its settings can no longer be watched: ${failureSummary(error)}`);
     }
   }
 
@@ -154,7 +154,7 @@ export class RunConfig {
         await this.#notify(command);
       } catch (error) {
         if (!(error instanceof CliError)) throw error;
-        command.tell(`it keeps its former settings: ${error.message}`);
+        command.report(`it keeps its former settings: ${error.message}`);
       }
     }
   }
@@ -168,7 +168,7 @@ export class RunConfig {
         const next = command.notify(onChange)
           ? `sending ${onChange}`
           : `it handles no ${onChange}, which would end it, and reads them at its next start`;
-        command.tell(`its settings have changed: ${next}`);
+        command.report(`its settings have changed: ${next}`);
       }
       return;
     }
@@ -199,7 +199,7 @@ export class RunConfig {
         if (!(error instanceof ClientError)) throw error;
         if (signal.aborted) return undefined;
         if (!error.retryable) {
-          command.tell(`it restarts without waiting for other instances: ${failureSummary(error)}`);
+          command.report(`it restarts without waiting for other instances: ${failureSummary(error)}`);
           return undefined;
         }
         await pause(this.#clock, retryMs, signal);

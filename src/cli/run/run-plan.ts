@@ -46,7 +46,7 @@ export const runTimes = {
   /** After this long, the check is called at its usual interval. */
   readyQuickMs: 5_000,
   /** After this long, a message says that the command is not ready. */
-  readyTellMs: 10_000,
+  readyReportMs: 10_000,
   /** Delay between restart attempts. */
   startAgainMs: 1_000,
   /** After the drain timeout, how long to wait for the member's result, and then for the names of late watchers. */

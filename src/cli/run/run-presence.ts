@@ -26,7 +26,7 @@ export interface PresenceListener {
   /** Another process has the id, or another client removed the instance: it is not registered again. */
   readonly onLost: (lost: LostInstance) => void;
   /** The members rejected the instance with a non-retryable error. */
-  readonly onRefused: (error: ClientError) => void;
+  readonly onRejected: (error: ClientError) => void;
 }
 
 export interface PresenceOptions {
@@ -58,7 +58,7 @@ export function lostError(lost: LostInstance): CliError {
 /** A failed member is not reported if another one takes over within this time. */
 const awayMs = 1_500;
 /** How often to check whether the registry responds again. */
-const lookMs = 200;
+const pollMs = 200;
 /** Retry delay if the member specifies none. */
 const retryMs = 1_000;
 
@@ -234,7 +234,7 @@ export class Presence {
       }
       if (!this.#away) this.#listener.onAway(this.#latest ?? error);
       this.#away = true;
-      this.#pollTimer = this.#clock.setTimer(lookMs, look);
+      this.#pollTimer = this.#clock.setTimer(pollMs, look);
     };
     this.#pollTimer = this.#clock.setTimer(awayMs, look);
   }
@@ -265,6 +265,6 @@ export class Presence {
   #rejected(error: ClientError): void {
     if (this.#over) return;
     this.abandon();
-    this.#listener.onRefused(error);
+    this.#listener.onRejected(error);
   }
 }

@@ -71,14 +71,14 @@ export class Supervisor {
         },
         onDeregistered: () => this.#notice(`deregistered ${this.#name}`),
         onAway: (error) => {
-          const isRefused = error.code === 'PERMISSION_DENIED' || error.code === 'UNAUTHENTICATED';
-          const what = isRefused ? 'the registry refuses this' : 'the registry does not answer';
+          const isRejected = error.code === 'PERMISSION_DENIED' || error.code === 'UNAUTHENTICATED';
+          const what = isRejected ? 'the registry refuses this' : 'the registry does not answer';
           this.#warn(`${what} (${failureSummary(error)}); ${this.#commandName} keeps running`);
         },
         onBack: () => this.#notice('the registry answers again'),
         onRestored: () => this.#notice(`registered ${this.#name} again: its session had ended`),
         onLost: (lost) => this.#lost(lost),
-        onRefused: (error) => this.#fail(cliErrorOf(error)),
+        onRejected: (error) => this.#fail(cliErrorOf(error)),
       },
     });
   }
@@ -127,7 +127,7 @@ export class Supervisor {
       ended: this.#ending.signal,
       notify: (signal) => this.#child?.notify(signal) ?? true,
       restart: (change) => this.#restart(change),
-      tell: (text) => this.#warn(text),
+      report: (text) => this.#warn(text),
     });
   }
 
@@ -197,8 +197,8 @@ export class Supervisor {
   async #probeBeforeStart(): Promise<void> {
     // Skip script checks: they can do anything, and may depend on the command.
     const ports = this.#plan.readiness.filter(({ kind }) => kind !== 'script');
-    const answers = await Promise.all(ports.map((check) => runCheck(check, runTimes.lookBeforeMs)));
-    const open = ports[answers.indexOf(undefined)];
+    const responses = await Promise.all(ports.map((check) => runCheck(check, runTimes.lookBeforeMs)));
+    const open = ports[responses.indexOf(undefined)];
     if (open === undefined) return;
     this.#other = targetOf(open);
     this.#warn(
@@ -224,24 +224,24 @@ export class Supervisor {
   async #untilReady(isOver = (): boolean => this.#isEnding): Promise<Check | undefined> {
     const { readiness, checkTimeoutMs, startTimeoutMs = Number.POSITIVE_INFINITY } = this.#plan;
     const startedMs = this.#clock.monotonicMs();
-    let told = false;
+    let isReported = false;
     while (readiness.length > 0 && !isOver()) {
-      const answers = await Promise.all(readiness.map((check) => this.#check(check, checkTimeoutMs)));
-      if (answers.includes(undefined)) return readiness[answers.indexOf(undefined)];
+      const responses = await Promise.all(readiness.map((check) => this.#check(check, checkTimeoutMs)));
+      if (responses.includes(undefined)) return readiness[responses.indexOf(undefined)];
       const waitedMs = this.#clock.monotonicMs() - startedMs;
       if (isOver()) return undefined;
       if (waitedMs >= startTimeoutMs) {
-        const message = `${this.#commandName} is not ready after ${formatDuration(startTimeoutMs)}: ${answers[0]}`;
+        const message = `${this.#commandName} is not ready after ${formatDuration(startTimeoutMs)}: ${responses[0]}`;
         const hint = 'see its output; correct --endpoint or --check, or allow more time with --start-timeout';
         throw new CliError(exitCodes.timeout, message, hint, { reason: 'NOT_READY', field: 'start-timeout' });
       }
-      if (!told && waitedMs >= runTimes.readyTellMs) {
-        told = true;
+      if (!isReported && waitedMs >= runTimes.readyReportMs) {
+        isReported = true;
         const state = this.#ready ? 'not called' : 'not registered';
-        this.#warn(`${state} yet, because ${this.#commandName} is not ready: ${answers[0]}`);
+        this.#warn(`${state} yet, because ${this.#commandName} is not ready: ${responses[0]}`);
       }
-      const untilTellMs = told ? Number.POSITIVE_INFINITY : runTimes.readyTellMs - waitedMs;
-      await this.#pause(Math.min(this.#readyPauseMs(waitedMs), untilTellMs, startTimeoutMs - waitedMs));
+      const untilReportMs = isReported ? Number.POSITIVE_INFINITY : runTimes.readyReportMs - waitedMs;
+      await this.#pause(Math.min(this.#readyPauseMs(waitedMs), untilReportMs, startTimeoutMs - waitedMs));
     }
     return undefined;
   }
@@ -294,11 +294,11 @@ export class Supervisor {
       // Without a check, an instance is down only if it did not get ready after a restart.
       const checks = health === undefined ? readiness.filter(isDown) : [health];
       if (checks.length === 0 || this.#presence.over || this.#restarting !== undefined) continue;
-      const answers = await Promise.all(checks.map((check) => this.#check(check, checkTimeoutMs)));
+      const responses = await Promise.all(checks.map((check) => this.#check(check, checkTimeoutMs)));
       if (this.#isEnding) return;
       if (this.#restarting !== undefined) continue;
       const wasDown = isDown();
-      const why = answers.includes(undefined) ? undefined : answers[0];
+      const why = responses.includes(undefined) ? undefined : responses[0];
       this.#failures = why === undefined ? 0 : this.#failures + 1;
       if (isDown() === wasDown) continue;
       if (wasDown) this.#notice('its check passes again: the instance is up');

@@ -51,12 +51,12 @@ export function runScript({ environment, text }: Script, timeoutMs: number, sign
         end(undefined);
         return;
       }
-      const tell = (): void => {
+      const report = (): void => {
         const [said = ''] = output.trim().split('\n');
         end(`${text} ended with ${code ?? killedBy}${said === '' ? '' : `: ${said}`}`);
       };
-      child.once('close', tell);
-      setTimeout(tell, restMs);
+      child.once('close', report);
+      setTimeout(report, restMs);
     });
   });
 }

@@ -57,8 +57,8 @@ export class FreshnessMonitor {
   #confirmedMs = Number.POSITIVE_INFINITY;
   #reported = false;
 
-  constructor(tell: (text: string) => void) {
-    this.#notify = tell;
+  constructor(report: (text: string) => void) {
+    this.#notify = report;
   }
 
   /** A batch of this age arrived, with or without changes. */
@@ -126,7 +126,7 @@ export function addWatchCommand(
     .action(async (service: string | undefined, flags: WatchFlags) => {
       const context = contextOf(watch, io);
       checkTogether(service, flags, command);
-      const use = command === undefined ? tellChanges : runAtChanges;
+      const use = command === undefined ? printChanges : runAtChanges;
       const run = { context, service: service ?? '', flags, command: command ?? [] };
       done(await withClient(context, (client) => use(client, run)));
     });
@@ -204,8 +204,8 @@ async function* follow(
     // With `since` there may be nothing to print: a progress batch shows that the watch works.
     progressIntervalMs: since > 0 ? 1_000 : clientLimits.progressIntervalMs,
   });
-  const currency = new FreshnessMonitor((text) => output.message(text));
-  const looking = setInterval(() => currency.look(performance.now()), 1_000);
+  const freshness = new FreshnessMonitor((text) => output.message(text));
+  const looking = setInterval(() => freshness.look(performance.now()), 1_000);
   const end = (): void => watch.close();
   interrupted.addEventListener('abort', end, { once: true });
   if (interrupted.aborted) end();
@@ -220,7 +220,7 @@ async function* follow(
       // A member without a leader ends its streams, but the snapshot is complete.
       if (once && since === 0) watch.close();
       if (batch.kind !== 'progress') yield { batch, watch };
-      if (!once) currency.confirmed(batch.header.ageMs, batch.to, performance.now());
+      if (!once) freshness.confirmed(batch.header.ageMs, batch.to, performance.now());
     }
   } finally {
     clearInterval(looking);
@@ -228,7 +228,7 @@ async function* follow(
   }
 }
 
-async function tellChanges(client: RollcallClient, run: WatchRun): Promise<number> {
+async function printChanges(client: RollcallClient, run: WatchRun): Promise<number> {
   const { context, service, flags } = run;
   const { output, io } = context;
   let isEmpty = false;
@@ -237,7 +237,7 @@ async function tellChanges(client: RollcallClient, run: WatchRun): Promise<numbe
   for await (const { batch } of follow(client, run, signal)) {
     // The signal also ends a wait for a reader that has stopped.
     await unlessAborted(signal, () =>
-      output.format === 'json' ? tellJson(context, batch) : output.lines(batchLines(batch)),
+      output.format === 'json' ? printJson(context, batch) : output.lines(batchLines(batch)),
     );
     isEmpty = batch.kind === 'snapshot' && batch.events.length === 0;
   }
@@ -266,7 +266,7 @@ async function runAtChanges(client: RollcallClient, run: WatchRun): Promise<numb
     graceMs: flags.grace ?? graceMsDefault,
     endsWithFirst: flags.once === true,
     endsWithFailure: flags.exitOnError === true,
-    tell: (text) => output.message(`rollcall: ${text}`),
+    report: (text) => output.message(`rollcall: ${text}`),
     onOver: () => ended.abort(),
   });
   const stopListening = io.onSignal((signal) => runner.onSignal(signal));
@@ -297,7 +297,7 @@ function sorted({ instances }: Watch): Instance[] {
   return [...instances].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, instance]) => instance);
 }
 
-function tellJson({ output }: CliContext, { kind, from, to, coalesced, header, events }: WatchBatch): Promise<void> {
+function printJson({ output }: CliContext, { kind, from, to, coalesced, header, events }: WatchBatch): Promise<void> {
   if (kind === 'progress') return Promise.resolve();
   const { member, clusterId, consistency, ageMs } = header;
   const facts = { kind, from, to, coalesced, member, clusterId, consistency, ageMs };

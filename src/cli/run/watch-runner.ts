@@ -20,7 +20,7 @@ export interface ChangeRunnerOptions {
   readonly graceMs: number;
   readonly endsWithFirst: boolean;
   readonly endsWithFailure: boolean;
-  readonly tell: (text: string) => void;
+  readonly report: (text: string) => void;
   /** Called once, when no further run will start. */
   readonly onOver: () => void;
 }
@@ -89,13 +89,13 @@ export class ChangeRunner {
   async #run({ onApplied, state }: Change): Promise<void> {
     const present = state();
     this.#next = undefined;
-    const { command, environment, endsWithFirst, endsWithFailure, graceMs, tell } = this.#options;
+    const { command, environment, endsWithFirst, endsWithFailure, graceMs, report } = this.#options;
     const child = await ChildCommand.start({
       command,
       environment: { ...environment, ROLLCALL_REVISION: String(present.revision) },
       input: `${jsonLine('rollcall.present.v1', present)}\n`,
       graceMs,
-      warn: tell,
+      warn: report,
     });
     this.#child = child;
     // The signal may have come while it was being started.
@@ -105,7 +105,7 @@ export class ChangeRunner {
     if (this.#stopping) return;
     if (exitCode === 0) onApplied(present, this.#next === undefined);
     const last = endsWithFirst || (endsWithFailure && exitCode !== 0);
-    if (exitCode !== 0) tell(`${command[0]} exited with ${exitCode}${last ? '' : '; waiting for the next change'}`);
+    if (exitCode !== 0) report(`${command[0]} exited with ${exitCode}${last ? '' : '; waiting for the next change'}`);
     if (!last) return;
     this.#exitCode = exitCode;
     this.#end();

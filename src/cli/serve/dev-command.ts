@@ -78,15 +78,15 @@ async function runDev(context: CliContext, { data, demo, otlp = '' }: DevFlags, 
     const text = JSON.stringify({ ...settingsOf(directory, ports), tracing: { endpoint: otlp } });
     const config = configOf(() => memberConfigOf(text, 'rollcall dev', workingDirectory, context.io.environment));
     const onReady = (info: ReadyInfo): void => {
-      const tell = (isDemo: boolean): void =>
-        tellReady(context, info, { directory: config.dataDirectory, temporary: temporary !== undefined, isDemo });
-      if (shop === undefined) return tell(false);
+      const report = (isDemo: boolean): void =>
+        printReady(context, info, { directory: config.dataDirectory, temporary: temporary !== undefined, isDemo });
+      if (shop === undefined) return report(false);
       shop.start(info.clientAddress).then(
-        () => tell(true),
+        () => report(true),
         (error: Error) => {
           shop.stop();
           context.output.message(`the demo did not start: ${error.message}`);
-          tell(false);
+          report(false);
         },
       );
     };
@@ -115,7 +115,7 @@ function settingsOf(dataDirectory: string, ports: Ports): object {
   };
 }
 
-function tellReady(
+function printReady(
   { io, output }: CliContext,
   { clientAddress, dnsAddress, furtherWebAddress, httpAddress, webAddress }: ReadyInfo,
   { directory, isDemo, temporary }: { directory: string; temporary: boolean; isDemo: boolean },

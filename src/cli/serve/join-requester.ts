@@ -20,7 +20,7 @@ export interface JoinRequesterOptions {
 }
 
 /** The timeout of one call, after which the delay is reported. */
-const tellAfterMs = 5_000;
+const reportAfterMs = 5_000;
 
 /** A membership whose every member is of a kind that this version knows. */
 export interface KnownMembership extends Membership {
@@ -41,14 +41,14 @@ export class JoinRequester {
     this.#options = options;
     this.#client = new RollcallClient({
       namespace: 'default',
-      callTimeoutMs: tellAfterMs,
+      callTimeoutMs: reportAfterMs,
       ...options.client,
       servers: options.servers,
     });
   }
 
   /** Rejects with RollcallError if the cluster permanently rejects the member, and after `close`. */
-  async ask(peerAddress: string): Promise<KnownMembership> {
+  async request(peerAddress: string): Promise<KnownMembership> {
     const { learner, onTrouble } = this.#options;
     const random = new SystemRandom();
     let said = '';
@@ -57,7 +57,7 @@ export class JoinRequester {
         return known(await this.#client.cluster.addMember({ peerAddress, learnerOnly: learner }));
       } catch (error) {
         if (!(error instanceof ClientError)) throw error;
-        if (!mayPass(error) || this.#ended.signal.aborted) throw refusal(error);
+        if (!isTransient(error) || this.#ended.signal.aborted) throw rejection(error);
         // Strip the attempt count, so that an unchanged reason is reported only once.
         const trouble = failureSummary(error).replace(/ \(\d+ attempts in \d+ ms\)$/, '');
         if (trouble !== said) onTrouble(trouble);
@@ -68,7 +68,7 @@ export class JoinRequester {
     }
   }
 
-  /** Ends the current `ask`. */
+  /** Ends the current `request`. */
   close(): void {
     this.#ended.abort();
     this.#client.close();
@@ -88,11 +88,11 @@ function known(membership: Membership): KnownMembership {
  * Whether the error is transient. An unreachable new member may have only just started listening. A leader that
  * recently heard from this member's predecessor accepts the new one once the old one falls silent.
  */
-function mayPass({ retryable, facts }: ClientError): boolean {
+function isTransient({ retryable, facts }: ClientError): boolean {
   return retryable || facts['problem'] === 'unreachable' || facts['problem'] === 'former-answers';
 }
 
-function refusal(error: ClientError): RollcallError {
+function rejection(error: ClientError): RollcallError {
   const reason = isReason(error.reason) ? error.reason : 'INTERNAL';
   // A peer port, or another program, does not know this call.
   const stranger = error.code === 'UNIMPLEMENTED' || error.reason === 'UNRECOGNISED';

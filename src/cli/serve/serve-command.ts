@@ -66,16 +66,16 @@ async function serve(flags: ServeFlags, io: CliIo, command: Command): Promise<nu
   const { runMember } = await import('../../server/run-member.ts');
   const version = packageVersion();
   const others = config.initialMembers.filter(({ id }) => id !== config.memberId).map((member) => member.clientAddress);
-  const asked = servers.length === 0 ? others : servers;
-  if (asked.length === 0) return runMember(config, { version });
+  const contacts = servers.length === 0 ? others : servers;
+  if (contacts.length === 0) return runMember(config, { version });
   const { output } = contextOf(command, io);
   const onTrouble = (text: string): void =>
     output.message(`not joined yet: ${text}${/no leader/.test(text) ? noLeader : ''}`);
   const { tls } = config;
   const client = tls && { tls: { ca: tls.memberCa, certificate: tls.certificate, key: tls.key } };
-  const asker = new JoinRequester({ servers: asked, learner, onTrouble, client });
+  const requester = new JoinRequester({ servers: contacts, learner, onTrouble, client });
   try {
-    const join = { learner, ask: (peerAddress: string) => asker.ask(peerAddress) };
+    const join = { learner, request: (peerAddress: string) => requester.request(peerAddress) };
     return await runMember(config, {
       version,
       ...(servers.length === 0 ? {} : { join }),
@@ -83,6 +83,6 @@ async function serve(flags: ServeFlags, io: CliIo, command: Command): Promise<nu
       joinRestored: join,
     });
   } finally {
-    asker.close();
+    requester.close();
   }
 }

@@ -16,13 +16,13 @@ export async function withMemberDirectory<R>(
   const { withStoppedMember } = await import('../../server/stopped-member.ts');
   return withStoppedMember(config, isDryRun, use).catch((error: unknown) => {
     if (!(error instanceof StorageError)) throw error;
-    const isRefused = error.kind === 'refused';
+    const isRejected = error.kind === 'refused';
     throw new CliError(
-      isRefused ? exitCodes.conflict : exitCodes.other,
+      isRejected ? exitCodes.conflict : exitCodes.other,
       error.message,
       'see docs/operating/disaster.md',
       {
-        reason: isRefused ? 'USAGE' : 'FAULT',
+        reason: isRejected ? 'USAGE' : 'FAULT',
       },
     );
   });

@@ -133,19 +133,19 @@ export class Restoration {
       else steps.push(step);
     }
     const changes = steps.filter(({ outcome }) => outcome !== 'unchanged');
-    const tell = async (some: typeof steps, rejections?: Rejections<(typeof steps)[number]>): Promise<void> => {
+    const report = async (some: typeof steps, rejections?: Rejections<(typeof steps)[number]>): Promise<void> => {
       for (const step of some) {
         const record = { kind: 'key', namespace, name: step.after.put, outcome: keyOutcomes[step.outcome] } as const;
         await onStep(record, rejections?.get(step));
       }
     };
-    await tell(steps.filter(({ outcome }) => outcome === 'unchanged'));
+    await report(steps.filter(({ outcome }) => outcome === 'unchanged'));
     for (const batch of batchesOf(changes)) {
       const write = async (some: readonly (typeof steps)[number][]): Promise<void> => {
         const failure = await writeKeys(client, namespace, some, new Map(), reason);
         if (failure !== undefined) throw failure;
       };
-      await tell(batch, dryRun ? undefined : await rejectionsOf(batch, write));
+      await report(batch, dryRun ? undefined : await rejectionsOf(batch, write));
     }
   }
 

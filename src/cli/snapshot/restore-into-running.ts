@@ -50,7 +50,7 @@ async function restoreIntoRunning(context: CliContext, file: string, flags: Flag
     if (output.format === 'json') changes.push(change);
     else await output.lines([lineOf(change)]);
   };
-  const tell = async (leased: LeasedService[]): Promise<void> => {
+  const report = async (leased: LeasedService[]): Promise<void> => {
     const { clusterId, revision } = head;
     if (output.format === 'json') {
       return output.json('rollcall.snapshot-restore.v1', {
@@ -82,13 +82,13 @@ async function restoreIntoRunning(context: CliContext, file: string, flags: Flag
       return restoration.leased;
     } catch (error) {
       if (counts.added + counts.changed > 0 && !dryRun) {
-        await tell(restoration.leased);
+        await report(restoration.leased);
         output.message('note: the same command restores the rest');
       }
       throw error;
     }
   });
-  await tell(leftOut);
+  await report(leftOut);
   if (firstRejection === undefined) return;
   const hint = 'the lines that begin with ! say why; restore the rest with --keys or --services';
   throw new CliError(

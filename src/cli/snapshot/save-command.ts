@@ -24,7 +24,7 @@ interface Flags {
 }
 
 /** Minimum interval between updates. */
-const everyMs = 200;
+const progressEveryMs = 200;
 const eraseLine = '\r\u001b[K';
 
 /** Shows backup progress on standard error, if that is a terminal. */
@@ -45,7 +45,7 @@ class ProgressLine {
     this.#bytes += bytes;
     this.#expectedBytes += expectedBytes;
     const nowMs = performance.now();
-    if (!this.#isShown || nowMs - this.#shownMs < everyMs) return;
+    if (!this.#isShown || nowMs - this.#shownMs < progressEveryMs) return;
     this.#shownMs = nowMs;
     const rest = this.#bytes < this.#expectedBytes ? ` of about ${formatBytes(this.#expectedBytes)}` : '';
     this.#stream.write(`${eraseLine}${formatBytes(this.#bytes)}${rest}`);

@@ -107,20 +107,20 @@ async function copy(context: CliContext, direction: Direction, flags: CopyFlags)
 async function registryOf(context: CliContext, direction: Direction, flags: CopyFlags): Promise<RegistryConfig> {
   const field = direction === 'import' ? 'from' : 'to';
   const { [field]: given = '', config: file, format, name, scope, service } = flags;
-  const refuse = (option: string, message: string, hint: string): never => {
+  const reject = (option: string, message: string, hint: string): never => {
     throw new CliError(exitCodes.usage, `--${option} ${message}`, hint, { field: option });
   };
   const example = `write it as in \`rollcall ${direction} --${field} consul=http://127.0.0.1:8500\``;
-  if (given === '') refuse(field, 'is missing', example);
+  if (given === '') reject(field, 'is missing', example);
   const { formatMistake, givenRegistry } = await import('../../sync/config.ts');
   if (file !== undefined) {
-    if (format !== undefined) refuse('format', 'cannot be combined with --config', 'write `format` in the file');
-    if ((name ?? scope) !== undefined) refuse('config', 'has name and scope already', 'leave out --name and --scope');
+    if (format !== undefined) reject('format', 'cannot be combined with --config', 'write `format` in the file');
+    if ((name ?? scope) !== undefined) reject('config', 'has name and scope already', 'leave out --name and --scope');
     const config = await registryIn(file, given, context.io);
     const wanted = service ?? config[direction];
-    if (wanted.length === 0) refuse('config', `names no service to ${direction}`, 'name some there, or add --service');
+    if (wanted.length === 0) reject('config', `names no service to ${direction}`, 'name some there, or add --service');
     const wrongFormat = formatMistake({ ...config, [direction]: wanted });
-    if (wrongFormat !== undefined) refuse('config', `has a mistake: format ${wrongFormat}`, 'add it to the file');
+    if (wrongFormat !== undefined) reject('config', `has a mistake: format ${wrongFormat}`, 'add it to the file');
     return { ...config, [direction]: wanted, ...(context.namespaceGiven && { namespace: context.namespace }) };
   }
   const [kind = '', ...url] = given.split('=');
@@ -135,13 +135,13 @@ async function registryOf(context: CliContext, direction: Direction, flags: Copy
   const config = givenRegistry(name ?? kind, fields, context.io.environment);
   if (!('mistake' in config)) return config;
   const { key, mistake } = config;
-  if (['kind', 'url'].includes(key)) return refuse(field, `has a mistake: ${key} ${mistake}`, example);
-  return refuse(key === direction ? 'service' : key || 'name', mistake, 'correct it, and run the command again');
+  if (['kind', 'url'].includes(key)) return reject(field, `has a mistake: ${key} ${mistake}`, example);
+  return reject(key === direction ? 'service' : key || 'name', mistake, 'correct it, and run the command again');
 }
 
 function linesOf(
   { leftOut, orphans, unchanged, written }: Copied,
-  way: string,
+  direction: string,
   { dryRun, prune }: CopyFlags,
 ): string[] {
   const old = counted(orphans.length, 'earlier copy', 'earlier copies');
@@ -152,7 +152,7 @@ function linesOf(
     ...written.map(({ id, service }) => `+ ${service}/${id}`),
     ...orphans.map(({ id, service }) => `${prune ? '-' : '?'} ${service}/${id}`),
     ...leftOut.map(({ id, reason, service }) => `! ${service}/${id}: ${reason}`),
-    `${dryRun ? 'would copy' : 'copied'} ${counted(written.length, 'instance')} ${way}; ${unchanged} unchanged, ` +
+    `${dryRun ? 'would copy' : 'copied'} ${counted(written.length, 'instance')} ${direction}; ${unchanged} unchanged, ` +
       `${leftOut.length} left out${orphans.length === 0 ? '' : rest}`,
   ];
 }

@@ -45,7 +45,7 @@ export function addSyncCommand(program: Command, io: CliIo): void {
         contextOf(sync, io),
         (client) => runSync({ config, client, takesOver }, io.interrupted('server')),
         {
-          patient: true,
+          isLongRunning: true,
         },
       );
       await run.catch((error: unknown) => {

@@ -42,9 +42,9 @@ export class AccessOrders {
   async whoAmI(options: WhoAmIOptions = {}): Promise<WhoAmI> {
     checkArguments.whoAmI('', options);
     const { can } = options;
-    const question = can === undefined ? {} : { ...can, verb: verbs.indexOf(can.verb) + 1 };
-    const answer = await this.#send('whoAmI', question, kindOf(false, options));
-    const { allowed, enforcement, expiresMs, identity, problem } = answer;
+    const query = can === undefined ? {} : { ...can, verb: verbs.indexOf(can.verb) + 1 };
+    const response = await this.#send('whoAmI', query, kindOf(false, options));
+    const { allowed, enforcement, expiresMs, identity, problem } = response;
     return { identity, expiresMs, enforcement: enforcementOf(enforcement), allowed, problem };
   }
 

@@ -41,7 +41,7 @@ export class Backups {
     const { callTimeoutMs, clock, failFast, onRetry, pool, random } = this.#options;
     const startMs = clock.monotonicMs();
     const useless = new UselessAddresses(pool.size, failFast);
-    let told: ClientError | undefined;
+    let bestError: ClientError | undefined;
     for (let failures = 1; ; failures++) {
       const member = pool.current;
       let hasBegun = false;
@@ -56,14 +56,14 @@ export class Backups {
         if (hasBegun || !(error instanceof ClientError) || !(error.retryable || error.isForeign)) throw error;
         useless.add(error, member.address);
         if (useless.areAll) throw useless.explain(error);
-        if (tellsMore(error, told)) told = error;
+        if (tellsMore(error, bestError)) bestError = error;
         pool.moveOn(member);
         const elapsedMs = clock.monotonicMs() - startMs;
         // Each member makes its own backups, so if this one is busy, another may be free.
         const isBusy = error.reason === 'OVERLOADED' && failures < pool.size;
         const pauseMs = isBusy ? 0 : reopenPauseMs(failures, pool.size, error, random);
-        if (elapsedMs + pauseMs >= callTimeoutMs) throw told ?? error;
-        onRetry?.(told ?? error, elapsedMs);
+        if (elapsedMs + pauseMs >= callTimeoutMs) throw bestError ?? error;
+        onRetry?.(bestError ?? error, elapsedMs);
         await pause(clock, pauseMs, ended);
         this.#throwIfAborted(options);
       }

@@ -17,10 +17,10 @@ export async function discover(send: SendOrder, options: types.DiscoverOptions):
   const paged = await gatherPages(options, async (position) => {
     const query = { namespace, service, consistency: toConsistency(consistency), pageSize, ...position };
     const request = withWholeNumbers({ ...query, filter: toFilter(filter) ?? null });
-    const answer = await send('discover', request, { write: false, signal });
-    for (const view of answer.instances) instances.push(fromView(view));
-    known ||= answer.known;
-    return answer;
+    const response = await send('discover', request, { write: false, signal });
+    for (const view of response.instances) instances.push(fromView(view));
+    known ||= response.known;
+    return response;
   });
   return { ...paged, known, instances };
 }
@@ -32,9 +32,9 @@ export async function listServices(send: SendOrder, options: types.ListServicesO
   const services: types.ServiceSummary[] = [];
   const paged = await gatherPages(options, async (position) => {
     const query = { namespace, prefix, consistency: toConsistency(consistency), pageSize, ...position };
-    const answer = await send('listServices', withWholeNumbers(query), { write: false, signal });
-    for (const each of answer.services) services.push(fieldsOf(v1.ServiceSummary, each));
-    return answer;
+    const response = await send('listServices', withWholeNumbers(query), { write: false, signal });
+    for (const each of response.services) services.push(fieldsOf(v1.ServiceSummary, each));
+    return response;
   });
   return { ...paged, services };
 }
@@ -49,9 +49,9 @@ export async function listNamespaces(
   const namespaces: types.NamespacesListed['namespaces'][number][] = [];
   const paged = await gatherPages(options, async (position) => {
     const query = { prefix, consistency: toConsistency(consistency), pageSize, ...position };
-    const answer = await send('listNamespaces', withWholeNumbers(query), { write: false, signal });
-    for (const each of answer.namespaces) namespaces.push(fieldsOf(v1.NamespaceSummary, each));
-    return answer;
+    const response = await send('listNamespaces', withWholeNumbers(query), { write: false, signal });
+    for (const each of response.namespaces) namespaces.push(fieldsOf(v1.NamespaceSummary, each));
+    return response;
   });
   return { ...paged, namespaces };
 }

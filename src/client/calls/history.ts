@@ -21,8 +21,8 @@ export async function readHistory(send: SendOrder, options: HistoryOptions): Pro
   } = options;
   const consistency = toConsistency(options.consistency);
   const request = { namespace, service, id, consistency, minRevision, pageSize: limit, beforeRevision };
-  const answer = await send('listChanges', withWholeNumbers(request), { write: false, signal: options.signal });
-  const { changes, compactedRevision, header, nextBeforeRevision, oldestTimeMs } = answer;
+  const response = await send('listChanges', withWholeNumbers(request), { write: false, signal: options.signal });
+  const { changes, compactedRevision, header, nextBeforeRevision, oldestTimeMs } = response;
   return {
     header: fromHeader(header),
     changes: changes.map(fromChange),

@@ -19,21 +19,21 @@ export interface PageAnswer {
 /** Requests all pages. Later pages are never older than the first, even from another member. */
 export async function gatherPages(
   { minRevision = 0 }: ReadOptions,
-  ask: (position: PagePosition) => Promise<PageAnswer>,
+  fetchPage: (position: PagePosition) => Promise<PageAnswer>,
 ): Promise<Paged> {
-  let answer = await ask({ pageToken: '', minRevision });
-  let header = fromHeader(answer.header);
+  let response = await fetchPage({ pageToken: '', minRevision });
+  let header = fromHeader(response.header);
   const { clusterId, revision: firstRevision } = header;
   let exact = true;
   const seen = new Set<string>();
-  while (answer.nextPageToken !== '') {
-    const { nextPageToken: pageToken } = answer;
+  while (response.nextPageToken !== '') {
+    const { nextPageToken: pageToken } = response;
     if (seen.has(pageToken) || seen.size >= clientLimits.pagesMax) {
       throw ClientError.badAnswer(header.member, `endless pagination: more than ${seen.size + 1} pages`);
     }
     seen.add(pageToken);
-    answer = await ask({ pageToken, minRevision: Math.max(minRevision, firstRevision) });
-    header = fromHeader(answer.header);
+    response = await fetchPage({ pageToken, minRevision: Math.max(minRevision, firstRevision) });
+    header = fromHeader(response.header);
     exact &&= header.revision === firstRevision && header.clusterId === clusterId;
   }
   return { header, firstRevision, exact };

@@ -14,10 +14,10 @@ export async function registerInstance(
   const { ifAbsent = false, ifIncarnation = 0 } = options;
   const instance = toSpec(options.instance);
   const request = { instance, ...toLifetime(options.lifetime), ifAbsent, ifIncarnation };
-  const answer = await writes.send('register', request, options);
-  const { incarnation, leaseId, ttlMs, replaced } = answer;
-  const { id, endpoints } = fromRegistered(answer.instance ?? instance);
-  return { header: fromHeader(answer.header), id, endpoints, incarnation, leaseId, ttlMs, replaced };
+  const response = await writes.send('register', request, options);
+  const { incarnation, leaseId, ttlMs, replaced } = response;
+  const { id, endpoints } = fromRegistered(response.instance ?? instance);
+  return { header: fromHeader(response.header), id, endpoints, incarnation, leaseId, ttlMs, replaced };
 }
 
 export async function registerBatch(

@@ -22,8 +22,8 @@ export class RepeatableWrites {
 
   async send<M extends Write>(method: M, request: RequestOf<M>, { signal }: CallOptions): Promise<AnswerOf<M>> {
     const requestId = Buffer.from(this.#random.bytes('request-id', requestIdBytes)).toString('hex');
-    const answer = await this.#send(method, withWholeNumbers({ ...request, requestId }), { write: true, signal });
-    this.clusterId = answer.header?.clusterId ?? '';
-    return answer;
+    const response = await this.#send(method, withWholeNumbers({ ...request, requestId }), { write: true, signal });
+    this.clusterId = response.header?.clusterId ?? '';
+    return response;
   }
 }

@@ -43,7 +43,7 @@ const notApplied: ReadonlySet<string> = new Set([
 ]);
 
 /** Assume that a member's next response takes up to this many times as long as its last rejection. */
-const answerTimeSlack = 1.25;
+const responseTimeSlack = 1.25;
 
 /** The state of one call between its attempts. */
 interface Progress {
@@ -194,8 +194,8 @@ export class UnaryCalls {
     // Try the remaining members immediately, unless the error requested a cluster-wide backoff.
     const rounds = Math.floor(progress.attempts / pool.size);
     const isNewRound = progress.attempts % pool.size === 0;
-    const isAskedFor = error.retryAfterMs !== undefined && !error.isOfOneMember;
-    const pauseMs = isNewRound || isAskedFor ? backoffMs(rounds, error.retryAfterMs, random) : 0;
+    const isRetryRequested = error.retryAfterMs !== undefined && !error.isOfOneMember;
+    const pauseMs = isNewRound || isRetryRequested ? backoffMs(rounds, error.retryAfterMs, random) : 0;
     if (pauseMs >= leftMs) throw this.#final(progress.told ?? error, progress);
     onRetry?.(progress.told ?? error, clock.monotonicMs() - progress.startMs);
     // The callback may have closed the client or aborted the call.
@@ -204,18 +204,18 @@ export class UnaryCalls {
     this.#throwIfAborted(kind, progress);
   }
 
-  #hopeless(told: ClientError): ClientError {
+  #hopeless(bestError: ClientError): ClientError {
     const { size } = this.#options.pool;
     const others = size === 1 ? '' : `; nor to the ${size === 2 ? 'other address' : `${size - 1} other addresses`}`;
-    const { code, reason, address } = told;
-    return new ClientError(code, reason, `${told.message}${others}`, { address, cause: told });
+    const { code, reason, address } = bestError;
+    return new ClientError(code, reason, `${bestError.message}${others}`, { address, cause: bestError });
   }
 
   /** The error for the caller, with what is known from all attempts. */
-  #final(told: ClientError, progress: Progress): ClientError {
+  #final(bestError: ClientError, progress: Progress): ClientError {
     const { unknown } = progress;
     // "Not applied" is true for this attempt, but an earlier one may have applied the write.
-    const error = unknown !== undefined && notApplied.has(told.reason) ? outcomeUnknown(unknown) : told;
+    const error = unknown !== undefined && notApplied.has(bestError.reason) ? outcomeUnknown(unknown) : bestError;
     const tookMs = Math.round(this.#options.clock.monotonicMs() - progress.startMs);
     const tries = progress.attempts === 1 ? '' : ` (${progress.attempts} attempts in ${tookMs} ms)`;
     return new ClientError(error.code, error.reason, `${error.message}${tries}`, {
@@ -236,15 +236,15 @@ export class UnaryCalls {
   ): Promise<Buffer> {
     return new Promise((resolve, reject) => {
       let late: ClientError | undefined;
-      const onAnswer: AnswerCallback = (error, answer) => {
+      const onResponse: AnswerCallback = (error, response) => {
         timer.cancel();
         signal?.removeEventListener('abort', cancel);
         this.#running.delete(call);
         if (error !== null) reject(late ?? ClientError.ofCall(error, member.address));
-        else if (answer === undefined) reject(ClientError.badAnswer(member.address, 'no message'));
-        else resolve(answer);
+        else if (response === undefined) reject(ClientError.badAnswer(member.address, 'no message'));
+        else resolve(response);
       };
-      const call = member.call(methods[method], request, onAnswer, span?.headers());
+      const call = member.call(methods[method], request, onResponse, span?.headers());
       this.#running.add(call);
       const cancel = (): void => call.cancel();
       signal?.addEventListener('abort', cancel);
@@ -289,7 +289,7 @@ export class UnaryCalls {
  * unknown.
  */
 function wouldBeCutOff({ unknown, refusedAfterMs }: Progress, { address }: PooledMember, leftMs: number): boolean {
-  const neededMs = Math.max(clientLimits.writeAttemptMsMin, (refusedAfterMs.get(address) ?? 0) * answerTimeSlack);
+  const neededMs = Math.max(clientLimits.writeAttemptMsMin, (refusedAfterMs.get(address) ?? 0) * responseTimeSlack);
   return unknown === undefined && refusedAfterMs.size > 0 && leftMs < neededMs;
 }
 

@@ -74,11 +74,11 @@ export class ConfigOrders {
     for (let page = 0; page < clientLimits.pagesMax; page++) {
       const afterKey = entries.at(-1)?.key ?? '';
       const request = withWholeNumbers({ ...query, minRevision, afterKey });
-      const answer = await this.#send('listConfig', request, { write: false, signal });
-      for (const entry of answer.entries) entries.push(fromEntry(entry));
-      const header = fromHeader(answer.header);
-      if (!answer.more) return { header, entries };
-      if (answer.entries.length === 0) break;
+      const response = await this.#send('listConfig', request, { write: false, signal });
+      for (const entry of response.entries) entries.push(fromEntry(entry));
+      const header = fromHeader(response.header);
+      if (!response.more) return { header, entries };
+      if (response.entries.length === 0) break;
       minRevision = Math.max(minRevision, header.revision);
     }
     throw ClientError.badAnswer('a member', 'endless pagination');
@@ -104,8 +104,8 @@ export class ConfigOrders {
       ifAbsent,
       ...this.#cause(options),
     };
-    const answer = await this.#send('putConfig', withWholeNumbers(change), { write: true, signal });
-    const { changed, header, version } = answer;
+    const response = await this.#send('putConfig', withWholeNumbers(change), { write: true, signal });
+    const { changed, header, version } = response;
     return { header: fromHeader(header), version, changed };
   }
 
@@ -143,13 +143,13 @@ export class ConfigOrders {
     const entries: types.ConfigEntry[] = [];
     let beforeVersion = 0;
     for (let page = 0; page < clientLimits.pagesMax; page++) {
-      const answer = await this.#send('configHistory', { ...query, beforeVersion }, { write: false, signal });
-      const found = answer.entries.map(fromEntry);
+      const response = await this.#send('configHistory', { ...query, beforeVersion }, { write: false, signal });
+      const found = response.entries.map(fromEntry);
       // An older member ignores `beforeVersion` and always starts with the newest version.
       const older = found.filter(({ version }) => beforeVersion === 0 || version < beforeVersion);
       entries.push(...older);
       beforeVersion = older.at(-1)?.version ?? 0;
-      if (!answer.more || beforeVersion === 0) return { header: fromHeader(answer.header), entries };
+      if (!response.more || beforeVersion === 0) return { header: fromHeader(response.header), entries };
     }
     throw ClientError.badAnswer('a member', 'endless pagination');
   }

@@ -21,8 +21,8 @@ export function backoffMs(failures: number, retryAfterMs: number | undefined, ra
  * @param failures Consecutive breaks of short streams, including this one.
  */
 export function reopenPauseMs(failures: number, members: number, error: ClientError, random: Random): number {
-  const isAskedFor = error.retryAfterMs !== undefined && !error.isOfOneMember;
-  if (failures < members && !isAskedFor) return 1;
+  const isRetryRequested = error.retryAfterMs !== undefined && !error.isOfOneMember;
+  if (failures < members && !isRetryRequested) return 1;
   return backoffMs(Math.floor(failures / members), error.retryAfterMs, random);
 }
 

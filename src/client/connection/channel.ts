@@ -1,7 +1,7 @@
 import type { ServiceError, StatusObject } from '@grpc/grpc-js';
 
 /** Receives the encoded response. */
-export type AnswerCallback = (error: ServiceError | null, answer?: Buffer) => void;
+export type AnswerCallback = (error: ServiceError | null, response?: Buffer) => void;
 
 /** Metadata of one call, such as its trace. */
 export type CallHeaders = Readonly<Record<string, string>>;

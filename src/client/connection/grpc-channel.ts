@@ -113,13 +113,13 @@ function withToken(channel: PlainChannel, token: ClientToken): Channel {
     call: (path, request, callback, headers) => {
       const sent = token.text;
       let isCancelled = false;
-      const onAnswer: AnswerCallback = (error, answer) => {
+      const onResponse: AnswerCallback = (error, response) => {
         // The member has not processed the request, so even a write is safe to retry.
         if (error !== null && !isClosed && !isCancelled && isOutdated(sent, error)) {
           running = channel.call(path, request, callback, authorization(token.text, headers));
-        } else callback(error, answer);
+        } else callback(error, response);
       };
-      let running = channel.call(path, request, onAnswer, authorization(sent, headers));
+      let running = channel.call(path, request, onResponse, authorization(sent, headers));
       return {
         cancel: () => {
           isCancelled = true;

@@ -35,7 +35,7 @@ export class StreamLanes {
   }
 
   open(path: string): LaneStream {
-    const lane = this.#withRoom();
+    const lane = this.#withCapacity();
     lane.streams += 1;
     let released = false;
     return {
@@ -51,7 +51,7 @@ export class StreamLanes {
     };
   }
 
-  #withRoom(): Lane {
+  #withCapacity(): Lane {
     for (const lane of this.#lanes) if (lane.streams < this.#streamsMax) return lane;
     const lane: Lane = { member: new PooledMember(this.address, this.#connect), streams: 0 };
     this.#lanes.add(lane);

@@ -6,7 +6,7 @@ export class UselessAddresses {
   readonly #failFast: boolean;
   readonly #unreachable = new Set<string>();
   readonly #foreign = new Set<string>();
-  #telling: ClientError | undefined;
+  #bestError: ClientError | undefined;
 
   /** @param addresses The total number of addresses. */
   constructor(addresses: number, failFast: boolean) {
@@ -28,17 +28,17 @@ export class UselessAddresses {
     } else if (error.reason === 'UNREACHABLE' && !this.#foreign.has(address)) {
       this.#unreachable.add(address);
     } else return;
-    if (tellsMore(error, this.#telling)) this.#telling = error;
+    if (tellsMore(error, this.#bestError)) this.#bestError = error;
   }
 
   /** Returns the most informative failure if no address is left, otherwise `error`. */
   explain(error: ClientError): ClientError {
-    return this.areAll ? (this.#telling ?? error) : error;
+    return this.areAll ? (this.#bestError ?? error) : error;
   }
 
   clear(): void {
     this.#unreachable.clear();
     this.#foreign.clear();
-    this.#telling = undefined;
+    this.#bestError = undefined;
   }
 }

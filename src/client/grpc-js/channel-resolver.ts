@@ -3,8 +3,8 @@ import { ClientError } from '../client-error.ts';
 import { isNamespace, isService } from '../input-checks.ts';
 import type { ResolvedEndpoint } from '../traffic/traffic-types.ts';
 import { chooserName, type InstanceEndpoint } from './choosing-balancer.ts';
-import type { FollowedService, FollowedServices, News, ServiceName } from './followed-services.ts';
-import { guardName, type GuardOrders } from './guarded-balancer.ts';
+import type { FollowedService, FollowedServices, ServiceUpdate, ServiceName } from './followed-services.ts';
+import { guardName, type GuardOptions } from './guarded-balancer.ts';
 
 /** The listener interface of grpc-js before 1.14. */
 interface FormerListener {
@@ -52,7 +52,7 @@ export class ChannelResolver implements experimental.Resolver {
     if (this.#leave !== undefined) return;
     try {
       const service = this.#parts.services.get(this.#name);
-      this.#leave = service.follow((news) => this.#tell(news, service));
+      this.#leave = service.follow((news) => this.#report(news, service));
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
       let isWanted = true;
@@ -63,7 +63,7 @@ export class ChannelResolver implements experimental.Resolver {
         if (!isWanted) return;
         // The next call tries again.
         this.#leave = undefined;
-        this.#tell({ endpoints: [], problem: error.message });
+        this.#report({ endpoints: [], problem: error.message });
       });
     }
   }
@@ -73,7 +73,7 @@ export class ChannelResolver implements experimental.Resolver {
     this.#leave = undefined;
   }
 
-  #tell({ endpoints, isRouted = false, problem, roles }: News, chooser?: FollowedService): void {
+  #report({ endpoints, isRouted = false, problem, roles }: ServiceUpdate, chooser?: FollowedService): void {
     const hasChooser = this.#parts.hasChooser || isRouted;
     const called = hasChooser ? endpoints : calledInTurn(endpoints);
     const childPolicy = hasChooser ? [{ [chooserName]: { chooser } }] : roundRobin(called.length);
@@ -87,14 +87,14 @@ export class ChannelResolver implements experimental.Resolver {
       ({ address, id, port }): InstanceEndpoint => ({ id, role: roles?.get(id), addresses: [{ host: address, port }] }),
     );
     const listener = this.#listener;
-    const tell = (): void => {
+    const report = (): void => {
       if (typeof listener === 'function') listener({ ok: true, value: list }, {}, { ok: true, value: config }, '');
       else listener.onSuccessfulResolution(list, config, null, null, {});
     };
     // grpc-js starts the waiting calls from here. They must not inherit the trace of the first one.
     const spans = chooser?.resolver.spans;
-    if (spans === undefined) tell();
-    else spans.outside(tell);
+    if (spans === undefined) report();
+    else spans.outside(report);
   }
 }
 
@@ -152,12 +152,12 @@ function roundRobin(instances: number): LoadBalancingConfig[] {
 }
 
 /** Extends the program's `grpc.service_config`, already validated: wraps its balancer, or ours, in the guard. */
-function serviceConfig(program: string | undefined, defaults: GuardOrders): ServiceConfig {
+function serviceConfig(program: string | undefined, defaults: GuardOptions): ServiceConfig {
   const own = JSON.parse(program ?? '{}') as Partial<ServiceConfig>;
   const { loadBalancingConfig = [], methodConfig = [] } = own;
-  const orders: GuardOrders =
+  const guardOptions: GuardOptions =
     loadBalancingConfig.length > 0 ? { ...defaults, childPolicy: loadBalancingConfig, isRoundRobin: false } : defaults;
-  return { ...own, methodConfig: methodConfig.map(withDuration), loadBalancingConfig: [{ [guardName]: orders }] };
+  return { ...own, methodConfig: methodConfig.map(withDuration), loadBalancingConfig: [{ [guardName]: guardOptions }] };
 }
 
 /** grpc-js parses duration strings only in configs that do not come from a resolver. */

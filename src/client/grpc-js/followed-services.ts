@@ -14,7 +14,7 @@ import type { RegisterOptions } from './register-options.ts';
 import { type StandbyRole, standbyRoles } from './standby.ts';
 
 /** A service update for channels. */
-export interface News {
+export interface ServiceUpdate {
   readonly endpoints: readonly ResolvedEndpoint[];
   /** Why there are no endpoints; '' if there are some. */
   readonly problem: string;
@@ -24,7 +24,7 @@ export interface News {
   readonly roles?: ReadonlyMap<string, StandbyRole>;
 }
 
-type Listener = (news: News) => void;
+type Listener = (news: ServiceUpdate) => void;
 
 export interface ServiceName {
   /** '': the default. */
@@ -89,10 +89,10 @@ export class FollowedService implements Chooser, ObservedService {
   readonly #keyFrom: string | undefined;
   readonly #listeners = new Set<Listener>();
   /** The timeout for the registry's first response. */
-  readonly #patience: Timer;
+  readonly #timeout: Timer;
   /** Spreads programs over the standby targets. */
   readonly #seed = `${new SystemRandom().below('standby', 2 ** 32)}`;
-  #news: News | undefined;
+  #news: ServiceUpdate | undefined;
   /** Built lazily for the first call after a change. */
   #byAddress: ReadonlyMap<string, ResolvedEndpoint> | undefined;
 
@@ -100,7 +100,7 @@ export class FollowedService implements Chooser, ObservedService {
     this.#keyFrom = keyFrom;
     this.clock = clock;
     this.resolver = resolve({ onChange: () => this.#look(), onFailed: () => this.#giveUp() });
-    this.#patience = clock.setTimer(clientLimits.callTimeoutMs, () => this.#giveUp(), { unref: true });
+    this.#timeout = clock.setTimer(clientLimits.callTimeoutMs, () => this.#giveUp(), { unref: true });
   }
 
   /** Subscribes a channel to updates, never synchronously. Returns a function that unsubscribes. */
@@ -117,7 +117,7 @@ export class FollowedService implements Chooser, ObservedService {
   }
 
   close(): void {
-    this.#patience.cancel();
+    this.#timeout.cancel();
     this.resolver.close();
   }
 
@@ -146,10 +146,10 @@ export class FollowedService implements Chooser, ObservedService {
 
   #look(): void {
     this.#byAddress = undefined;
-    this.#patience.cancel();
+    this.#timeout.cancel();
     const { isRouted, reachable: endpoints, targets } = this.resolver;
     const roles = standbyRoles(targets, this.#seed);
-    this.#tell({
+    this.#report({
       endpoints,
       isRouted,
       roles,
@@ -159,10 +159,10 @@ export class FollowedService implements Chooser, ObservedService {
 
   /** During an outage, calls keep going to the known instances. */
   #giveUp(): void {
-    if (this.#news === undefined) this.#tell({ endpoints: [], problem: this.resolver.noInstance().message });
+    if (this.#news === undefined) this.#report({ endpoints: [], problem: this.resolver.noInstance().message });
   }
 
-  #tell(news: News): void {
+  #report(news: ServiceUpdate): void {
     if (this.#news !== undefined && isSame(this.#news, news)) return;
     this.#news = news;
     for (const listener of this.#listeners) listener(news);
@@ -170,7 +170,7 @@ export class FollowedService implements Chooser, ObservedService {
 }
 
 /** Most changes of instances do not concern connections. */
-function isSame(old: News, { endpoints, isRouted, problem, roles }: News): boolean {
+function isSame(old: ServiceUpdate, { endpoints, isRouted, problem, roles }: ServiceUpdate): boolean {
   if (old.problem !== problem || old.isRouted !== isRouted || old.endpoints.length !== endpoints.length) return false;
   if (!isDeepStrictEqual(old.roles, roles)) return false;
   return endpoints.every((endpoint, i) => {

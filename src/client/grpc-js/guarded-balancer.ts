@@ -4,7 +4,7 @@ import { faultCodes, observedPicker, type ObservedService } from './observed-pic
 
 export const guardName = 'rollcall';
 
-export interface GuardOrders {
+export interface GuardOptions {
   /** Why there is no instance; '': there is one. */
   readonly problem: string;
   /** The child balancer, as in a service config: the first one that grpc-js supports. */
@@ -17,14 +17,14 @@ export interface GuardOrders {
 
 /** A part of a service config. The resolver makes it in this process, so it can hold any object. */
 export class GuardConfig implements experimental.TypedLoadBalancingConfig {
-  readonly orders: GuardOrders;
+  readonly orders: GuardOptions;
 
-  constructor(orders: GuardOrders) {
-    this.orders = orders;
+  constructor(guardOptions: GuardOptions) {
+    this.orders = guardOptions;
   }
 
-  static createFromJson(orders: GuardOrders): GuardConfig {
-    return new GuardConfig(orders);
+  static createFromJson(guardOptions: GuardOptions): GuardConfig {
+    return new GuardConfig(guardOptions);
   }
 
   getLoadBalancerName(): string {
@@ -58,7 +58,8 @@ export class GuardedBalancer implements experimental.LoadBalancer {
     this.#grpc = grpc;
     this.#helper = helper;
     const childHelper = createChildChannelControlHelper(helper, {
-      updateState: (state, picker, error) => this.#tell(state, state === READY ? judging(grpc, picker) : picker, error),
+      updateState: (state, picker, error) =>
+        this.#report(state, state === READY ? timeoutCheck(grpc, picker) : picker, error),
     });
     const given = [childHelper, ...rest];
     this.#child = Reflect.construct(ChildLoadBalancerHandler, given) as experimental.LoadBalancer;
@@ -77,7 +78,7 @@ export class GuardedBalancer implements experimental.LoadBalancer {
     // Calls in flight continue.
     this.#child.destroy();
     const { TRANSIENT_FAILURE } = this.#grpc.connectivityState;
-    this.#tell(TRANSIENT_FAILURE, new UnavailablePicker({ details: problem }), problem);
+    this.#report(TRANSIENT_FAILURE, new UnavailablePicker({ details: problem }), problem);
     return true;
   }
 
@@ -97,14 +98,14 @@ export class GuardedBalancer implements experimental.LoadBalancer {
     return guardName;
   }
 
-  #tell(...[state, picker, error]: Parameters<experimental.ChannelControlHelper['updateState']>): void {
+  #report(...[state, picker, error]: Parameters<experimental.ChannelControlHelper['updateState']>): void {
     const service = this.#service;
     const inner = service && this.#isRoundRobin ? avoidingPicker(picker, service) : picker;
     this.#helper.updateState(state, service ? observedPicker(this.#grpc, inner, service) : picker, error);
   }
 }
 
-function judging(grpc: Grpc, picker: experimental.Picker): experimental.Picker {
+function timeoutCheck(grpc: Grpc, picker: experimental.Picker): experimental.Picker {
   const { status } = grpc;
   return {
     pick: (args) => {

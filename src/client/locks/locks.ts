@@ -86,11 +86,11 @@ export class Locks {
     for (let page = 0; page < clientLimits.pagesMax; page++) {
       const query = { namespace, prefix, consistency: toConsistency(consistency), minRevision };
       const request = withWholeNumbers({ ...query, afterName: locks.at(-1)?.name ?? '' });
-      const answer = await this.#options.send('listLocks', request, { write: false, signal });
-      locks.push(...answer.locks.map(fromLock));
-      const header = fromHeader(answer.header);
-      if (!answer.more) return { header, locks };
-      if (answer.locks.length === 0) break;
+      const response = await this.#options.send('listLocks', request, { write: false, signal });
+      locks.push(...response.locks.map(fromLock));
+      const header = fromHeader(response.header);
+      if (!response.more) return { header, locks };
+      if (response.locks.length === 0) break;
       minRevision = Math.max(minRevision, header.revision);
     }
     throw ClientError.badAnswer('a member', 'endless pagination');
@@ -138,7 +138,7 @@ export class Locks {
       const leftMs = Math.max(0, Math.ceil(endMs - clock.monotonicMs()));
       const request = { namespace, name, leaseId, reason, ...(leftMs === Infinity ? {} : { waitMs: leftMs }) };
       try {
-        return await this.#ask(member, request, leftMs + callTimeoutMs, signal);
+        return await this.#request(member, request, leftMs + callTimeoutMs, signal);
       } catch (error) {
         const isOver = clock.monotonicMs() >= endMs + callTimeoutMs;
         if (!(error instanceof ClientError) || !error.retryable || isOver) throw error;
@@ -148,7 +148,7 @@ export class Locks {
     }
   }
 
-  #ask(
+  #request(
     member: PooledMember,
     request: rollcall.v1.LockRequest.$Properties,
     timeoutMs: number,
@@ -159,13 +159,13 @@ export class Locks {
       if (signal.aborted) return reject(this.#ended(signal));
       let isLate = false;
       const bytes = requestBytes('lock', withWholeNumbers(request));
-      const call = member.call(methods.lock, bytes, (error, answer) => {
+      const call = member.call(methods.lock, bytes, (error, response) => {
         timer?.cancel();
         signal.removeEventListener('abort', cancel);
         if (signal.aborted) return reject(this.#ended(signal));
         if (isLate) return reject(new ClientError('DEADLINE_EXCEEDED', 'TIMEOUT', `${address} did not answer in time`));
         if (error !== null) return reject(ClientError.ofCall(error, address));
-        const fence = answer === undefined ? 0 : v1.LockResponse.decode(answer).fence;
+        const fence = response === undefined ? 0 : v1.LockResponse.decode(response).fence;
         if (fence === 0) reject(ClientError.badAnswer(address, 'no token'));
         else resolve(fence);
       });

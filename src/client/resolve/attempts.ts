@@ -1,5 +1,5 @@
 import type { ClientSpans } from '../tracing/client-spans.ts';
-import { retryBounds, type RetryBudget } from '../../domain/balance/retries.ts';
+import { retryLimits, type RetryBudget } from '../../domain/balance/retries.ts';
 import type { CallSpan } from '../../domain/call-span.ts';
 import type { ResolvedEndpoint } from '../traffic/traffic-types.ts';
 import { gatewayProtocol } from './fallback-places.ts';
@@ -57,7 +57,7 @@ export class Attempts {
    */
   takeRetry(why: string): boolean {
     const last = this.#last;
-    const isLeft = this.#tried.size < retryBounds.attemptsMax && this.#untried().length > 0;
+    const isLeft = this.#tried.size < retryLimits.attemptsMax && this.#untried().length > 0;
     // A partition fails seconds' worth of calls at once. They retry in another cluster, so there is no retry storm.
     if (!isLeft || !(last?.cut?.aborted === true || this.#budget.take())) return false;
     const failed = last && this.#span?.child('failed attempt', this.#beganMs);

@@ -1,7 +1,7 @@
 import { subscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
 import type * as Undici from 'undici';
-import { retryBounds } from '../../domain/balance/retries.ts';
+import { retryLimits } from '../../domain/balance/retries.ts';
 import type { Clock } from '../../base/clock.ts';
 
 /** The size limit for response headers. Matches the gateway's limit for request headers. */
@@ -11,7 +11,7 @@ const readOnMs = 1_000;
 const lengthLine = /\r\ncontent-length:[ \t]*(\d+)[ \t]*(?=\r\n|$)/gi;
 
 /** The response head parser of each connection. */
-const heads = new WeakMap<object, AnswerHead>();
+const heads = new WeakMap<object, ResponseHead>();
 
 // Undici reuses connections, and only this event signals the start of the next request.
 subscribe('undici:client:sendHeaders', (message) =>
@@ -24,7 +24,7 @@ export function forgivingAgent(
   clock: Clock,
   options: Undici.Agent.Options = {},
 ): Undici.Agent {
-  const connect = undici.buildConnector({ timeout: retryBounds.connectMsMax, allowH2: false });
+  const connect = undici.buildConnector({ timeout: retryLimits.connectMsMax, allowH2: false });
   return new undici.Agent({
     connect: (wish, connected) =>
       connect(wish, (...result) => {
@@ -47,7 +47,7 @@ export function forgivingAgent(
  * Call it before the first call on the connection.
  */
 export function forgive(socket: Socket, clock: Clock): void {
-  const head = new AnswerHead();
+  const head = new ResponseHead();
   heads.set(socket, head);
   const push = socket.push.bind(socket);
   socket.push = (chunk: Buffer | null) => {
@@ -71,7 +71,7 @@ export function forgive(socket: Socket, clock: Clock): void {
 }
 
 /** Normalises the head of each response on one connection. */
-class AnswerHead {
+class ResponseHead {
   #isDue = true;
   #kept: Buffer = Buffer.alloc(0);
 

@@ -54,8 +54,8 @@ export class ServiceFetch {
       const attempt = await attemptAt(server, path, request);
       const { error, response } = attempt;
       if (response !== undefined && !attempt.failed) return response;
-      const mayGoOn = attempt.failed && request.signal?.aborted !== true && mayRepeat(request, attempt);
-      if (mayGoOn && attempts.takeRetry(response === undefined ? codeOf(error) : `${response.status}`)) {
+      const mayContinue = attempt.failed && request.signal?.aborted !== true && mayRepeat(request, attempt);
+      if (mayContinue && attempts.takeRetry(response === undefined ? codeOf(error) : `${response.status}`)) {
         // Frees its connection.
         await response?.body?.cancel();
       } else if (response !== undefined) return response;

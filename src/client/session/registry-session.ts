@@ -57,8 +57,8 @@ export class RegistrySession implements session.Session {
   readonly #writes: SessionWrites;
   readonly #holdings: SessionHoldings;
   /** Events for the listener, which are delayed until the state is consistent, because it may call the session. */
-  #tells: (() => void)[] = [];
-  #toldState: session.SessionState = 'connecting';
+  #notifications: (() => void)[] = [];
+  #notifiedState: session.SessionState = 'connecting';
   /** A session was open before: the next one registers its instances again. */
   #wasOpen = false;
   #restoring: Restoring | undefined;
@@ -85,14 +85,14 @@ export class RegistrySession implements session.Session {
       onClosed: () => this.#closed(),
       onFailed: (error: ClientError) => this.#end(error),
       onTrouble: (error: ClientError) => this.#troubled(error),
-      onChange: () => this.#tell(),
+      onChange: () => this.#report(),
     };
     const slots = { openSlots, homeSlots };
     this.#link = new SessionLink({ routes, ...slots, start, spread, ttlMs, failFast, clock, random, listener });
     this.#writes = new SessionWrites({
       queue: this.#queue,
       send: (bytes) => this.#link.write(bytes, this.#writes.underWay[0]?.drainMs),
-      onRefused: (operation, error) => this.#refused(operation, error),
+      onRefused: (operation, error) => this.#rejected(operation, error),
     });
     this.#link.start();
   }
@@ -233,7 +233,7 @@ export class RegistrySession implements session.Session {
     return new Promise((resolve, reject) => {
       const onOutcome = (outcome: OperationResponse | ClientError): void => {
         signal?.removeEventListener('abort', abort);
-        const error = outcome instanceof ClientError ? outcome : refusalOf(operation, outcome.result);
+        const error = outcome instanceof ClientError ? outcome : rejectionOf(operation, outcome.result);
         if (error !== undefined) reject(error);
         else if (!(outcome instanceof ClientError)) resolve(outcome);
       };
@@ -269,8 +269,8 @@ export class RegistrySession implements session.Session {
       if (lastSequence !== 0) return `write ${lastSequence} as the last one of a new session`;
       this.#restore();
     } else {
-      const breach = this.#writes.resume(lastSequence);
-      if (breach !== undefined) return breach;
+      const violation = this.#writes.resume(lastSequence);
+      if (violation !== undefined) return violation;
       if (opened.moreLost === true) this.#queue.unshift(this.#holdings.verifyAll(this.#writes.underWay));
     }
     this.#lastTrouble = undefined;
@@ -306,10 +306,10 @@ export class RegistrySession implements session.Session {
   }
 
   #written(written: rollcall.v1.SessionWritten.$Properties): string | undefined {
-    const answers = this.#writes.answered(written);
-    if (typeof answers === 'string') return answers;
+    const responses = this.#writes.answered(written);
+    if (typeof responses === 'string') return responses;
     const header = fromHeader(written.header);
-    for (const [operation, result] of answers) {
+    for (const [operation, result] of responses) {
       this.#holdings.take(operation, result);
       if (operation.kind === 'restore') this.#restoredOne(result.status !== 'refused');
       settle(operation, { result, header });
@@ -325,7 +325,7 @@ export class RegistrySession implements session.Session {
     this.#pump();
   }
 
-  #refused(operation: Operation, error: ClientError): void {
+  #rejected(operation: Operation, error: ClientError): void {
     settle(operation, error);
     if (operation.kind !== 'restore') return;
     this.#holdings.drop(operation);
@@ -396,19 +396,19 @@ export class RegistrySession implements session.Session {
     return new ClientError(code, trouble?.reason ?? 'TIMEOUT', message, { address: trouble?.address, mayHaveApplied });
   }
 
-  #later(tell: () => void): void {
-    this.#tells.push(tell);
+  #later(report: () => void): void {
+    this.#notifications.push(report);
   }
 
-  #tell(): void {
-    while (this.#tells.length > 0) {
-      const tells = this.#tells;
-      this.#tells = [];
-      for (const tell of tells) tell();
+  #report(): void {
+    while (this.#notifications.length > 0) {
+      const notifications = this.#notifications;
+      this.#notifications = [];
+      for (const report of notifications) report();
     }
     const { state } = this;
-    if (state === this.#toldState) return;
-    this.#toldState = state;
+    if (state === this.#notifiedState) return;
+    this.#notifiedState = state;
     this.#listener.onState?.(state);
   }
 
@@ -429,13 +429,13 @@ export class RegistrySession implements session.Session {
     if (error === undefined) closing?.resolve();
     else closing?.reject(error);
     this.#options.onGone(this);
-    this.#tell();
+    this.#report();
     this.#listener.onEnded?.(error);
   }
 }
 
 /** Undefined if the operation was not rejected. */
-function refusalOf({ repeated, kind, key }: Operation, result: OperationResult): ClientError | undefined {
+function rejectionOf({ repeated, kind, key }: Operation, result: OperationResult): ClientError | undefined {
   if (result.status !== 'refused') return undefined;
   const { errorReason, errorMessage } = result;
   const message = errorMessage === '' ? `${kind} of ${key} was refused` : errorMessage;

@@ -69,9 +69,9 @@ export class SessionHoldings {
    *
    * @param underWay Operations in flight. Notices about their instances are deferred until the response.
    */
-  notice(notice: LostNotice, underWay: readonly Operation[]): Operation[] {
+  notice(notice: LostNotice, inFlight: readonly Operation[]): Operation[] {
     const key = keyOf(notice.name);
-    if (!underWay.some((operation) => operation.key === key)) return this.#judge(key, notice.incarnation);
+    if (!inFlight.some((operation) => operation.key === key)) return this.#judge(key, notice.incarnation);
     // A takeover notice overrides a removal notice, because only a takeover has an incarnation.
     const incarnation = Math.max(this.#noticed.get(key) ?? 0, notice.incarnation);
     this.#noticed.set(key, incarnation);
@@ -96,8 +96,8 @@ export class SessionHoldings {
    * @param underWay Operations in flight. Their instances are checked after the response, because a replayed response
    * shows only the write's effect, not later changes.
    */
-  verifyAll(underWay: readonly Operation[]): Operation[] {
-    for (const { key } of underWay) this.#noticed.set(key, this.#noticed.get(key) ?? 0);
+  verifyAll(inFlight: readonly Operation[]): Operation[] {
+    for (const { key } of inFlight) this.#noticed.set(key, this.#noticed.get(key) ?? 0);
     return [...this.#held.values()].map(verify);
   }
 

@@ -19,7 +19,7 @@ export class SessionLife {
   #confirmedMs = Number.NEGATIVE_INFINITY;
   #pingAtMs = Number.POSITIVE_INFINITY;
   /** Unanswered pings on this stream, in the order sent. */
-  #unanswered: Ping[] = [];
+  #pending: Ping[] = [];
   /** When the first unconfirmed ping on this stream was sent. */
   #unconfirmedSinceMs = Number.POSITIVE_INFINITY;
   /** Consecutive pongs that no leader confirmed. */
@@ -48,7 +48,7 @@ export class SessionLife {
 
   /** The pong itself is overdue, not just a leader's confirmation. */
   get isSilent(): boolean {
-    const [oldest] = this.#unanswered;
+    const [oldest] = this.#pending;
     return oldest !== undefined && oldest.sentMs + this.#pongMs <= this.#clock.monotonicMs();
   }
 
@@ -67,7 +67,7 @@ export class SessionLife {
   /** Stops pinging because the stream has ended or accepts no more messages. */
   pause(): void {
     this.#pingAtMs = this.#unconfirmedSinceMs = Number.POSITIVE_INFINITY;
-    this.#unanswered = [];
+    this.#pending = [];
     this.#failures = 0;
   }
 
@@ -81,7 +81,7 @@ export class SessionLife {
   ping(): number {
     const sentMs = this.#clock.monotonicMs();
     this.#lastId += 1;
-    this.#unanswered.push({ pingId: this.#lastId, sentMs });
+    this.#pending.push({ pingId: this.#lastId, sentMs });
     this.#unconfirmedSinceMs = Math.min(this.#unconfirmedSinceMs, sentMs);
     this.#pingAtMs = sentMs + this.#pingDelayMs();
     return this.#lastId;
@@ -89,15 +89,15 @@ export class SessionLife {
 
   /** False if no such ping was sent. */
   pong(pingId: number, renewed: boolean): boolean {
-    const at = this.#unanswered.findIndex((ping) => ping.pingId === pingId);
-    const ping = this.#unanswered[at];
+    const at = this.#pending.findIndex((ping) => ping.pingId === pingId);
+    const ping = this.#pending[at];
     if (ping === undefined) return false;
     // Pongs arrive in order: earlier pings will get none.
-    this.#unanswered.splice(0, at + 1);
+    this.#pending.splice(0, at + 1);
     if (renewed) {
       this.#confirmedMs = ping.sentMs;
       this.#failures = 0;
-      this.#unconfirmedSinceMs = this.#unanswered[0]?.sentMs ?? Number.POSITIVE_INFINITY;
+      this.#unconfirmedSinceMs = this.#pending[0]?.sentMs ?? Number.POSITIVE_INFINITY;
     } else {
       this.#failures += 1;
       const againMs = this.#clock.monotonicMs() + backoffMs(this.#failures, undefined, this.#random);

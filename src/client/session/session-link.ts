@@ -77,7 +77,7 @@ export class SessionLink {
   #reopenAtMs = never;
   #timer: Timer | undefined;
   #timerAtMs = never;
-  #judging: Timer | undefined;
+  #timeoutCheck: Timer | undefined;
   /** Consecutive failures of short-lived streams. */
   #failures = 0;
   readonly #useless: UselessAddresses;
@@ -183,8 +183,8 @@ export class SessionLink {
   #tryMember(route: number, slots: OpenSlots): void {
     if (!this.isOpen || this.#move.isUnderWay || route === this.#route.current) return;
     // Use a short timeout if the current member is about to stop and other members remain to be tried.
-    const patienceMs = this.#triesLeft > 0 ? clientLimits.sessionMoveAnswerMs : this.#timeouts.openAnswerMs;
-    this.#move.begin(route, slots, patienceMs);
+    const timeoutMs = this.#triesLeft > 0 ? clientLimits.sessionMoveAnswerMs : this.#timeouts.openAnswerMs;
+    this.#move.begin(route, slots, timeoutMs);
   }
 
   /** Replaces the current stream by the second one, even if that is not open yet. */
@@ -211,9 +211,9 @@ export class SessionLink {
 
   #receive(stream: SessionStream, response: rollcall.v1.SessionResponse): void {
     if (stream !== this.#stream && stream !== this.#move.stream) return;
-    const breach = this.#take(stream, response);
+    const violation = this.#take(stream, response);
     if (this.#stopped) return;
-    if (breach !== undefined) this.#broken(stream, ClientError.badAnswer(stream.address, breach));
+    if (violation !== undefined) this.#broken(stream, ClientError.badAnswer(stream.address, violation));
     else this.#settle();
   }
 
@@ -244,8 +244,8 @@ export class SessionLink {
   }
 
   #takeOpened(stream: SessionStream, opened: rollcall.v1.SessionOpened.$Properties): string | undefined {
-    const breach = stream.breachOf(opened, this.sessionId);
-    if (breach !== undefined) return breach;
+    const violation = stream.breachOf(opened, this.sessionId);
+    if (violation !== undefined) return violation;
     const isNew = this.sessionId === 0;
     if (stream === this.#move.stream) this.#switchTo(stream);
     stream.opened = true;
@@ -282,7 +282,7 @@ export class SessionLink {
     }
     if (stream !== this.#stream) return;
     const next = this.#move.stream;
-    if (next !== undefined && this.#isOnItsWay(next, stream, error)) {
+    if (next !== undefined && this.#isInFlight(next, stream, error)) {
       this.#switchTo(next);
       this.#settle();
       return;
@@ -297,12 +297,12 @@ export class SessionLink {
       this.#options.listener.onFailed(isTaken ? error : this.#useless.explain(error));
       return;
     }
-    this.#tellBreak(stream, error, next?.route);
+    this.#handleBreak(stream, error, next?.route);
     if (!this.#stopped) this.#settle();
   }
 
   /** Whether to wait for the second stream after the current one has broken. */
-  #isOnItsWay(next: SessionStream, stream: SessionStream, error: ClientError): boolean {
+  #isInFlight(next: SessionStream, stream: SessionStream, error: ClientError): boolean {
     // The next member already has the session, which ended the stream here.
     if (error.reason === 'SESSION_TAKEN') return true;
     if (stream.isVerdict(error) || error.reason === 'UNKNOWN_SESSION') return false;
@@ -310,20 +310,20 @@ export class SessionLink {
   }
 
   /** Chooses when and where to open the next stream, except on `silent`, then reports the error to the session. */
-  #tellBreak(stream: SessionStream, error: ClientError, silent?: number): void {
+  #handleBreak(stream: SessionStream, error: ClientError, silent?: number): void {
     const { routes, listener, random } = this.#options;
-    const isRefusal = stream.isVerdict(error);
+    const isRejection = stream.isVerdict(error);
     const isGone = error.reason === 'UNKNOWN_SESSION';
     const lasted = this.#now - stream.startedMs >= clientLimits.streamLastedMsMin;
     if (lasted) this.#failures = 0;
-    if (!isRefusal) this.#failures += 1;
+    if (!isRejection) this.#failures += 1;
     // Here SESSION_TAKEN was caused by an abandoned stream, so the member is not at fault.
-    const isFault = !isRefusal && !isGone && error.reason !== 'SESSION_TAKEN';
+    const isFault = !isRejection && !isGone && error.reason !== 'SESSION_TAKEN';
     if (isFault) {
       const route = this.#route.other(stream.opened);
       this.#route.current = route === silent ? this.#route.following(route) : route;
     }
-    const pauseMs = isRefusal ? 0 : reopenPauseMs(this.#failures, routes.length, error, random);
+    const pauseMs = isRejection ? 0 : reopenPauseMs(this.#failures, routes.length, error, random);
     this.#reopenAtMs = this.#now + pauseMs + random.below('session-reopen', clientLimits.sessionReopenSpreadMs);
     if (isGone) {
       const wasOpen = this.sessionId !== 0;
@@ -331,7 +331,7 @@ export class SessionLink {
       this.#opening.ended();
       if (wasOpen) listener.onGone(error);
       else listener.onTrouble(error);
-    } else if (isRefusal) {
+    } else if (isRejection) {
       listener.onRefused(error);
     } else {
       listener.onTrouble(error);
@@ -342,8 +342,8 @@ export class SessionLink {
     const stream = this.#stream;
     this.#stream = undefined;
     this.#timeouts.left();
-    this.#judging?.cancel();
-    this.#judging = undefined;
+    this.#timeoutCheck?.cancel();
+    this.#timeoutCheck = undefined;
     this.#life.pause();
     this.#slot?.leave();
     stream?.leave();
@@ -365,7 +365,7 @@ export class SessionLink {
     const now = this.#now;
     const { pingAtMs, remainingMs } = this.#life;
     const uncertainAtMs = remainingMs > 0 ? now + remainingMs : never;
-    const giveUpAtMs = this.#judging === undefined ? this.#giveUpAtMs : never;
+    const giveUpAtMs = this.#timeoutCheck === undefined ? this.#giveUpAtMs : never;
     const moveAtMs = Math.min(this.#move.dueMs, this.#home.dueMs);
     const atMs = Math.min(pingAtMs, uncertainAtMs, giveUpAtMs, moveAtMs, this.#reopenAtMs);
     if (this.#timerAtMs <= atMs) return;
@@ -392,13 +392,13 @@ export class SessionLink {
     this.#move.look();
     if (this.#giveUpAtMs <= this.#now) {
       // After a stall, timers run before the sockets are read, and one of them may have the response.
-      this.#judging ??= this.#options.clock.nextTurn(() => this.#judge());
+      this.#timeoutCheck ??= this.#options.clock.nextTurn(() => this.#judge());
     }
     this.#settle();
   }
 
   #judge(): void {
-    this.#judging = undefined;
+    this.#timeoutCheck = undefined;
     const stream = this.#stream;
     if (stream === undefined) return;
     if (this.#giveUpAtMs > this.#now) {

@@ -17,7 +17,7 @@ export class SessionMove {
   #stream: SessionStream | undefined;
   #slot: OpenSlot | undefined;
   #timeoutMs = 0;
-  #judging: Timer | undefined;
+  #timeoutCheck: Timer | undefined;
 
   constructor(options: SessionMoveOptions) {
     this.#options = options;
@@ -34,13 +34,13 @@ export class SessionMove {
 
   /** When to call `look`. */
   get dueMs(): number {
-    if (this.#stream === undefined || this.#judging !== undefined) return Number.POSITIVE_INFINITY;
+    if (this.#stream === undefined || this.#timeoutCheck !== undefined) return Number.POSITIVE_INFINITY;
     return this.#stream.startedMs + this.#timeoutMs;
   }
 
   /** @param patienceMs The timeout for opening the stream. */
-  begin(route: number, slots: OpenSlots, patienceMs: number): void {
-    this.#timeoutMs = patienceMs;
+  begin(route: number, slots: OpenSlots, timeoutMs: number): void {
+    this.#timeoutMs = timeoutMs;
     this.#slot = slots.enter(() => {
       this.#stream = this.#options.streamTo(route);
       this.#options.onBegun();
@@ -53,8 +53,8 @@ export class SessionMove {
     const { clock, onLate } = this.#options;
     if (stream === undefined || this.dueMs > clock.monotonicMs()) return;
     // After a stall, timers run before the sockets are read, and one of them may have the response.
-    this.#judging = clock.nextTurn(() => {
-      this.#judging = undefined;
+    this.#timeoutCheck = clock.nextTurn(() => {
+      this.#timeoutCheck = undefined;
       onLate(stream);
     });
   }
@@ -77,7 +77,7 @@ export class SessionMove {
   #forget(): void {
     this.#stream = undefined;
     this.#slot = undefined;
-    this.#judging?.cancel();
-    this.#judging = undefined;
+    this.#timeoutCheck?.cancel();
+    this.#timeoutCheck = undefined;
   }
 }

@@ -11,7 +11,7 @@ export interface QueueBounds {
   readonly writeBytesMax: number;
 }
 
-const defaultBounds: QueueBounds = {
+const defaultLimits: QueueBounds = {
   operationsMax: clientLimits.sessionQueuedMax,
   bytesMax: clientLimits.sessionQueuedBytesMax,
   writeOperationsMax: clientLimits.sessionWriteOperationsMax,
@@ -33,8 +33,8 @@ export class SessionQueue {
   #operations = 0;
   #bytes = 0;
 
-  constructor(bounds: QueueBounds = defaultBounds) {
-    this.#limits = bounds;
+  constructor(limits: QueueBounds = defaultLimits) {
+    this.#limits = limits;
   }
 
   get size(): number {
@@ -47,9 +47,9 @@ export class SessionQueue {
   }
 
   /** @throws ClientError TOO_MANY if another operation of this size would exceed the limits. */
-  assertRoom(bytes: number, unanswered: number): void {
+  assertRoom(bytes: number, pending: number): void {
     const { operationsMax, bytesMax } = this.#limits;
-    if (this.#operations + unanswered >= operationsMax) throw tooMany(`${operationsMax} operations`, operationsMax);
+    if (this.#operations + pending >= operationsMax) throw tooMany(`${operationsMax} operations`, operationsMax);
     if (this.#bytes + bytes > bytesMax) throw tooMany(`${this.#bytes} bytes`, bytesMax);
   }
 

@@ -76,11 +76,11 @@ export class SessionStream {
     return this.opened && this.halfClosedMs === undefined;
   }
 
-  /** Returns the protocol violation in the `open` response, if any. `asked`: the requested session id, or 0. */
-  breachOf({ sessionId, ttlMs }: rollcall.v1.SessionOpened.$Properties, asked: number): string | undefined {
+  /** Returns the protocol violation in the `open` response, if any. `surveyed`: the requested session id, or 0. */
+  breachOf({ sessionId, ttlMs }: rollcall.v1.SessionOpened.$Properties, surveyed: number): string | undefined {
     if (this.opened) return 'opened twice';
     if (!isPositive(sessionId) || !isPositive(ttlMs)) return `session ${sessionId ?? 0} with a TTL of ${ttlMs ?? 0} ms`;
-    return asked === 0 || sessionId === asked ? undefined : `session ${sessionId} instead of ${asked}`;
+    return surveyed === 0 || sessionId === surveyed ? undefined : `session ${sessionId} instead of ${surveyed}`;
   }
 
   /** Whether the error is about the session or a write, and not a failure of this member. */

@@ -32,7 +32,7 @@ export class SessionWrites {
   readonly #options: SessionWritesOptions;
   /** The sequence number of the last write. */
   #sequence = 0;
-  #underWay: Write | undefined;
+  #inFlight: Write | undefined;
   /** How many operations to send one by one, to find the one that a member could not read. */
   #singly = 0;
 
@@ -42,44 +42,44 @@ export class SessionWrites {
 
   /** The operations in flight. */
   get underWay(): readonly Operation[] {
-    return this.#underWay?.operations ?? [];
+    return this.#inFlight?.operations ?? [];
   }
 
   /** Sends the next write unless one is in progress. False if there is nothing to send or to wait for. */
   next(): boolean {
-    if (this.#underWay !== undefined) return true;
+    if (this.#inFlight !== undefined) return true;
     const operations = this.#options.queue.takeWrite(this.#singly > 0 ? 1 : undefined);
     if (operations.length === 0) return false;
     this.#singly = Math.max(0, this.#singly - operations.length);
     for (const operation of operations) operation.sent = true;
     this.#sequence += 1;
     const bytes = encodedWrite(this.#sequence, operations);
-    this.#underWay = { sequence: this.#sequence, operations, bytes, refusal: undefined };
+    this.#inFlight = { sequence: this.#sequence, operations, bytes, refusal: undefined };
     this.#options.send(bytes);
     return true;
   }
 
   /** Matches a response to the write in flight. Returns a string for a protocol violation. */
   answered(written: rollcall.v1.SessionWritten.$Properties): Answered | string {
-    const write = this.#underWay;
+    const write = this.#inFlight;
     const { sequence, results } = written;
     if (write === undefined || sequence !== write.sequence) return `an answer to write ${sequence}`;
     if (results?.length !== write.operations.length) {
       return `${results?.length} results of ${write.operations.length} operations`;
     }
-    const answers: [Operation, OperationResult][] = [];
+    const responses: [Operation, OperationResult][] = [];
     for (const [i, operation] of write.operations.entries()) {
       const result = resultOf(operation, must(results[i], 'result'));
       if (result === undefined) return `status ${results[i]?.status} of a ${operation.kind}`;
-      answers.push([operation, result]);
+      responses.push([operation, result]);
     }
-    this.#underWay = undefined;
-    return answers;
+    this.#inFlight = undefined;
+    return responses;
   }
 
   /** The member cannot read the current write. `resume` decides what to do. */
   refused(error: ClientError): void {
-    if (this.#underWay !== undefined) this.#underWay.refusal = error;
+    if (this.#inFlight !== undefined) this.#inFlight.refusal = error;
   }
 
   /**
@@ -87,12 +87,12 @@ export class SessionWrites {
    * last write. Returns a string if `lastSequence` breaks the protocol.
    */
   resume(lastSequence: number): string | undefined {
-    const write = this.#underWay;
+    const write = this.#inFlight;
     const isApplied = lastSequence === this.#sequence;
     if (!isApplied && (write === undefined || lastSequence !== write.sequence - 1)) {
       return `write ${lastSequence} as the last one, sent were ${this.#sequence}`;
     }
-    if (write?.refusal !== undefined) this.#takeApart(write, write.refusal, isApplied);
+    if (write?.refusal !== undefined) this.#splitRejectedWrite(write, write.refusal, isApplied);
     else if (write !== undefined) this.#options.send(write.bytes);
     return undefined;
   }
@@ -100,15 +100,15 @@ export class SessionWrites {
   /** The session has ended: returns the unanswered operations. The next write is the first of a new session. */
   takeBack(): readonly Operation[] {
     const { underWay } = this;
-    this.#underWay = undefined;
+    this.#inFlight = undefined;
     this.#sequence = this.#singly = 0;
     return underWay;
   }
 
   /** Drops the invalid operation and resends the others, one by one if the error does not identify it. */
-  #takeApart({ sequence, operations }: Write, error: ClientError, isApplied: boolean): void {
+  #splitRejectedWrite({ sequence, operations }: Write, error: ClientError, isApplied: boolean): void {
     const { queue, onRefused } = this.#options;
-    this.#underWay = undefined;
+    this.#inFlight = undefined;
     if (isApplied) {
       // A member of another version applied the write, and no other member can return its response.
       const unknown = new ClientError('UNAVAILABLE', 'OUTCOME_UNKNOWN', error.message, { mayHaveApplied: true });

@@ -8,16 +8,16 @@ import type { CallStatsRead, MapOptions, MapRead } from './map-types.ts';
 export async function readMap(send: SendOrder, options: MapOptions): Promise<MapRead> {
   checkArguments.map('', options);
   const { namespace = defaultNamespace, service = '', signal, windowMs = 0 } = options;
-  const answer = await send('getMap', withWholeNumbers({ namespace, service, windowMs }), { write: false, signal });
-  const arrows = answer.arrows.map((each) => ({
+  const response = await send('getMap', withWholeNumbers({ namespace, service, windowMs }), { write: false, signal });
+  const edges = response.arrows.map((each) => ({
     ...fieldsOf(rollcall.v1.MapArrow, each),
     versions: (each.versions ?? []).map((figures) => fieldsOf(rollcall.v1.VersionFigures, figures)),
   }));
   return {
-    header: fromHeader(answer.header),
-    arrows,
-    truncated: answer.truncated,
-    silentMembers: answer.silentMembers,
+    header: fromHeader(response.header),
+    arrows: edges,
+    truncated: response.truncated,
+    silentMembers: response.silentMembers,
   };
 }
 

@@ -35,14 +35,15 @@ export async function resolve(
     ...(cluster && { cluster }),
   };
   const request = { ...wanted, consistency: toConsistency(consistency), filter: toFilter(filter) ?? null };
-  const answer = await send('resolve', withWholeNumbers(request), { write: false, signal });
-  const { callable, degraded, header, known, registered } = answer;
-  if (answer.cluster !== cluster) throw ClientError.invalidField('cluster', 'is set, and the member is too old for it');
-  const endpoints = answer.endpoints.map((each) => {
+  const response = await send('resolve', withWholeNumbers(request), { write: false, signal });
+  const { callable, degraded, header, known, registered } = response;
+  if (response.cluster !== cluster)
+    throw ClientError.invalidField('cluster', 'is set, and the member is too old for it');
+  const endpoints = response.endpoints.map((each) => {
     const { cluster: own, ...endpoint } = fieldsOf(v1.ResolvedEndpoint, each);
     return own === '' ? endpoint : { ...endpoint, cluster: own };
   });
-  const place = cluster === '' ? {} : { place: { cluster, stale: answer.stale, gateway: answer.gateway } };
+  const place = cluster === '' ? {} : { place: { cluster, stale: response.stale, gateway: response.gateway } };
   return { header: fromHeader(header), endpoints, degraded, known, registered, callable, ...place };
 }
 
@@ -61,13 +62,13 @@ export async function explain(
   let afterId = '';
   for (let page = 0; page < clientLimits.pagesMax; page++) {
     const request = withWholeNumbers({ ...query, minRevision, afterId });
-    const answer = await send('explain', request, { write: false, signal });
-    for (const report of answer.instances) instances.push(fromReport(report));
-    const { degraded, drains, known, more } = answer;
-    const header = fromHeader(answer.header);
+    const response = await send('explain', request, { write: false, signal });
+    for (const report of response.instances) instances.push(fromReport(report));
+    const { degraded, drains, known, more } = response;
+    const header = fromHeader(response.header);
     const lastId = instances.at(-1)?.instance.id ?? '';
-    const fallback = answer.fallback && { fallback: fromFallbackReport(answer.fallback) };
-    const expiry = answer.expiry && { expiry: fromExpiry(answer.expiry) };
+    const fallback = response.fallback && { fallback: fromFallbackReport(response.fallback) };
+    const expiry = response.expiry && { expiry: fromExpiry(response.expiry) };
     if (!more) return { header, known, instances, degraded, drains: drains.map(fromDrain), ...fallback, ...expiry };
     if (lastId === afterId) break;
     afterId = lastId;

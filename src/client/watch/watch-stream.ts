@@ -140,23 +140,23 @@ export class WatchStream implements WatchFeed {
       this.#forget(watch);
     } else if (accepted instanceof ClientError) {
       this.#forget(watch);
-      this.#refused(connection, watch, accepted);
+      this.#rejected(connection, watch, accepted);
     } else {
       this.#rejections = 0;
       this.#useless.clear();
-      this.#judgeAge(connection, response);
+      this.#checkAge(connection, response);
     }
   }
 
   /** A member without a leader keeps sending progress batches: only their age shows it. */
-  #judgeAge(connection: Connection, { header }: rollcall.v1.WatchResponse): void {
+  #checkAge(connection: Connection, { header }: rollcall.v1.WatchResponse): void {
     const ageMs = header?.ageMs ?? 0;
     if (ageMs <= clientLimits.watchAgeMsMax || this.#options.pool.size === 1) return;
     this.#stream.leave(connection, `has not heard a leader for over ${clientLimits.watchAgeMsMax} ms`);
   }
 
   /** One watch cannot continue on this member. */
-  #refused(connection: Connection, watch: Watch, error: ClientError): void {
+  #rejected(connection: Connection, watch: Watch, error: ClientError): void {
     if (!error.retryable) {
       watch.fail(error);
     } else if (this.#options.pool.size > 1 || error.reason === 'BAD_ANSWER') {

@@ -340,7 +340,7 @@ export class Watch implements AsyncIterableIterator<WatchBatch, undefined> {
     this.#firstBatchTimer?.cancel();
     if (batch.kind === 'progress' && this.#options.progressIntervalMs === undefined) {
       // Advances the resume point of a quiet watch: members only keep a limited history.
-      if (this.#queue.size === 0) this.#standAt(batch);
+      if (this.#queue.size === 0) this.#setPosition(batch);
       if (this.#waiter !== undefined) this.#readerIsDone();
       return;
     }
@@ -372,12 +372,12 @@ export class Watch implements AsyncIterableIterator<WatchBatch, undefined> {
     const batch = this.#queue.shift();
     if (batch === undefined) return undefined;
     applyBatch(this.#instances, batch);
-    this.#standAt(batch);
+    this.#setPosition(batch);
     return batch;
   }
 
   /** Updates `revision` and `clusterId` together. */
-  #standAt({ to, header }: WatchBatch): void {
+  #setPosition({ to, header }: WatchBatch): void {
     this.#deliveredTo = to;
     this.#deliveredClusterId = header.clusterId || this.#deliveredClusterId;
   }

@@ -34,12 +34,12 @@ export function compileFilter(filter: InstanceFilter): ViewMatcher {
   const parts = [tags, metadata.map(writtenOf), zones, regions, statuses];
   const { callable } = filter;
   const newerParts = [ids, addresses, ports, protocols];
-  const asksNewer = newerParts.some((part) => part.length > 0);
-  const asks = callable || range !== undefined || asksNewer || parts.some((part) => part.length > 0);
+  const needsNewer = newerParts.some((part) => part.length > 0);
+  const isFiltered = callable || range !== undefined || needsNewer || parts.some((part) => part.length > 0);
   // The key appears in page tokens, and members of the previous version compute it from the older parts only.
   const newest = callable ? [...newerParts, callable] : newerParts;
-  const key = JSON.stringify([...parts, range?.canonical ?? '', ...(asksNewer || callable ? newest : [])]);
-  const matcher = !asks
+  const key = JSON.stringify([...parts, range?.canonical ?? '', ...(needsNewer || callable ? newest : [])]);
+  const matcher = !isFiltered
     ? matchAll
     : new FilterMatcher({
         key,

@@ -59,8 +59,8 @@ export class FilterMatcher implements ViewMatcher {
   readonly #filter: CompiledFilter;
   readonly #allTags: number;
   readonly #allConditions: number;
-  readonly #asksLocality: boolean;
-  readonly #asksEndpoint: boolean;
+  readonly #needsLocality: boolean;
+  readonly #needsEndpoint: boolean;
   /** Cached results by version. Parsing a version costs more than the rest of the match. */
   readonly #versions = new Map<string, boolean>();
 
@@ -70,8 +70,8 @@ export class FilterMatcher implements ViewMatcher {
     this.#filter = filter;
     this.#allTags = 2 ** filter.tags.size - 1;
     this.#allConditions = 2 ** filter.metadata.length - 1;
-    this.#asksLocality = filter.zones.size > 0 || filter.regions.size > 0;
-    this.#asksEndpoint = filter.addresses.size > 0 || filter.ports.length > 0 || filter.protocols.size > 0;
+    this.#needsLocality = filter.zones.size > 0 || filter.regions.size > 0;
+    this.#needsEndpoint = filter.addresses.size > 0 || filter.ports.length > 0 || filter.protocols.size > 0;
   }
 
   matches(view: Uint8Array): boolean {
@@ -92,11 +92,11 @@ export class FilterMatcher implements ViewMatcher {
 
   #matchesSpec(spec: WireReader, view: Uint8Array): boolean {
     const { ids, range, statuses } = this.#filter;
-    let hasEndpoint = !this.#asksEndpoint;
+    let hasEndpoint = !this.#needsEndpoint;
     let tagsFound = 0;
     let conditionsMet = 0;
     let inRange = range === undefined;
-    let inLocality = !this.#asksLocality;
+    let inLocality = !this.#needsLocality;
     let status = 0;
     while (spec.next()) {
       switch (spec.field) {

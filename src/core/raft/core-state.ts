@@ -43,28 +43,28 @@ export interface Transfer {
 
 /** The responses in the current vote or pre-vote. A voter's first response counts, unless it is forgotten. */
 class Votes {
-  readonly #answers = new Map<MemberId, boolean>();
+  readonly #responses = new Map<MemberId, boolean>();
 
   clear(): void {
-    this.#answers.clear();
+    this.#responses.clear();
   }
 
   record(voter: MemberId, granted: boolean): void {
-    if (!this.#answers.has(voter)) this.#answers.set(voter, granted);
+    if (!this.#responses.has(voter)) this.#responses.set(voter, granted);
   }
 
   /** Discards a response from an earlier boot, or a pre-vote rejection that the voter has since reversed. */
   forget(voter: MemberId): void {
-    this.#answers.delete(voter);
+    this.#responses.delete(voter);
   }
 
-  get anyRefused(): boolean {
-    return [...this.#answers.values()].includes(false);
+  get anyRejected(): boolean {
+    return [...this.#responses.values()].includes(false);
   }
 
   /** Undefined while the voter has not answered. */
   of(voter: MemberId): boolean | undefined {
-    return this.#answers.get(voter);
+    return this.#responses.get(voter);
   }
 }
 
@@ -128,7 +128,7 @@ export class CoreState {
   /** The leader is suspected and has not been heard from since. */
   suspects = false;
   /** A pre-vote request for the next term that was rejected because the leader seemed alive. */
-  refusedPreVote: { readonly request: VoteRequest; readonly sinceTick: number } | undefined = undefined;
+  rejectedPreVote: { readonly request: VoteRequest; readonly sinceTick: number } | undefined = undefined;
   /** How many more times this member may abandon a candidacy and start a new one. */
   candidaciesLeft = 0;
 
@@ -138,7 +138,7 @@ export class CoreState {
   /** Leader: the tick at which a transfer to each member last timed out, in this term. */
   readonly missedTransfers = new Map<MemberId, number>();
   /** TimeoutNow was sent to the transfer target and does not need to be resent. */
-  successorTold = false;
+  timeoutNowSent = false;
 
   /** The memberships last reported to the host. */
   handedMembership: Membership | undefined = undefined;
@@ -147,7 +147,7 @@ export class CoreState {
   /** A snapshot at which the log has restarted, not yet handed to the host. */
   snapshotToPersist: LogBase | undefined = undefined;
   confirmedReads: ConfirmedRead[] = [];
-  voidedReads: ReadContext[] = [];
+  abortedReads: ReadContext[] = [];
   snapshotsWanted: MemberId[] = [];
   entriesWanted: EntryRequest[] = [];
 
@@ -199,7 +199,7 @@ export class CoreState {
       this.verifiedIndex = 0;
       this.acknowledgedIndex = 0;
       this.suspects = false;
-      this.refusedPreVote = undefined;
+      this.rejectedPreVote = undefined;
       this.yields = 0;
       this.missedTransfers.clear();
     }

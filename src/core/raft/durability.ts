@@ -56,7 +56,7 @@ export class Durability {
     return this.#handedHardVersion < this.#hardVersion;
   }
 
-  get snapshotUnderWay(): boolean {
+  get snapshotInFlight(): boolean {
     return this.#steps.some((step) => step.snapshot);
   }
 

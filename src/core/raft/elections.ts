@@ -51,10 +51,10 @@ export function suspectLeader(core: CoreState, campaigns: boolean): boolean {
 
 /** Grants a recently rejected pre-vote, so the first member to notice a dead leader need not ask again. */
 function givePreVoteLate(core: CoreState): void {
-  const refused = core.refusedPreVote;
-  core.refusedPreVote = undefined;
-  if (refused === undefined || core.ticks - refused.sinceTick >= yieldTicks) return;
-  handleVoteRequest(core, refused.request);
+  const rejected = core.rejectedPreVote;
+  core.rejectedPreVote = undefined;
+  if (rejected === undefined || core.ticks - rejected.sinceTick >= yieldTicks) return;
+  handleVoteRequest(core, rejected.request);
 }
 
 /**
@@ -66,7 +66,7 @@ export function retrySuspicion(core: CoreState): boolean {
   if (core.role === 'follower' && core.ticks - core.preVoteGivenTicks < yieldTicks) return true;
   if (core.role === 'candidate') {
     // No vote was rejected, so the votes are only late (slow disks or machines). Starting over would elect nobody.
-    if (!core.votes.anyRefused) return true;
+    if (!core.votes.anyRejected) return true;
     // With more than one other voter, votes may still arrive. Always starting over would never elect anybody.
     if (core.candidaciesLeft === 0) {
       core.suspects = false;
@@ -132,8 +132,8 @@ export function rejectVote(core: CoreState, request: VoteRequest): void {
 /** Pre-candidate or candidate: counts a vote response. */
 export function handleVoteReply(core: CoreState, reply: VoteReply): void {
   const preVote = core.role === 'pre-candidate';
-  const asked = preVote && reply.granted ? core.term + 1 : core.term;
-  if (reply.preVote !== preVote || reply.term !== asked) {
+  const requested = preVote && reply.granted ? core.term + 1 : core.term;
+  if (reply.preVote !== preVote || reply.term !== requested) {
     core.drop('unexpected');
     return;
   }

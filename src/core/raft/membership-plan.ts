@@ -67,8 +67,8 @@ export function planMembershipChange(
 ): MembershipPlan {
   const draft = new MembershipDraft(current);
   for (const change of changes) {
-    const refusal = draft.apply(change, options.force);
-    if (refusal !== undefined) return { kind: 'refused', ...refusal };
+    const rejection = draft.apply(change, options.force);
+    if (rejection !== undefined) return { kind: 'refused', ...rejection };
   }
   if (!draft.differs(current)) return { kind: 'unchanged' };
   // Checked after the no-op case, so that repeating the change in progress is not an error.
@@ -122,11 +122,11 @@ class MembershipDraft {
 
   plan(current: Membership): MembershipPlan {
     const goal = this.#goal();
-    const refused = (reason: PlanRejection, ids: readonly MemberId[] = []): MembershipPlan => {
+    const rejected = (reason: PlanRejection, ids: readonly MemberId[] = []): MembershipPlan => {
       return { kind: 'refused', reason, ids };
     };
-    if (goal.voters.length === 0) return refused('no-voters-left');
-    if (goal.voters.length + goal.learners.length > membersMax) return refused('too-many-members');
+    if (goal.voters.length === 0) return rejected('no-voters-left');
+    if (goal.voters.length + goal.learners.length > membersMax) return rejected('too-many-members');
     const newVoters = goal.voters.map(({ id }) => id).filter((id) => !holds(current.voters, id));
     const lost = current.voters.filter(({ id }) => !this.#voters.has(id));
     // Majorities of the same voters always overlap, so no joint state is needed.

@@ -132,7 +132,7 @@ function contextsAreFine(contexts: readonly ReadContext[]): boolean {
         isText(context.member) &&
         isNumber(context.boot, 1) &&
         isNumber(context.counter, 0) &&
-        (context.patient === undefined || isTrue(context.patient)),
+        (context.piggybacked === undefined || isTrue(context.piggybacked)),
     )
   );
 }

@@ -19,7 +19,7 @@ export class PeerBoots {
   }
 
   /** Whether there is capacity to track a peer that is not in the local membership. */
-  hasRoomFor(peer: MemberId): boolean {
+  hasCapacityFor(peer: MemberId): boolean {
     return this.#boots.has(peer) || this.#boots.size < peersMax;
   }
 

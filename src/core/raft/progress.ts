@@ -97,7 +97,7 @@ export class Progress {
     this.#heardTick = tick;
   }
 
-  roundAnswered(round: number): void {
+  roundAcknowledged(round: number): void {
     // Responses may be reordered.
     if (round > this.#roundAcked) this.#roundAcked = round;
   }
@@ -138,7 +138,7 @@ export class Progress {
    * Handles a rejected append at index `rejected`; `hint` is where the logs may match. Returns false for a stale
    * rejection, which says nothing about later appends.
    */
-  refused(rejected: number, hint: number): boolean {
+  rejected(rejected: number, hint: number): boolean {
     if (this.#state === 'snapshot') return false;
     if (this.#state === 'replicate') {
       if (rejected <= this.#match) return false;
@@ -154,7 +154,7 @@ export class Progress {
   }
 
   /** Handles a heartbeat response: the follower is alive, so a paused probe may resume. */
-  answered(lastIndex: number): void {
+  responded(lastIndex: number): void {
     this.#probeSent = false;
     // An empty append checks the follower's log. If messages were lost, its rejection restarts probing, even if the
     // window is full of them.

@@ -38,15 +38,15 @@ export class Quorum {
   /** Counts votes; undefined is a voter that has not answered. */
   result(voteOf: (voter: MemberId) => boolean | undefined): VoteResult {
     let granted = 0;
-    let refused = 0;
+    let rejected = 0;
     for (const voter of this.voters) {
       const vote = voteOf(voter);
       if (vote === true) granted += 1;
-      if (vote === false) refused += 1;
+      if (vote === false) rejected += 1;
     }
     if (granted >= this.majority) return 'won';
     // The vote is lost once the remaining voters cannot form a majority.
-    return refused > this.voters.length - this.majority ? 'lost' : 'pending';
+    return rejected > this.voters.length - this.majority ? 'lost' : 'pending';
   }
 }
 

@@ -64,7 +64,7 @@ export class ReadForwards {
   }
 
   /** Completes a read. Returns false for a late or duplicate response. */
-  answered(context: ReadContext): boolean {
+  responded(context: ReadContext): boolean {
     return this.#sent.delete(contextKey(context)) || this.#queued.delete(contextKey(context));
   }
 

@@ -16,7 +16,7 @@ export function contextKey(context: ReadContext): string {
 /**
  * A leader's pending reads (thesis, section 6.4). Each joins a round, and is confirmed once a quorum has answered a
  * heartbeat of that round or a later one. A read never joins a round already in flight, or it could miss another
- * leader's commits. Piggybacked (`patient`) reads start no round: they join the next round or regular heartbeat.
+ * leader's commits. Piggybacked (`piggybacked`) reads start no round: they join the next round or regular heartbeat.
  */
 export class ReadRounds {
   readonly #pendingMax: number;
@@ -46,7 +46,7 @@ export class ReadRounds {
   }
 
   /** Rounds that a quorum has not answered yet. */
-  get underWay(): number {
+  get inFlight(): number {
     return this.#rounds.length;
   }
 
@@ -66,7 +66,7 @@ export class ReadRounds {
     if (this.#keys.size >= this.#pendingMax) return 'full';
     this.#keys.add(key);
     this.#waiting.push(context);
-    if (context.patient !== true) this.#urgent += 1;
+    if (context.piggybacked !== true) this.#urgent += 1;
     return 'added';
   }
 
@@ -79,12 +79,12 @@ export class ReadRounds {
     this.#wait([]);
   }
 
-  /** A quorum has answered round `answered`: it and all before it are confirmed. */
-  confirm(answered: number): ConfirmedRead[] {
+  /** A quorum has answered round `responded`: it and all before it are confirmed. */
+  confirm(responded: number): ConfirmedRead[] {
     const confirmed: ConfirmedRead[] = [];
     let done = 0;
     for (const round of this.#rounds) {
-      if (round.number > answered) break;
+      if (round.number > responded) break;
       for (const context of round.contexts) {
         this.#keys.delete(contextKey(context));
         confirmed.push({ context, index: round.commit });
@@ -132,7 +132,7 @@ export class ReadRounds {
 
   #wait(waiting: ReadContext[]): void {
     this.#waiting = waiting;
-    this.#urgent = waiting.reduce((count, { patient }) => (patient === true ? count : count + 1), 0);
+    this.#urgent = waiting.reduce((count, { piggybacked }) => (piggybacked === true ? count : count + 1), 0);
   }
 
   #all(): ReadContext[] {

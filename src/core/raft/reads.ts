@@ -6,18 +6,18 @@ import type { MemberId, ReadContext, ReadIndexReply, ReadIndexRequest } from './
 /** Starts a local read. It is aborted at once if there is no leader or too many reads are pending. */
 export function requestRead(core: CoreState, context: ReadContext): void {
   if (core.role !== 'leader' && core.leader === '') {
-    core.voidedReads.push(context);
+    core.abortedReads.push(context);
     return;
   }
   const added = core.role === 'leader' ? core.rounds.add(context) : core.forwards.add(context);
-  if (added === 'full') core.voidedReads.push(context);
+  if (added === 'full') core.abortedReads.push(context);
 }
 
 /** Leader: handles a peer's ReadIndex request. Aborts reads over the limit, and ignores duplicates. */
 export function handleReadRequest(core: CoreState, { from, contexts }: ReadIndexRequest): void {
   // Like a heartbeat response, the request proves that its sender was in this term after the reads arrived.
   const isConfirmed = core.ownTermCommitted && isQuorumWith(core, [from]);
-  if (isConfirmed && contexts.some(({ patient }) => patient !== true)) {
+  if (isConfirmed && contexts.some(({ piggybacked }) => piggybacked !== true)) {
     replyTo(core, contexts, core.log.commit);
     return;
   }
@@ -34,8 +34,8 @@ function isQuorumWith(core: CoreState, peers: readonly MemberId[]): boolean {
 /** Follower: handles a ReadIndex response. Ignores late and duplicate ones. */
 export function handleReadReply(core: CoreState, reply: ReadIndexReply): void {
   for (const context of reply.contexts) {
-    if (!core.forwards.answered(context)) continue;
-    if (reply.index === 0) core.voidedReads.push(context);
+    if (!core.forwards.responded(context)) continue;
+    if (reply.index === 0) core.abortedReads.push(context);
     else core.confirmedReads.push({ context, index: reply.index });
   }
 }
@@ -53,7 +53,7 @@ export function canStartReadRound(core: CoreState): boolean {
 export function startReadRound(core: CoreState): void {
   if (!canStartReadRound(core)) return;
   const quickest = core.peers.filter((peer) => core.progress.get(peer)?.hasConfirmed === true);
-  if (quickest.length === 0 || core.rounds.underWay > 0 || !isQuorumWith(core, quickest))
+  if (quickest.length === 0 || core.rounds.inFlight > 0 || !isQuorumWith(core, quickest))
     return broadcastHeartbeats(core);
   core.rounds.start(core.log.commit);
   for (const peer of quickest) sendHeartbeat(core, peer);
@@ -74,13 +74,13 @@ export function broadcastHeartbeats(core: CoreState): void {
 
 /** Leader: confirms the reads of every round that a quorum has acknowledged. The leader counts in each quorum. */
 export function confirmReadRounds(core: CoreState): void {
-  if (core.rounds.underWay === 0) return;
-  const answered = core.quorum.agreed((voter) => {
+  if (core.rounds.inFlight === 0) return;
+  const responded = core.quorum.agreed((voter) => {
     return voter === core.id ? core.rounds.newest : (core.progress.get(voter)?.roundAcked ?? 0);
   });
-  const confirmed = core.rounds.confirm(answered);
+  const confirmed = core.rounds.confirm(responded);
   if (confirmed.length === 0) return;
-  for (const progress of core.progress.values()) progress.hasConfirmed = progress.roundAcked >= answered;
+  for (const progress of core.progress.values()) progress.hasConfirmed = progress.roundAcked >= responded;
   const byIndex = new Map<number, ReadContext[]>();
   for (const { context, index } of confirmed) {
     if (context.member === core.id) core.confirmedReads.push({ context, index });
@@ -100,7 +100,7 @@ export function forwardReads(core: CoreState): void {
 /** Aborts reads. Peers that forwarded any are notified, so that they retry. */
 export function abortReads(core: CoreState, contexts: readonly ReadContext[]): void {
   const theirs = contexts.filter((context) => context.member !== core.id);
-  core.voidedReads.push(...contexts.filter((context) => context.member === core.id));
+  core.abortedReads.push(...contexts.filter((context) => context.member === core.id));
   replyTo(core, theirs, 0);
 }
 

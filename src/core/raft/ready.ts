@@ -11,7 +11,7 @@ export function isReady(core: CoreState, handedSoftState: SoftState | undefined)
     hasSomethingToPersist(core) ||
     mayApply(core) ||
     core.confirmedReads.length > 0 ||
-    core.voidedReads.length > 0 ||
+    core.abortedReads.length > 0 ||
     core.snapshotsWanted.length > 0 ||
     core.transfersEnded.length > 0 ||
     core.memberships.inForce !== core.handedMembership ||
@@ -41,7 +41,7 @@ export function takeReady(core: CoreState, handedSoftState: SoftState | undefine
     messages: core.takeMessages(),
     committed: mayApply(core) ? core.log.takeCommitted(core.config.applyBytesMax) : [],
     confirmedReads: core.confirmedReads,
-    voidedReads: core.voidedReads,
+    abortedReads: core.abortedReads,
     snapshotsWanted: core.snapshotsWanted,
     entriesWanted: core.entriesWanted,
     transfersEnded: core.transfersEnded,
@@ -49,7 +49,7 @@ export function takeReady(core: CoreState, handedSoftState: SoftState | undefine
   core.handedMembership = membership;
   core.handedCommittedMembership = committedMembership;
   core.confirmedReads = [];
-  core.voidedReads = [];
+  core.abortedReads = [];
   core.snapshotsWanted = [];
   core.entriesWanted = [];
   core.transfersEnded = [];
@@ -72,7 +72,7 @@ function softStateChanged(core: CoreState, handed: SoftState | undefined): boole
 
 /** Entries above a snapshot wait until the host has installed it. */
 function mayApply(core: CoreState): boolean {
-  return core.log.hasCommitted && core.snapshotToPersist === undefined && !core.durability.snapshotUnderWay;
+  return core.log.hasCommitted && core.snapshotToPersist === undefined && !core.durability.snapshotInFlight;
 }
 
 function hasSomethingToPersist(core: CoreState): boolean {

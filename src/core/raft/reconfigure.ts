@@ -51,22 +51,22 @@ export function changeMembership(
   changes: readonly MembershipChange[],
   { force, cause }: ChangeOptions,
 ): MembershipChangeResult {
-  if (!core.eligible) return refused('ineligible');
-  if (core.role !== 'leader') return refused('not-leader');
+  if (!core.eligible) return rejected('ineligible');
+  if (core.role !== 'leader') return rejected('not-leader');
   const { inForce, index } = core.memberships;
   const plan = planMembershipChange(inForce, changes, { force });
   if (plan.kind === 'unchanged') return { outcome: 'unchanged', index };
   // Two uncommitted changes could create disjoint majorities (thesis, section 4.1). So could a change before an entry
   // of this term commits, if an earlier leader left another change behind (raft-dev, 10 July 2015).
-  if (!core.ownTermCommitted) return refused('own-term-uncommitted');
-  if (isJoint(inForce) || index > core.log.commit) return refused('change-under-way');
-  if (core.transfer !== undefined) return refused('transferring');
+  if (!core.ownTermCommitted) return rejected('own-term-uncommitted');
+  if (isJoint(inForce) || index > core.log.commit) return rejected('change-under-way');
+  if (core.transfer !== undefined) return rejected('transferring');
   if (plan.kind === 'refused') {
     assert(plan.reason !== 'joint', 'a joint membership was seen before');
-    return refused(plan.reason, plan.ids);
+    return rejected(plan.reason, plan.ids);
   }
   const lagging = force ? [] : plan.newVoters.filter((id) => !isCaughtUp(core, id));
-  if (lagging.length > 0) return refused('not-caught-up', lagging);
+  if (lagging.length > 0) return rejected('not-caught-up', lagging);
   appendMembership(core, plan.next, cause);
   return { outcome: 'accepted', index: core.log.lastIndex, term: core.term };
 }
@@ -159,6 +159,6 @@ export function resign(core: CoreState): void {
   becomeFollower(core, core.term, '');
 }
 
-function refused(reason: MembershipRejection, ids: readonly MemberId[] = []): MembershipChangeResult {
+function rejected(reason: MembershipRejection, ids: readonly MemberId[] = []): MembershipChangeResult {
   return { outcome: 'refused', reason, ids };
 }

@@ -12,7 +12,7 @@ export function becomeFollower(core: CoreState, term: number, leader: MemberId):
   assert(term >= core.term, () => `term fell from ${core.term} to ${term}`);
   assert(leader !== core.id, 'a follower does not lead');
   leaveRole(core);
-  if (term > core.term || leader !== core.leader) voidForwards(core);
+  if (term > core.term || leader !== core.leader) abortForwards(core);
   if (term > core.term) core.changeHardState(term, '');
   core.role = 'follower';
   core.leader = leader;
@@ -24,7 +24,7 @@ export function becomeFollower(core: CoreState, term: number, leader: MemberId):
 export function becomePreCandidate(core: CoreState): void {
   assert(core.role !== 'leader' && core.mayCampaign, () => `a ${core.role} may not campaign`);
   leaveRole(core);
-  voidForwards(core);
+  abortForwards(core);
   core.role = 'pre-candidate';
   core.leader = '';
   core.drawElectionTimeout();
@@ -34,7 +34,7 @@ export function becomePreCandidate(core: CoreState): void {
 export function becomeCandidate(core: CoreState): void {
   assert(core.role !== 'leader' && core.mayCampaign, () => `a ${core.role} may not campaign`);
   leaveRole(core);
-  voidForwards(core);
+  abortForwards(core);
   // The suspicion carries over to the new term, so this member may retry until it hears from a leader.
   const { suspects } = core;
   core.changeHardState(core.term + 1, core.id);
@@ -61,7 +61,7 @@ export function becomeLeader(core: CoreState): void {
 /** Forgets the leader; term and vote do not change. */
 export function loseLeader(core: CoreState): void {
   assert(core.role !== 'leader', 'a leader knows who leads');
-  voidForwards(core);
+  abortForwards(core);
   core.leader = '';
 }
 
@@ -74,6 +74,6 @@ function leaveRole(core: CoreState): void {
   core.snapshotsWanted = [];
 }
 
-function voidForwards(core: CoreState): void {
-  core.voidedReads.push(...core.forwards.clear());
+function abortForwards(core: CoreState): void {
+  core.abortedReads.push(...core.forwards.clear());
 }

@@ -87,7 +87,7 @@ function handleAppend(core: CoreState, append: AppendRequest): void {
       append.prevIndex > log.commit,
       () => `committed entry ${append.prevIndex} has term ${prev?.term} here and ${append.prevTerm} at the leader`,
     );
-    refuse(core, append);
+    reject(core, append);
     return;
   }
   compareHash(append.from, append.prevIndex, prev, append.prevHash);
@@ -172,7 +172,7 @@ function compareHash(leader: string, index: number, own: Prefix, theirs: string)
   );
 }
 
-function refuse(core: CoreState, append: AppendRequest): void {
+function reject(core: CoreState, append: AppendRequest): void {
   const hint = core.log.agreementBelow(append.prevIndex, append.prevTerm);
   core.send({
     kind: 'append-reply',

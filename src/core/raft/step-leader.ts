@@ -43,7 +43,7 @@ function handleAppendReply(core: CoreState, reply: AppendReply): void {
   if (!reply.accepted) {
     // The follower's term at the hint lets both sides skip whole terms, so the worst case is one rejection per term
     // (end of section 5.3).
-    progress.refused(reply.rejectedIndex, core.log.agreementBelow(reply.hintIndex, reply.hintTerm).index);
+    progress.rejected(reply.rejectedIndex, core.log.agreementBelow(reply.hintIndex, reply.hintTerm).index);
     return;
   }
   const raised = progress.acknowledged(reply.matchIndex, core.log.base.index);
@@ -52,7 +52,7 @@ function handleAppendReply(core: CoreState, reply: AppendReply): void {
   advanceCommit(core);
   settleMembership(core);
   // Resend TimeoutNow: the target may have ignored an earlier one because an entry was lost.
-  if (core.transfer?.to === reply.from && progress.match === core.log.lastIndex) core.successorTold = false;
+  if (core.transfer?.to === reply.from && progress.match === core.log.lastIndex) core.timeoutNowSent = false;
 }
 
 function handleHeartbeatReply(core: CoreState, reply: HeartbeatReply): void {
@@ -62,7 +62,7 @@ function handleHeartbeatReply(core: CoreState, reply: HeartbeatReply): void {
     return;
   }
   progress.heard(core.ticks);
-  progress.answered(core.log.lastIndex);
-  progress.roundAnswered(reply.round);
+  progress.responded(core.log.lastIndex);
+  progress.roundAcknowledged(reply.round);
   confirmReadRounds(core);
 }

@@ -25,12 +25,12 @@ export function stepMessage(core: CoreState, message: Message): void {
   if (news === 'newer') forgetEarlierBoot(core, message.from);
   if (!isForThisBoot(core, message)) return;
   if (message.term < core.term) {
-    answerEarlierTerm(core, message);
+    respondToEarlierTerm(core, message);
     return;
   }
   const hasLed = core.role === 'leader';
   if (message.term === core.term || followHigherTerm(core, message)) stepRole(core, message);
-  if (hasLed && core.role === 'follower' && message.kind === 'vote-request') answerDeposition(core, message);
+  if (hasLed && core.role === 'follower' && message.kind === 'vote-request') handleDeposition(core, message);
 }
 
 /**
@@ -38,7 +38,7 @@ export function stepMessage(core: CoreState, message: Message): void {
  * committed entries and cannot win, so this member campaigns without waiting for a timeout. A candidate that might win
  * is left to try.
  */
-function answerDeposition(core: CoreState, { lastIndex, lastTerm }: VoteRequest): void {
+function handleDeposition(core: CoreState, { lastIndex, lastTerm }: VoteRequest): void {
   if (!core.log.mayHoldCommitted(lastIndex, lastTerm)) campaignAtOnce(core);
 }
 
@@ -54,7 +54,7 @@ export function recordPeerBoot(core: CoreState, peer: MemberId, boot: number): v
 function addressProblem(core: CoreState, message: Message): DropReason | undefined {
   if (!isWellFormed(message)) return 'malformed';
   if (message.to !== core.id) return 'not-addressed';
-  if (message.from === core.id || !mayConcern(core, message)) return 'unknown-member';
+  if (message.from === core.id || !acceptsSender(core, message)) return 'unknown-member';
   return undefined;
 }
 
@@ -63,16 +63,16 @@ function addressProblem(core: CoreState, message: Message): DropReason | undefin
  * lack the entry that added them (thesis, section 4.1): a leader must be able to send that entry, and a candidate may
  * need this vote. The transport has already checked that they belong to this cluster.
  */
-function mayConcern(core: CoreState, { kind, from }: Message): boolean {
+function acceptsSender(core: CoreState, { kind, from }: Message): boolean {
   if (core.peers.includes(from)) return true;
   switch (kind) {
     case 'vote-request':
       // A removed id never returns, and no quorum depends on it.
-      return !core.memberships.inForce.removedIds.includes(from) && core.boots.hasRoomFor(from);
+      return !core.memberships.inForce.removedIds.includes(from) && core.boots.hasCapacityFor(from);
     case 'append':
     case 'heartbeat':
     case 'snapshot':
-      return core.boots.hasRoomFor(from);
+      return core.boots.hasCapacityFor(from);
     case 'timeout-now':
     case 'read-index-reply':
       return from === core.leader;
@@ -144,7 +144,7 @@ function sendSignOfLife(core: CoreState, to: MemberId): void {
   core.send({ kind: 'heartbeat-reply', to, term: core.term, round: 0 });
 }
 
-function answerEarlierTerm(core: CoreState, message: Message): void {
+function respondToEarlierTerm(core: CoreState, message: Message): void {
   switch (message.kind) {
     case 'append':
     case 'heartbeat':
@@ -179,7 +179,7 @@ function followHigherTerm(core: CoreState, message: Message): boolean {
       core.drop('leader-alive');
       if (message.preVote) {
         rejectVote(core, message);
-        core.refusedPreVote = { request: message, sinceTick: core.ticks };
+        core.rejectedPreVote = { request: message, sinceTick: core.ticks };
       }
       return false;
     }
@@ -188,12 +188,12 @@ function followHigherTerm(core: CoreState, message: Message): boolean {
   }
   // A granted pre-vote echoes the requested term.
   if (message.kind === 'vote-reply' && message.preVote && message.granted) return true;
-  becomeFollower(core, message.term, isOfLeader(message) ? message.from : '');
+  becomeFollower(core, message.term, isLeaderMessage(message) ? message.from : '');
   return true;
 }
 
 /** Whether only a leader sends this kind of message. */
-function isOfLeader({ kind }: Message): boolean {
+function isLeaderMessage({ kind }: Message): boolean {
   return kind === 'append' || kind === 'heartbeat' || kind === 'snapshot' || kind === 'timeout-now';
 }
 

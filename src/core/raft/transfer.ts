@@ -19,14 +19,14 @@ export function startTransfer(core: CoreState, to: MemberId): TransferResult {
   if (core.transfer?.to === to) return { accepted: true };
   endTransfer(core, 'replaced');
   core.transfer = { to, sinceTick: core.ticks };
-  core.successorTold = false;
+  core.timeoutNowSent = false;
   return { accepted: true };
 }
 
 /** Leader: whether TimeoutNow should be sent or resent to the transfer target. */
 export function shouldSendTimeoutNow(core: CoreState): boolean {
-  const { log, successorTold, transfer } = core;
-  if (transfer === undefined || successorTold || core.role !== 'leader') return false;
+  const { log, timeoutNowSent, transfer } = core;
+  if (transfer === undefined || timeoutNowSent || core.role !== 'leader') return false;
   // Committing a joint state appends another entry, which the other members would have and the successor would lack.
   if (isJoint(core.memberships.inForce)) return false;
   const progress = core.progress.get(transfer.to);
@@ -41,7 +41,7 @@ export function shouldSendTimeoutNow(core: CoreState): boolean {
 export function sendTimeoutNow(core: CoreState): void {
   if (!shouldSendTimeoutNow(core)) return;
   const { to } = must(core.transfer, 'transfer of leadership');
-  core.successorTold = true;
+  core.timeoutNowSent = true;
   core.send({ kind: 'timeout-now', to, term: core.term, index: core.log.lastIndex });
 }
 

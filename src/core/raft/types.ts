@@ -48,7 +48,7 @@ export interface ReadContext {
   readonly boot: number;
   readonly counter: number;
   /** A piggybacked read: it starts no round, but joins the next, at the latest with the next heartbeat. */
-  readonly patient?: true;
+  readonly piggybacked?: true;
 }
 
 interface MessageHead {
@@ -207,7 +207,7 @@ export interface Ready {
   /** Newly committed entries in order, each exactly once; bounded by `applyBytesMax` a call. */
   readonly committed: readonly Entry[];
   readonly confirmedReads: readonly ConfirmedRead[];
-  readonly voidedReads: readonly ReadContext[];
+  readonly abortedReads: readonly ReadContext[];
   /** Peers that need a snapshot. The host streams one, then calls `reportSnapshot`. */
   readonly snapshotsWanted: readonly MemberId[];
   /** The host reads each range from disk, and responds with `reportEntries`. */

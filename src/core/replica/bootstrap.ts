@@ -29,15 +29,15 @@ export class Bootstrap {
   #replaces: string | undefined;
   #expected: readonly MemberId[] = [];
   readonly #options: MemberReplicaOptions;
-  readonly #stopAsked: Promise<void>;
+  readonly #stopRequested: Promise<void>;
   readonly #isOver: () => boolean;
   /** The member joins a running cluster, and never forms one. */
   #joins: boolean;
 
   /** @param isOver True once the member serves or stops. */
-  constructor(options: MemberReplicaOptions, stopAsked: Promise<void>, isOver: () => boolean) {
+  constructor(options: MemberReplicaOptions, stopRequested: Promise<void>, isOver: () => boolean) {
     this.#options = options;
-    this.#stopAsked = stopAsked;
+    this.#stopRequested = stopRequested;
     this.#isOver = isOver;
     this.#joins = options.join !== undefined;
   }
@@ -57,9 +57,9 @@ export class Bootstrap {
     // Recover first: a bootstrapped member that listens before it knows its membership would report an empty one.
     if (this.identity.phase === 'formed') await this.#recover();
     if (this.#isOver()) return false;
-    this.#tellForm();
+    this.#publishBootstrapState();
     onListening(await this.#options.consensus.listen());
-    if (!(await this.#takePlace()) || this.#isOver()) return false;
+    if (!(await this.#bootstrapOrJoin()) || this.#isOver()) return false;
     if (this.recovered === undefined) await this.#recover();
     return !this.#isOver();
   }
@@ -71,7 +71,7 @@ export class Bootstrap {
 
   membershipChanged(membership: MembershipRecord): void {
     this.membership = membership;
-    this.#tellForm();
+    this.#publishBootstrapState();
     if (this.#expected.length === 0 || this.awaitedMembers.length > 0) return;
     // The restore is complete. A cluster that shrinks later must not wait for these members again.
     this.#expected = [];
@@ -79,7 +79,7 @@ export class Bootstrap {
   }
 
   /** Resolves with false if the member was stopped meanwhile. */
-  async #takePlace(): Promise<boolean> {
+  async #bootstrapOrJoin(): Promise<boolean> {
     const { join, rejoin } = this.#options;
     if (this.recovered !== undefined && this.recovered.consensus.membership.voters.length > 0) return true;
     if (join !== undefined) return this.#join(join);
@@ -89,7 +89,7 @@ export class Bootstrap {
   }
 
   /** @param stopped Resolves when the member no longer waits to join. */
-  async #join(join: JoinOptions, stopped: Promise<void> = this.#stopAsked): Promise<boolean> {
+  async #join(join: JoinOptions, stopped: Promise<void> = this.#stopRequested): Promise<boolean> {
     const { consensus, observer, rejoin, storage } = this.#options;
     const own = must(this.identity, 'identity of a member');
     const returns = hasRejoined(own.memberId);
@@ -122,26 +122,26 @@ export class Bootstrap {
     observer.event({ kind: 'rejoins', lost: own.memberId, memberId });
     this.identity = { ...own, memberId };
     this.#joins = true;
-    this.#tellForm();
-    const gone = join === undefined ? [clusterGone(this.#formingOptions(), own)] : [];
-    const stopped = Promise.race([this.#stopAsked, ...gone]);
+    this.#publishBootstrapState();
+    const gone = join === undefined ? [clusterGone(this.#bootstrapOptions(), own)] : [];
+    const stopped = Promise.race([this.#stopRequested, ...gone]);
     if (await this.#join(must(rejoin, 'rejoin procedure'), stopped)) return true;
     if (this.#isOver()) return false;
     this.identity = own;
     this.#joins = false;
-    this.#tellForm();
+    this.#publishBootstrapState();
     return this.#form();
   }
 
   /** The other members were lost with the former cluster: they join the restored one by themselves. */
   async #joinRestored(): Promise<boolean> {
     this.#joins = true;
-    this.#tellForm();
+    this.#publishBootstrapState();
     return this.#join(must(this.#options.joinRestored, 'options for joining a restored cluster'));
   }
 
   async #form(): Promise<boolean> {
-    const formed = await bootstrapCluster(this.#formingOptions());
+    const formed = await bootstrapCluster(this.#bootstrapOptions());
     if (formed === undefined) return false;
     if (formed === 'lost') return this.#rejoin();
     if (formed === 'restored') return this.#joinRestored();
@@ -151,7 +151,7 @@ export class Bootstrap {
     return true;
   }
 
-  #formingOptions(): ClusterBootstrapOptions {
+  #bootstrapOptions(): ClusterBootstrapOptions {
     const { clock, consensus, initialMembers, joinRestored, levels, observer, random, rejoin, storage } = this.#options;
     return {
       identityFile: storage.identity,
@@ -162,10 +162,10 @@ export class Bootstrap {
       prepare: (membership) => {
         // Set this first: other members read the membership as soon as the identity's phase is 'formed'.
         this.membership = membership;
-        this.#tellForm();
+        this.#publishBootstrapState();
         return consensus.create(membership);
       },
-      onChanged: () => this.#tellForm(),
+      onChanged: () => this.#publishBootstrapState(),
       onWaiting: (waitingFor) => {
         this.waitingFor = waitingFor;
         observer.event({ kind: 'forming', waitingFor });
@@ -183,15 +183,17 @@ export class Bootstrap {
     this.waitingFor = 'its data directory to be read';
     // Loading a large state may outlast the shutdown timeout, so a stop aborts the load.
     const stopped = new StorageError('refused', 'state', 'the member is stopping');
-    const goOn = (): void => {
+    const throwIfAborted = (): void => {
       if (this.#isOver()) throw stopped;
     };
-    const recovered = await recover(this.memberId, storage, consensus, createState, goOn).catch((error: unknown) => {
-      if (error !== stopped) throw error;
-    });
+    const recovered = await recover(this.memberId, storage, consensus, createState, throwIfAborted).catch(
+      (error: unknown) => {
+        if (error !== stopped) throw error;
+      },
+    );
     if (recovered === undefined) return;
     this.recovered = recovered;
-    const { boot, damage, entries, lastIndex, membership, repaired, torn } = recovered.consensus;
+    const { boot, corruption, entries, lastIndex, membership, repaired, torn } = recovered.consensus;
     this.membership = membership;
     const { index, revision } = recovered.state.position;
     observer.event({
@@ -205,7 +207,7 @@ export class Bootstrap {
       torn: torn === undefined ? '' : `${torn.file} at byte ${torn.offset}`,
     });
     if (repaired !== undefined) observer.event({ kind: 'record-mended', problem: repaired });
-    if (damage !== undefined) observer.event({ kind: 'log-damaged', lastIndex, problem: damage });
+    if (corruption !== undefined) observer.event({ kind: 'log-damaged', lastIndex, problem: corruption });
     const { lost, rebuilt } = recovered;
     if (rebuilt !== undefined) observer.event({ kind: 'record-mended', problem: rebuilt });
     if (lost !== undefined) observer.event({ kind: 'state-lost', from: lost.from, problem: lost.problem });
@@ -218,7 +220,7 @@ export class Bootstrap {
     return peerAddress ?? initialMembers.find(({ id }) => id === memberId)?.peerAddress ?? '';
   }
 
-  #tellForm(): void {
+  #publishBootstrapState(): void {
     this.#options.consensus.setFormState(this.formState());
   }
 

@@ -31,7 +31,7 @@ export interface UnverifiedCache {
  * overwritten, and the log after this index is needed.
  */
 export function unverifiedIndex(unchecked: UnverifiedCache | undefined, store: StateStore): number | undefined {
-  return unchecked?.store === store && !unchecked.isVerified ? unchecked.snapshot.mark.index : undefined;
+  return unchecked?.store === store && !unchecked.isVerified ? unchecked.snapshot.checkpoint.index : undefined;
 }
 
 /**
@@ -44,13 +44,14 @@ export async function saveStartupCache(
   space: Pick<DiskSpace, 'read'>,
   isLate: () => boolean,
 ): Promise<void> {
-  const { index, stateHash } = store.mark;
-  if (store.closeWithFlat === undefined || state.storedBytes < startupCacheBytesMin) return;
+  const { index, stateHash } = store.checkpoint;
+  if (store.closeWithStartupCache === undefined || state.storedBytes < startupCacheBytesMin) return;
   if (state.position.index !== index || state.stateHash() !== stateHash) return;
   try {
     const { freeBytes, limitBytes } = await space.read();
     // The file must not make the disk nearly full. A small record, such as a lease, grows by about a third there.
-    if (freeBytes >= (state.storedBytes + limitBytes) * 1.5) await store.closeWithFlat(state.heldRanges(), isLate);
+    if (freeBytes >= (state.storedBytes + limitBytes) * 1.5)
+      await store.closeWithStartupCache(state.heldRanges(), isLate);
   } catch {
     // The caller closes the store, and sees any error from that.
   }
@@ -60,25 +61,25 @@ export async function saveStartupCache(
 export async function loadStartupCache(
   store: StateStore,
   createState: () => Registry,
-  goOn?: () => void,
+  throwIfAborted?: () => void,
 ): Promise<{ readonly state: Registry; readonly unchecked: UnverifiedCache } | undefined> {
-  const { flat, mark } = store;
-  if (flat === undefined) return undefined;
+  const { startupCache, checkpoint } = store;
+  if (startupCache === undefined) return undefined;
   const state = createState();
   try {
-    state.beginLoad(mark, mark.stateHash);
-    await flat.read((bytes, keyAt, valueAt, end) => {
-      goOn?.();
+    state.beginLoad(checkpoint, checkpoint.stateHash);
+    await startupCache.read((bytes, keyAt, valueAt, end) => {
+      throwIfAborted?.();
       state.addPacked(bytes, keyAt, valueAt, end);
     });
-    if (state.finishLoad().stateHash !== mark.stateHash) return undefined;
+    if (state.finishLoad().stateHash !== checkpoint.stateHash) return undefined;
   } catch {
     // If the fault is in the state and not in the file, the load from the store reports it.
     return undefined;
   }
   return {
     state,
-    unchecked: { store, snapshot: await store.openSnapshot(), checksum: flat.checksum, isVerified: false },
+    unchecked: { store, snapshot: await store.openSnapshot(), checksum: startupCache.checksum, isVerified: false },
   };
 }
 
@@ -120,7 +121,7 @@ export async function verifyStartupCache(
   };
   try {
     const sink = { begin: () => undefined, add, finish: () => ({ stateHash: hash.hex() }) };
-    await loadState({ mark: snapshot.mark, readAll }, sink);
+    await loadState({ checkpoint: snapshot.checkpoint, readAll }, sink);
   } finally {
     await snapshot.close();
   }
@@ -129,6 +130,6 @@ export async function verifyStartupCache(
   if (packer.checksum !== checksum) {
     throw new StorageError('damaged', 'state', 'the startup cache differs from the stored state');
   }
-  await store.removeFlat?.();
+  await store.removeStartupCache?.();
   unchecked.isVerified = true;
 }

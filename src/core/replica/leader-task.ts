@@ -42,19 +42,19 @@ export class LeaderTasks {
 
   lead(term: number): void {
     this.#leading = true;
-    for (const duty of this.#all) duty.lead(term);
+    for (const task of this.#all) task.lead(term);
   }
 
   follow(): void {
     this.#leading = false;
-    for (const duty of this.#all) duty.follow();
+    for (const task of this.#all) task.follow();
   }
 
   applied(outcome: ApplyOutcome): void {
-    for (const duty of this.#all) duty.applied(outcome);
+    for (const task of this.#all) task.applied(outcome);
   }
 
   tick(nowTick: number, stalled: boolean): void {
-    for (const duty of this.#all) duty.tick(nowTick, stalled);
+    for (const task of this.#all) task.tick(nowTick, stalled);
   }
 }

@@ -40,7 +40,7 @@ export interface MemberReplicaOptions {
   /** For the status: why the last scheduled backup failed, or ''. */
   readonly backupError?: () => string;
   /** Additional leader tasks. Default: none. */
-  readonly duties?: (parts: LeaderTaskContext) => readonly LeaderTask[];
+  readonly leaderTasks?: (parts: LeaderTaskContext) => readonly LeaderTask[];
   /** Default 100: changes are collected for this long before they are written. */
   readonly flushIntervalMs: number;
   /** Default 64 MiB: log kept for slow followers. */

@@ -17,7 +17,7 @@ import { unknownAgeMs } from './serving/freshness.ts';
 import { watchForSuccessor } from './membership/successor.ts';
 import { PeerQueries } from './peer-queries.ts';
 import { closeRecovered } from './recovery.ts';
-import { forming, removed, stopping } from './rejections.ts';
+import { bootstrapping, removed, stopping } from './rejections.ts';
 import type { MemberReplicaOptions } from './member-options.ts';
 import { Serving } from './serving/serving.ts';
 import { statusOf, type StatusSources } from './replica-status.ts';
@@ -31,15 +31,15 @@ export class MemberReplica implements Replica {
   /** Changes of all tables except the instances. */
   readonly feed: Feed;
   readonly admin: ClusterAdmin = {
-    membership: () => this.#orders().membership(),
-    changeMembership: (...order) => this.#live((serving) => serving.orders.changeMembership(...order)),
-    transferLeadership: (to) => this.#live((serving) => serving.orders.transferLeadership(to)),
+    membership: () => this.#operations().membership(),
+    changeMembership: (...operation) => this.#live((serving) => serving.operations.changeMembership(...operation)),
+    transferLeadership: (to) => this.#live((serving) => serving.operations.transferLeadership(to)),
   };
   readonly #options: MemberReplicaOptions;
   readonly #startedMs: number;
   readonly #appliedListeners = new Set<(turn: AppliedTurn) => void>();
   readonly #replacedListeners = new Set<(revision: number) => void>();
-  readonly #questions = new PeerQueries();
+  readonly #queries = new PeerQueries();
   readonly #emptyState: Registry;
   #phase: Phase = 'forming';
   readonly #bootstrap: Bootstrap;
@@ -47,7 +47,7 @@ export class MemberReplica implements Replica {
   #freeBytes = 0;
   #removed = false;
   #splitMembers: readonly MemberId[] = [];
-  #askToStop: () => void = () => undefined;
+  #requestStop: () => void = () => undefined;
   #starting: Promise<void> | undefined;
   #stopping: Promise<void> | undefined;
 
@@ -56,10 +56,10 @@ export class MemberReplica implements Replica {
     this.electionTimeoutMs = options.times.electionTimeoutMs;
     this.#startedMs = options.clock.monotonicMs();
     this.#emptyState = options.createState();
-    const stopAsked = new Promise<void>((resolve) => {
-      this.#askToStop = resolve;
+    const stopRequested = new Promise<void>((resolve) => {
+      this.#requestStop = resolve;
     });
-    this.#bootstrap = new Bootstrap(options, stopAsked, () => this.#phase !== 'forming');
+    this.#bootstrap = new Bootstrap(options, stopRequested, () => this.#phase !== 'forming');
     this.feed = new Feed(this);
     options.consensus.attach(this.#events());
   }
@@ -99,7 +99,7 @@ export class MemberReplica implements Replica {
    */
   stop(graceMs: number): Promise<void> {
     this.#phase = 'stopping';
-    this.#askToStop();
+    this.#requestStop();
     this.#stopping ??= this.#stop(graceMs);
     return this.#stopping;
   }
@@ -113,18 +113,18 @@ export class MemberReplica implements Replica {
     const { clock, consensus } = this.#options;
     const endMs = clock.monotonicMs() + graceMs;
     // The startup cache is optional, so it must leave time to close everything.
-    const flatEndMs = endMs - graceMs / 5;
+    const startupCacheDeadlineMs = endMs - graceMs / 5;
     await this.handOver(graceMs / 2);
     try {
-      await within(clock, endMs - clock.monotonicMs(), graceMs, this.#close(flatEndMs));
+      await within(clock, endMs - clock.monotonicMs(), graceMs, this.#close(startupCacheDeadlineMs));
     } finally {
       await consensus.stop(Math.max(0, endMs - clock.monotonicMs()));
     }
   }
 
-  async #close(flatEndMs: number): Promise<void> {
+  async #close(startupCacheDeadlineMs: number): Promise<void> {
     if (this.#serving !== undefined) {
-      await this.#serving.stop(flatEndMs);
+      await this.#serving.stop(startupCacheDeadlineMs);
       return;
     }
     // A running start notices the phase at its next step and ends. Its own caller gets its error.
@@ -140,7 +140,7 @@ export class MemberReplica implements Replica {
   async handOver(msMax: number): Promise<void> {
     const serving = this.#serving;
     if (serving === undefined || serving.soft.role !== 'leader' || serving.fenced || this.#removed) return;
-    await handOver(serving.orders, this.#options.clock, Math.min(msMax, this.electionTimeoutMs));
+    await handOver(serving.operations, this.#options.clock, Math.min(msMax, this.electionTimeoutMs));
   }
 
   execute(command: Command, deadlineMs?: number): Promise<CommandResult> {
@@ -164,13 +164,13 @@ export class MemberReplica implements Replica {
     yield* must(this.#serving, 'parts of a serving member').backups.read(version, isStale);
   }
 
-  async ask(...[member, ...question]: Parameters<Replica['ask']>): Promise<Uint8Array | undefined> {
+  async request(...[member, ...query]: Parameters<Replica['request']>): Promise<Uint8Array | undefined> {
     if (this.#phase !== 'serving' || this.#serving === undefined) return undefined;
-    return this.#questions.ask(this.memberId, this.#serving.forwarder, member, ...question);
+    return this.#queries.request(this.memberId, this.#serving.forwarder, member, ...query);
   }
 
-  onQuestion(...answerer: Parameters<Replica['onQuestion']>): void {
-    this.#questions.set(...answerer);
+  onQuery(...responder: Parameters<Replica['onQuery']>): void {
+    this.#queries.set(...responder);
   }
 
   waitForRevision(revision: number): Promise<void> {
@@ -183,7 +183,7 @@ export class MemberReplica implements Replica {
 
   /** Throws if this member must not serve even stale reads. */
   assertServing(): void {
-    if (this.#phase === 'forming') throw forming(this.#bootstrap.waitingFor);
+    if (this.#phase === 'forming') throw bootstrapping(this.#bootstrap.waitingFor);
     if (this.#phase !== 'serving') throw stopping();
     if (this.#removed) throw removed();
     this.#serving?.assertServing();
@@ -230,7 +230,7 @@ export class MemberReplica implements Replica {
     const { identity, membership, ownAddress, recovered, sponsors } = this.#bootstrap;
     assert(recovered !== undefined && membership !== undefined, 'a member serves what it has recovered');
     const { revision } = recovered.state.position;
-    const { damage, lastIndex } = recovered.consensus;
+    const { corruption, lastIndex } = recovered.consensus;
     const serving = new Serving({
       ...this.#options,
       memberId: this.memberId,
@@ -240,7 +240,7 @@ export class MemberReplica implements Replica {
       formState: () => this.#bootstrap.formState(),
       onMembership: (news) => this.#membershipChanged(news),
       recovered,
-      questions: this.#questions,
+      queries: this.#queries,
       onApplied: (turn) => {
         for (const listener of this.#appliedListeners) listener(turn);
       },
@@ -276,7 +276,7 @@ export class MemberReplica implements Replica {
         clientAddress: this.#options.clientAddress,
         peerAddress: ownAddress,
         // Peers reject a member that has lost entries unknowingly. This member knows of its loss, and does not vote.
-        startIndex: damage === undefined ? lastIndex : Number.MAX_SAFE_INTEGER,
+        startIndex: corruption === undefined ? lastIndex : Number.MAX_SAFE_INTEGER,
         levels: this.#options.levels,
       },
       addresses: new Map(this.#options.initialMembers.map(({ id, peerAddress }) => [id, peerAddress])),
@@ -346,16 +346,16 @@ export class MemberReplica implements Replica {
     };
   }
 
-  #orders(): Serving['orders'] {
+  #operations(): Serving['operations'] {
     // A removed member still shows the members that it knew last.
     if (!this.#removed) this.assertServing();
-    return must(this.#serving, 'parts of a serving member').orders;
+    return must(this.#serving, 'parts of a serving member').operations;
   }
 }
 
 /** Transfers leadership to another member. Resolves when that leads, or after `msMax`. */
 async function handOver(
-  orders: Pick<AdminOperations, 'transferLeadership'>,
+  operations: Pick<AdminOperations, 'transferLeadership'>,
   clock: Clock,
   msMax: number,
 ): Promise<void> {
@@ -364,7 +364,7 @@ async function handOver(
     timer = clock.setTimer(msMax, resolve);
   });
   try {
-    await Promise.race([late, orders.transferLeadership('')]);
+    await Promise.race([late, operations.transferLeadership('')]);
   } catch (error) {
     // There is no other member, or none took over in time. An election will follow.
     if (!(error instanceof RollcallError)) throw error;

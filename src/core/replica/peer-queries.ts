@@ -8,31 +8,31 @@ import type { Forwarder } from './forwarding/forwarder.ts';
 export class PeerQueries {
   readonly #answerers = new Map<PeerQueryTopic, PeerQueryHandler>();
 
-  set(topic: PeerQueryTopic, answer: PeerQueryHandler): void {
-    this.#answerers.set(topic, answer);
+  set(topic: PeerQueryTopic, respond: PeerQueryHandler): void {
+    this.#answerers.set(topic, respond);
   }
 
   /** See Replica.ask. */
-  ask(
+  request(
     self: MemberId,
-    forwarder: Pick<Forwarder, 'ask'>,
+    forwarder: Pick<Forwarder, 'request'>,
     member: MemberId,
     topic: PeerQueryTopic,
-    question: Uint8Array,
+    query: Uint8Array,
   ): Promise<Uint8Array | undefined> {
-    if (member === self) return this.answer(self, topic, question);
+    if (member === self) return this.respond(self, topic, query);
     return new Promise((resolve) => {
-      const isSent = forwarder.ask(member, { kind: 'question', topic, question }, (answer) =>
-        resolve(answer?.kind === 'answered' ? answer.answer : undefined),
+      const isSent = forwarder.request(member, { kind: 'query', topic, query }, (response) =>
+        resolve(response?.kind === 'query' ? response.result : undefined),
       );
       if (!isSent) resolve(undefined);
     });
   }
 
   /** Returns undefined if no handler responds to the query. Rejects only if an invariant is broken. */
-  async answer(from: MemberId, topic: PeerQueryTopic, question: Uint8Array): Promise<Uint8Array | undefined> {
+  async respond(from: MemberId, topic: PeerQueryTopic, query: Uint8Array): Promise<Uint8Array | undefined> {
     try {
-      return await this.#answerers.get(topic)?.(from, question);
+      return await this.#answerers.get(topic)?.(from, query);
     } catch (error) {
       if (error instanceof RollcallError || error instanceof WireError) return undefined;
       throw error;

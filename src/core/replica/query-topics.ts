@@ -25,4 +25,4 @@ export const peerQueryTopics = [
 
 export type PeerQueryTopic = (typeof peerQueryTopics)[number];
 
-export type PeerQueryHandler = (from: MemberId, question: Uint8Array) => Promise<Uint8Array>;
+export type PeerQueryHandler = (from: MemberId, query: Uint8Array) => Promise<Uint8Array>;

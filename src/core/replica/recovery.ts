@@ -34,20 +34,20 @@ export interface Recovered {
  * hash. Increases the boot number durably. A corrupt state can be rebuilt from its startup cache, from a complete log,
  * or by other members. Rejects with StorageError if the member must not start; then nothing was removed.
  *
- * @param goOn Called for each record. It ends the load by throwing a StorageError 'refused'.
+ * @param throwIfAborted Called for each record. It ends the load by throwing a StorageError 'refused'.
  */
 export async function recover(
   memberId: MemberId,
   storage: ServingStorage,
   consensus: ConsensusPort,
   createState: () => Registry,
-  goOn: () => void,
+  throwIfAborted: () => void,
 ): Promise<Recovered> {
   // The other thread reads the log meanwhile. If that thread has ended, `consensus.recover` reports it.
   const reading = consensus.readAhead().catch(() => undefined);
   let opened: Opened & Rebuild;
   try {
-    opened = await openOrRebuild(storage, createState, goOn);
+    opened = await openOrRebuild(storage, createState, throwIfAborted);
   } finally {
     await reading;
   }
@@ -63,7 +63,7 @@ export async function recover(
   if (opened.problem === undefined && text === undefined) {
     const { directory, rebuilt, state, threads, unchecked } = opened;
     // The store is verified and fits the log. After a load from the startup cache, `verifyStartupCache` does this.
-    if (unchecked === undefined) await directory.store.removeFlat?.();
+    if (unchecked === undefined) await directory.store.removeStartupCache?.();
     return { directory, state, consensus: found, lost: undefined, rebuilt, threads, unchecked };
   }
   const problem = opened.problem ?? new StorageError('damaged', 'state', text ?? '');
@@ -74,7 +74,7 @@ export async function recover(
     throw unrepairable(problem, opened.rebuildFailure);
   }
   const directory = opened.directory ?? (await storage.openState('start-over'));
-  if (directory.store.mark.index > 0) await directory.startOver();
+  if (directory.store.checkpoint.index > 0) await directory.startOver();
   return { directory, state: createState(), consensus: found, lost: { from, problem: problem.message, wasFenced } };
 }
 
@@ -97,11 +97,16 @@ interface Rebuild {
 async function openOrRebuild(
   storage: ServingStorage,
   createState: () => Registry,
-  goOn: () => void,
+  throwIfAborted: () => void,
 ): Promise<Opened & Rebuild> {
-  const opened = await openState(storage, createState, goOn);
+  const opened = await openState(storage, createState, throwIfAborted);
   try {
-    if (!(await storage.rebuildState({ mark: opened.directory?.store.mark, isCorrupt: opened.problem !== undefined })))
+    if (
+      !(await storage.rebuildState({
+        checkpoint: opened.directory?.store.checkpoint,
+        isCorrupt: opened.problem !== undefined,
+      }))
+    )
       return opened;
   } catch (error) {
     // The log or another member may still have the state.
@@ -109,7 +114,7 @@ async function openOrRebuild(
   }
   await opened.directory?.close();
   const rebuilt = `${opened.problem?.message ?? 'state: a flush was lost'}. It was rebuilt from the startup cache`;
-  return { ...(await openState(storage, createState, goOn)), rebuilt };
+  return { ...(await openState(storage, createState, throwIfAborted)), rebuilt };
 }
 
 function unrepairable(problem: StorageError, rebuildFailure: string | undefined): StorageError {
@@ -122,17 +127,22 @@ function unrepairable(problem: StorageError, rebuildFailure: string | undefined)
   return new StorageError('damaged', problem.file, sentences.join('. '), { cause: problem });
 }
 
-async function openState(storage: ServingStorage, createState: () => Registry, goOn: () => void): Promise<Opened> {
+async function openState(
+  storage: ServingStorage,
+  createState: () => Registry,
+  throwIfAborted: () => void,
+): Promise<Opened> {
   let directory: StateDirectory | undefined;
   try {
     directory = await storage.openState();
-    const flat = await loadStartupCache(directory.store, createState, goOn);
-    const ofThread = flat === undefined ? await loadInThread(directory.store, createState, goOn) : undefined;
-    const state = flat?.state ?? ofThread ?? (await loadRegistry(directory.store, createState, goOn));
+    const startupCache = await loadStartupCache(directory.store, createState, throwIfAborted);
+    const ofThread =
+      startupCache === undefined ? await loadInThread(directory.store, createState, throwIfAborted) : undefined;
+    const state = startupCache?.state ?? ofThread ?? (await loadRegistry(directory.store, createState, throwIfAborted));
     // A corrupt log may restart after this state, so a power loss must not undo the last flush.
-    if (directory.store.mark.index > 0) await directory.store.syncDirectory();
+    if (directory.store.checkpoint.index > 0) await directory.store.syncDirectory();
     const threads = ofThread === undefined ? 1 : 2;
-    return { flushed: flushedIn(directory, false), directory, state, threads, unchecked: flat?.unchecked };
+    return { flushed: flushedIn(directory, false), directory, state, threads, unchecked: startupCache?.unchecked };
   } catch (error) {
     if (!(error instanceof StorageError) || error.kind !== 'damaged') {
       await directory?.close();
@@ -144,7 +154,7 @@ async function openState(storage: ServingStorage, createState: () => Registry, g
 }
 
 function flushedIn({ store, installed }: StateDirectory, isLost: boolean): FlushedState {
-  const { index, prefixHash } = store.mark;
+  const { index, prefixHash } = store.checkpoint;
   return { index, prefixHash, isLost, installed };
 }
 
@@ -158,19 +168,19 @@ export async function closeRecovered({ directory }: Recovered, consensus: Consen
 async function loadInThread(
   store: StateStore,
   createState: () => Registry,
-  goOn: () => void,
+  throwIfAborted: () => void,
 ): Promise<Registry | undefined> {
-  const { mark } = store;
-  if (store.readInThread === undefined || mark.index === 0) return undefined;
+  const { checkpoint } = store;
+  if (store.readInThread === undefined || checkpoint.index === 0) return undefined;
   const state = createState();
-  state.beginLoad(mark);
+  state.beginLoad(checkpoint);
   const isRead = await store.readInThread((bytes, keyAt, valueAt, end) => {
-    goOn();
+    throwIfAborted();
     state.addPacked(bytes, keyAt, valueAt, end);
   });
   if (!isRead) return undefined;
   try {
-    return state.finishLoad().stateHash === mark.stateHash ? state : undefined;
+    return state.finishLoad().stateHash === checkpoint.stateHash ? state : undefined;
   } catch {
     return undefined;
   }
@@ -180,15 +190,15 @@ async function loadInThread(
 export async function loadRegistry(
   store: StateStore,
   createState: () => Registry,
-  goOn?: () => void,
+  throwIfAborted?: () => void,
 ): Promise<Registry> {
   const state = createState();
   // Nothing was flushed yet, so there is no hash to compare with.
-  if (store.mark.index === 0) return state;
+  if (store.checkpoint.index === 0) return state;
   await loadState(store, {
-    begin: (mark) => state.beginLoad(mark),
+    begin: (checkpoint) => state.beginLoad(checkpoint),
     add: (key, value) => {
-      goOn?.();
+      throwIfAborted?.();
       state.addLoaded(key, value);
     },
     finish: () => state.finishLoad(),

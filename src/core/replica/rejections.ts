@@ -19,7 +19,7 @@ export const growthLimits = {
 const statusReportBytesMax = 256;
 
 /** The error for calls before the member serves. */
-export function forming(waitingFor: string): RollcallError {
+export function bootstrapping(waitingFor: string): RollcallError {
   const what = waitingFor === '' ? 'the member is starting' : `the member is starting; it waits for ${waitingFor}`;
   return new RollcallError('NOT_SERVING', what, { retryAfterMs: 500 });
 }

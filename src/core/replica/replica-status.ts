@@ -63,7 +63,7 @@ export function statusOf(sources: StatusSources): ReplicaStatus {
     stateHash: registry?.stateHash() ?? '',
     fenced: serving?.fenced ?? false,
     diskFreeBytes: serving?.fullDisk.freeBytes ?? sources.diskFreeBytes,
-    writesLimited: serving?.fullDisk.refusal !== undefined,
+    writesLimited: serving?.fullDisk.rejection !== undefined,
     memoryUsedBytes: memory?.usedBytes ?? 0,
     memoryBudgetBytes: memory === undefined || memory.budgetBytes === Infinity ? 0 : memory.budgetBytes,
     memoryLimited: serving?.memory.limitedBy !== undefined,

@@ -30,7 +30,7 @@ export interface OpenedLog {
   readonly log: EntryLog;
   readonly recovered: RecoveredLog;
   /** Describes the corruption if acknowledged entries at the end may be missing. Undefined: the log is intact. */
-  readonly damage: string | undefined;
+  readonly corruption: string | undefined;
   /** Call it once the log has durably recovered all entries. */
   readonly endRepair: () => Promise<void>;
 }
@@ -61,7 +61,7 @@ export interface ReplicaStorage {
   create(membership: MembershipRecord): Promise<void>;
   openHardState(): Promise<HardStateFile>;
   /** @param damaged Replaces a corrupt state by an empty one. Default: rejects, and changes nothing. */
-  openState(damaged?: 'start-over'): Promise<StateDirectory>;
+  openState(ifCorrupt?: 'start-over'): Promise<StateDirectory>;
   /** Replaces a corrupt or outdated state by the content of its startup cache: see storage/state-rebuild.ts. */
   rebuildState(stored: StoredState): Promise<boolean>;
   /** Reads the log for the `openLog` that follows, and changes nothing. Never rejects. */

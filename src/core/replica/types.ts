@@ -107,11 +107,11 @@ export interface Replica {
    * Queries the handler of a topic on a member, which may be this one. Resolves with undefined on timeout. Never
    * rejects.
    */
-  ask(member: MemberId, topic: PeerQueryTopic, question: Uint8Array): Promise<Uint8Array | undefined>;
+  request(member: MemberId, topic: PeerQueryTopic, query: Uint8Array): Promise<Uint8Array | undefined>;
   /**
    * Sets the handler of a topic on this member. If it throws a RollcallError or WireError, the caller gets no response.
    */
-  onQuestion(topic: PeerQueryTopic, answer: PeerQueryHandler): void;
+  onQuery(topic: PeerQueryTopic, respond: PeerQueryHandler): void;
   /** Resolves once this member has applied everything that any member had acknowledged before the call. */
   readBarrier(): Promise<void>;
   /** Resolves once `revision` is applied. Rejects with MEMBER_BEHIND after one election timeout. */

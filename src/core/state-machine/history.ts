@@ -46,7 +46,7 @@ interface Lists {
  * but records are deleted a few per command to keep each command fast.
  */
 export class History {
-  readonly #bounds: HistoryLimits;
+  readonly #limits: HistoryLimits;
   readonly #records: PersistedRecords;
   readonly #queue = new RecordQueue(0);
   /** Sequences of the records by namespace and service. */
@@ -62,8 +62,8 @@ export class History {
   #firstIndex = 0;
   #lastIndex = -1;
 
-  constructor(bounds: HistoryLimits, records: PersistedRecords) {
-    this.#bounds = bounds;
+  constructor(limits: HistoryLimits, records: PersistedRecords) {
+    this.#limits = limits;
     this.#records = records;
   }
 
@@ -105,7 +105,7 @@ export class History {
 
   /** Drops the oldest records until the limits hold. The work per call is limited, and grows with `added`. */
   trim(added: number): void {
-    const countMax = this.#bounds.historyTrimmedMin + 2 * added;
+    const countMax = this.#limits.historyTrimmedMin + 2 * added;
     for (let left = countMax; left > 0 && this.#mustForget(); left -= 1) this.#forgetFirst();
   }
 
@@ -271,8 +271,8 @@ export class History {
     if (this.#queue.count === 0) return false;
     return (
       this.#firstIndex > 0 ||
-      this.#revisions > this.#bounds.historyRevisionsMax ||
-      this.#queue.bytes > this.#bounds.historyBytesMax
+      this.#revisions > this.#limits.historyRevisionsMax ||
+      this.#queue.bytes > this.#limits.historyBytesMax
     );
   }
 

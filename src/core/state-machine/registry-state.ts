@@ -79,7 +79,7 @@ export class RegistryState implements Registry {
   ) {
     this.#levels = levels;
     this.#fullLimits = fullLimits;
-    const bounds = (this.#limits = { ...fullLimits });
+    const limits = (this.#limits = { ...fullLimits });
     const arenas = new ArenaTable();
     const leases = new LeaseTable(this.#records, arenas);
     const ownTables = [
@@ -91,19 +91,19 @@ export class RegistryState implements Registry {
       policyTable,
       retentionTable,
     ] as Table<unknown, unknown>[];
-    this.#tables = new TableStore([...ownTables, ...tables], bounds, this.#records);
+    this.#tables = new TableStore([...ownTables, ...tables], limits, this.#records);
     this.#parts = {
-      bounds,
+      limits,
       counters: { ...initialMeta },
       catalog: new Catalog(this.#records, arenas),
       leases,
-      sessions: new SessionTable(bounds, this.#records, leases),
-      history: new History(bounds, this.#records),
+      sessions: new SessionTable(limits, this.#records, leases),
+      history: new History(limits, this.#records),
       drains: this.#tables.of(drainTableName),
       missing: this.#tables.of(missingTableName),
       policies: this.#tables.of(policyTableName),
     };
-    this.#requests = new RequestTable(bounds, this.#records);
+    this.#requests = new RequestTable(limits, this.#records);
     this.#bulk = new BulkLoader(this.#parts);
     this.#load = recordLoaders(this.#parts, this.#bulk, this.#requests, this.#tables);
   }
@@ -394,13 +394,13 @@ export class RegistryState implements Registry {
     const { allowedAt, requestId } = command;
     if (allowedAt !== undefined) {
       const withdrawnAt = accessRevision(this.#tables.of(accessTableName), 'withdrawn');
-      if (allowedAt < withdrawnAt) return turn.refuse('RIGHTS_CHANGED', '', 'right-withdrawn', withdrawnAt);
+      if (allowedAt < withdrawnAt) return turn.reject('RIGHTS_CHANGED', '', 'right-withdrawn', withdrawnAt);
     }
     if (requestId === '') return this.#applyCommand(turn, command);
     const first = this.#requests.find(requestId, identity);
-    if (first === 'reused') return turn.refuse('REQUEST_ID_REUSED', 'request_id', 'request-id-reused');
+    if (first === 'reused') return turn.reject('REQUEST_ID_REUSED', 'request_id', 'request-id-reused');
     if (first !== 'new') return first;
-    if (this.#requests.isFull) return turn.refuse('OVERLOADED', 'request_id', 'request-ids-full');
+    if (this.#requests.isFull) return turn.reject('OVERLOADED', 'request_id', 'request-ids-full');
     const result = this.#applyCommand(turn, command);
     this.#requests.remember(requestId, identity, result, this.#parts.counters.replicatedTimeMs);
     return result;
@@ -411,7 +411,7 @@ export class RegistryState implements Registry {
     if (body.kind !== 'change-table') return applyCommand(turn, body, command.reason);
     const { revision } = turn;
     const result = this.#tables.apply(body.table, body.command, turn);
-    if (result === undefined) return turn.refuse('INVALID_FIELD', '', 'change-too-large');
+    if (result === undefined) return turn.reject('INVALID_FIELD', '', 'change-too-large');
     if (body.table === retentionTableName && turn.revision > revision) this.#trimHistories(turn);
     return { kind: 'table-changed', revision: turn.revision, result };
   }

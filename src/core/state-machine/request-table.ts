@@ -30,15 +30,15 @@ interface RequestRecord {
  * order. A full table rejects new requests instead of evicting early.
  */
 export class RequestTable {
-  readonly #bounds: RequestTableLimits;
+  readonly #limits: RequestTableLimits;
   readonly #records: PersistedRecords;
   #queue = new RecordQueue(0);
   /** Request id to sequence in the queue, in shards: growing one map of a million takes tens of milliseconds. */
   readonly #shards = Array.from({ length: shardCount }, () => new Map<string, number>());
   readonly #fingerprint = new Uint32Array(sha256HeadWords);
 
-  constructor(bounds: RequestTableLimits, records: PersistedRecords) {
-    this.#bounds = bounds;
+  constructor(limits: RequestTableLimits, records: PersistedRecords) {
+    this.#limits = limits;
     this.#records = records;
   }
 
@@ -51,7 +51,7 @@ export class RequestTable {
   }
 
   get isFull(): boolean {
-    return this.#queue.count >= this.#bounds.requestIdsMax;
+    return this.#queue.count >= this.#limits.requestIdsMax;
   }
 
   /**
@@ -85,12 +85,12 @@ export class RequestTable {
 
   /** Drops expired results, oldest first. The work per call is limited, and grows with `commands`. */
   trim(nowMs: number, commands: number): void {
-    const countMax = this.#bounds.requestIdsTrimmedMin + 2 * commands;
+    const countMax = this.#limits.requestIdsTrimmedMin + 2 * commands;
     for (let count = 0; count < countMax && this.#queue.count > 0; count += 1) {
       const sequence = this.#queue.first;
       const value = this.#queue.get(sequence);
       const record = decodeRecord(value);
-      if (nowMs - record.timeMs < this.#bounds.requestIdTtlMs) return;
+      if (nowMs - record.timeMs < this.#limits.requestIdTtlMs) return;
       this.#records.forgotten(requestKey(sequence), value);
       this.#shard(record.requestId).delete(record.requestId);
       this.#queue.shift();

@@ -18,7 +18,7 @@ import { connectFailure } from '../../base/net/connect-failure.ts';
 import { certifies } from '../../domain/member-ids.ts';
 import type { MemberId } from '../raft/types.ts';
 import type { TransportLimits } from './transport-limits.ts';
-import { asBuffer, identityHeader, peerService, refuserHeader } from './peer-service.ts';
+import { asBuffer, identityHeader, peerService, rejecterHeader } from './peer-service.ts';
 import { onCaChange, type TlsOptions } from '../../daemon/net/tls.ts';
 import type { OutgoingEvents, OutgoingMessages, OutgoingSnapshot } from './peer-wire.ts';
 import { printable } from './peer-rejection.ts';
@@ -110,9 +110,9 @@ export class GrpcDialer {
     const call: ClientDuplexStream<Uint8Array, Uint8Array> = client.makeBidiStreamRequest(path, asBuffer, asBuffer);
     const over = this.#opened(client, connection, call);
     let silent = false;
-    let isAnswered = false;
+    let hasResponse = false;
     call.on('metadata', (metadata: Metadata) => {
-      isAnswered = true;
+      hasResponse = true;
       const [identity] = metadata.get(identityHeader);
       // A rejection has no identity header; its status follows.
       if (!silent && Buffer.isBuffer(identity)) events.onAccepted(identity);
@@ -121,12 +121,12 @@ export class GrpcDialer {
     call.on('error', () => {});
     call.on('status', ({ code, details, metadata }: StatusObject) => {
       over();
-      if (!isAnswered && code === status.UNAVAILABLE) this.#otherWay(address);
+      if (!hasResponse && code === status.UNAVAILABLE) this.#otherDirection(address);
       if (silent) return;
       silent = true;
-      const [refuser] = metadata.get(refuserHeader);
+      const [rejecter] = metadata.get(rejecterHeader);
       const reason = details === 'OK' ? 'ended by the peer' : connectFailure(printable(details));
-      if (Buffer.isBuffer(refuser)) events.onEnded(reason, refuser);
+      if (Buffer.isBuffer(rejecter)) events.onEnded(reason, rejecter);
       else events.onEnded(reason);
     });
     call.resume();
@@ -154,17 +154,24 @@ export class GrpcDialer {
     return new GrpcSnapshot(client, (call) => this.#opened(client, connection, call));
   }
 
-  async askForm(address: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+  async requestBootstrapState(address: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     const { client, connection } = this.#dial(address);
     return new Promise<Uint8Array>((resolve, reject) => {
       const { path } = peerService.form;
-      const call = client.makeUnaryRequest(path, asBuffer, asBuffer, request, (error: ServiceError | null, answer) => {
-        timer.cancel();
-        over();
-        if (error?.code === status.UNAVAILABLE) this.#otherWay(address);
-        if (error === null && answer !== undefined) resolve(answer);
-        else reject(new Error(printable(late ? `no answer within ${timeoutMs} ms` : (error?.details ?? 'no answer'))));
-      });
+      const call = client.makeUnaryRequest(
+        path,
+        asBuffer,
+        asBuffer,
+        request,
+        (error: ServiceError | null, response) => {
+          timer.cancel();
+          over();
+          if (error?.code === status.UNAVAILABLE) this.#otherDirection(address);
+          if (error === null && response !== undefined) resolve(response);
+          else
+            reject(new Error(printable(late ? `no answer within ${timeoutMs} ms` : (error?.details ?? 'no answer'))));
+        },
+      );
       let late = false;
       const over = this.#opened(client, connection, call);
       const timer = this.#clock.setTimer(timeoutMs, () => {
@@ -200,7 +207,7 @@ export class GrpcDialer {
     return { client: new Client(address, connection, options), connection };
   }
 
-  #otherWay(address: string): void {
+  #otherDirection(address: string): void {
     if (this.#tls?.allowsPlaintext === true && !this.#plain.delete(address)) this.#plain.add(address);
   }
 
@@ -219,18 +226,18 @@ export class GrpcDialer {
 class GrpcSnapshot implements OutgoingSnapshot {
   readonly failed: Promise<never>;
   readonly #call: ClientWritableStream<Uint8Array>;
-  readonly #answer: Promise<Uint8Array>;
+  readonly #response: Promise<Uint8Array>;
   #abortReason = '';
 
   constructor(client: Client, opened: (call: Cancellable) => () => void) {
-    let answer: (bytes: Uint8Array) => void = () => {};
+    let respond: (bytes: Uint8Array) => void = () => {};
     let fail: (error: Error) => void = () => {};
-    this.#answer = new Promise((resolve) => (answer = resolve));
+    this.#response = new Promise((resolve) => (respond = resolve));
     this.failed = new Promise((_resolve, reject) => (fail = reject));
     const { path } = peerService.installSnapshot;
     this.#call = client.makeClientStreamRequest(path, asBuffer, asBuffer, (error: ServiceError | null, bytes) => {
       over();
-      if (error === null && bytes !== undefined) answer(bytes);
+      if (error === null && bytes !== undefined) respond(bytes);
       else fail(new Error(printable(this.#abortReason || (error?.details ?? 'no answer'))));
     });
     this.#call.on('error', () => {});
@@ -249,7 +256,7 @@ class GrpcSnapshot implements OutgoingSnapshot {
 
   async finish(): Promise<Uint8Array> {
     this.#call.end();
-    return Promise.race([this.#answer, this.failed]);
+    return Promise.race([this.#response, this.failed]);
   }
 
   abort(reason: string): void {

@@ -62,8 +62,8 @@ class GrpcWire implements PeerWire {
     return this.#prober.probe(address, withinMs);
   }
 
-  async askForm(address: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
-    return this.#dialer.askForm(address, request, timeoutMs);
+  async requestBootstrapState(address: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    return this.#dialer.requestBootstrapState(address, request, timeoutMs);
   }
 
   async close(graceMs: number): Promise<void> {

@@ -2,7 +2,7 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import { WireError } from '../../base/encoding/wire-reader.ts';
 import type { TransportLimits } from './transport-limits.ts';
 import { BatchIdentities, decodeBatchItems, type PeerIdentity } from './peer-codec.ts';
-import type { StreamStage, Verdict } from './peer-gate.ts';
+import type { StreamStage, Admission } from './peer-gate.ts';
 import type { IncomingEvents, IncomingMessages } from './peer-wire.ts';
 import { type DropReason, PeerRejection, type PeerRejectionReason } from './peer-rejection.ts';
 import type { Forwarded } from './types.ts';
@@ -10,13 +10,13 @@ import type { MemberId, Message } from '../raft/types.ts';
 
 /** An incoming stream's interface to the transport. */
 export interface IncomingOwner {
-  check(identity: PeerIdentity, stage: StreamStage): Verdict;
+  check(identity: PeerIdentity, stage: StreamStage): Admission;
   /** The first batch was accepted. Returns this member's own encoded identity. */
   onOpened(stream: IncomingBatches, identity: PeerIdentity): Uint8Array;
   onHeard(identity: PeerIdentity): void;
   onBatch(from: MemberId, messages: readonly Message[], forwarded: readonly Forwarded[]): void;
   onCounted(reason: PeerRejectionReason | DropReason): void;
-  onRefused(refusal: PeerRejection, identity: PeerIdentity | undefined): void;
+  onRejected(rejection: PeerRejection, identity: PeerIdentity | undefined): void;
   onClosed(stream: IncomingBatches): void;
   /** Called after `onClosed` if the peer has ended an accepted stream, or the stream broke. */
   onBroken(stream: IncomingBatches, sender: PeerIdentity): void;
@@ -36,7 +36,7 @@ export class IncomingBatches implements IncomingEvents {
     this.#stream = stream;
     this.#owner = owner;
     this.#firstBatchTimer = clock.setTimer(limits.firstBatchMsMax, () => {
-      this.refuse(new PeerRejection('no-first-batch', `nothing within ${limits.firstBatchMsMax} ms`));
+      this.reject(new PeerRejection('no-first-batch', `nothing within ${limits.firstBatchMsMax} ms`));
     });
   }
 
@@ -45,7 +45,7 @@ export class IncomingBatches implements IncomingEvents {
     try {
       this.#take(bytes);
     } catch (error) {
-      if (error instanceof WireError) this.refuse(new PeerRejection('malformed', error.message));
+      if (error instanceof WireError) this.reject(new PeerRejection('malformed', error.message));
       else throw error;
     }
   }
@@ -67,23 +67,23 @@ export class IncomingBatches implements IncomingEvents {
   }
 
   /** Ends the stream with a reason. */
-  refuse(refusal: PeerRejection): void {
+  reject(rejection: PeerRejection): void {
     if (this.#closed) return;
-    this.#owner.onCounted(refusal.reason);
+    this.#owner.onCounted(rejection.reason);
     this.#close();
-    this.#stream.refuse(refusal);
+    this.#stream.reject(rejection);
   }
 
   #take(bytes: Uint8Array): void {
     const identity = this.#identities.of(bytes);
-    const verdict = this.#owner.check(identity, this.#opened === undefined ? 'open' : 'later');
-    switch (verdict.kind) {
-      case 'refuse':
-        this.refuse(verdict.refusal);
-        this.#owner.onRefused(verdict.refusal, identity);
+    const admission = this.#owner.check(identity, this.#opened === undefined ? 'open' : 'later');
+    switch (admission.kind) {
+      case 'reject':
+        this.reject(admission.rejection);
+        this.#owner.onRejected(admission.rejection, identity);
         return;
       case 'drop':
-        this.#owner.onCounted(verdict.reason);
+        this.#owner.onCounted(admission.reason);
         break;
       case 'accept':
         break;
@@ -92,11 +92,11 @@ export class IncomingBatches implements IncomingEvents {
       this.#firstBatchTimer?.cancel();
       this.#opened = identity;
       this.#stream.accept(this.#owner.onOpened(this, identity));
-    } else if (!isSameSender(this.#opened, identity) && verdict.kind === 'accept') {
-      this.refuse(new PeerRejection('changed-identity', 'the sender or its boot changed within a stream'));
+    } else if (!isSameSender(this.#opened, identity) && admission.kind === 'accept') {
+      this.reject(new PeerRejection('changed-identity', 'the sender or its boot changed within a stream'));
       return;
     }
-    if (verdict.kind === 'drop') return;
+    if (admission.kind === 'drop') return;
     this.#owner.onHeard(identity);
     const { messages, forwarded } = decodeBatchItems(bytes, identity);
     if (messages.length + forwarded.length > 0) this.#owner.onBatch(identity.memberId, messages, forwarded);

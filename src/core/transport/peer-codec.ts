@@ -65,7 +65,7 @@ const identityMessage = protoMessage<Flat<PeerIdentity>>(
 
 const forwardedMessage = protoMessage<Forwarded>({
   id: uint(1),
-  answer: bool(2),
+  isResponse: bool(2),
   body: bytes(3, (reader) => kept(reader.bytes())),
 });
 
@@ -86,7 +86,7 @@ function writeIdentity(out: WireWriter, { levels, ...identity }: PeerIdentity): 
 export function encodeItems(messages: readonly Message[], forwarded: readonly Forwarded[]): Encoded[] {
   const items = messages.map((message) => encodeMessage(batchFields.messages, message));
   for (const call of forwarded) {
-    writer.uint(1, call.id).bool(2, call.answer);
+    writer.uint(1, call.id).bool(2, call.isResponse);
     if (call.body.length > 0) writer.tag(3, 2).varint(call.body.length);
     const headBytes = writer.finishPooled();
     const size = headBytes.length + call.body.length;
@@ -238,14 +238,14 @@ export function decodeSnapshotBody(bytes: Uint8Array): Uint8Array | undefined {
   return body;
 }
 
-const snapshotAnswer = protoMessage<{ readonly index: number }>({ index: uint(1) });
+const snapshotResponse = protoMessage<{ readonly index: number }>({ index: uint(1) });
 
 export function encodeSnapshotResponse(index: number): Uint8Array {
-  return snapshotAnswer.write(writer, { index }).finish();
+  return snapshotResponse.write(writer, { index }).finish();
 }
 
 export function decodeSnapshotResponse(bytes: Uint8Array): number {
-  return snapshotAnswer.read(new WireReader(bytes)).index;
+  return snapshotResponse.read(new WireReader(bytes)).index;
 }
 
 const formPhases: readonly string[] = ['empty', 'forming', 'formed', 'joining'] satisfies FormState['phase'][];

@@ -9,10 +9,10 @@ import type { LocalIdentity, PeerAddress } from './types.ts';
 export type StreamStage = 'open' | 'later';
 
 /** `drop`: the stream stays open, but the content of the batch is ignored. */
-export type Verdict =
+export type Admission =
   | { readonly kind: 'accept' }
   | { readonly kind: 'drop'; readonly reason: DropReason }
-  | { readonly kind: 'refuse'; readonly refusal: PeerRejection };
+  | { readonly kind: 'reject'; readonly rejection: PeerRejection };
 
 interface Start {
   /** 0 before any was heard. */
@@ -124,7 +124,7 @@ export class PeerGate {
    */
   isFrom(peer: MemberId, identity: PeerIdentity): boolean {
     if (identity.memberId !== peer || this.#peers.get(peer)?.directoryId !== identity.directoryId) return false;
-    return this.check(identity, 'open').kind !== 'refuse';
+    return this.check(identity, 'open').kind !== 'reject';
   }
 
   /** The newest start of a member that was heard; boot and start id are 0 before. */
@@ -132,9 +132,9 @@ export class PeerGate {
     return this.#heard.get(member) ?? unheard;
   }
 
-  check(identity: PeerIdentity, stage: StreamStage): Verdict {
-    const refusal = this.#stranger(identity);
-    if (refusal !== undefined) return { kind: 'refuse', refusal };
+  check(identity: PeerIdentity, stage: StreamStage): Admission {
+    const rejection = this.#stranger(identity);
+    if (rejection !== undefined) return { kind: 'reject', rejection };
     return this.#copy(identity, stage) ?? this.#toWhichLife(identity, stage);
   }
 
@@ -150,7 +150,7 @@ export class PeerGate {
   }
 
   /** Returns undefined unless the sender runs on an old copy, as far as is known. */
-  #copy(identity: PeerIdentity, stage: StreamStage): Verdict | undefined {
+  #copy(identity: PeerIdentity, stage: StreamStage): Admission | undefined {
     const { memberId, directoryId, boot } = identity;
     const seen = this.#seen(memberId, directoryId);
     if (boot < seen.boot) {
@@ -172,17 +172,17 @@ export class PeerGate {
     return undefined;
   }
 
-  #toWhichLife({ toBoot, toStartId }: PeerIdentity, stage: StreamStage): Verdict {
+  #toWhichLife({ toBoot, toStartId }: PeerIdentity, stage: StreamStage): Admission {
     const { memberId, boot, startId } = this.#local;
     if (toBoot > boot) {
       const text = `member ${memberId} runs as boot ${boot}, but boot ${toBoot} was already seen`;
-      return { kind: 'refuse', refusal: new PeerRejection('receiver-old-copy', text) };
+      return { kind: 'reject', rejection: new PeerRejection('receiver-old-copy', text) };
     }
     if (toBoot !== 0 && toBoot < boot) return { kind: 'drop', reason: 'earlier-life' };
     if (toBoot === boot && toStartId !== startId) {
       if (stage === 'later') return { kind: 'drop', reason: 'other-start' };
       const text = `member ${memberId} runs as boot ${boot}, another start with that number was heard before`;
-      return { kind: 'refuse', refusal: new PeerRejection('receiver-old-copy', text) };
+      return { kind: 'reject', rejection: new PeerRejection('receiver-old-copy', text) };
     }
     return { kind: 'accept' };
   }
@@ -238,8 +238,8 @@ export class PeerGate {
   }
 }
 
-function oldCopy(text: string): Verdict {
-  return { kind: 'refuse', refusal: new PeerRejection('old-copy', text) };
+function oldCopy(text: string): Admission {
+  return { kind: 'reject', rejection: new PeerRejection('old-copy', text) };
 }
 
 function quoted(text: string): string {

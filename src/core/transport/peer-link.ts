@@ -13,12 +13,12 @@ export interface LinkOwner {
   /** A batch that has only this member's current identity. */
   batchHead(): Uint8Array;
   /** Checks the identity of the peer that has answered. */
-  onAnswer(identity: Uint8Array): PeerRejection | undefined;
+  onResponse(identity: Uint8Array): PeerRejection | undefined;
   onConnected(): void;
   /** The open stream has ended; `onUnreachable` follows. */
   onStreamEnded(): void;
   /** Called before `onUnreachable` if the rejection names its sender. */
-  onRefused(reason: string, refuser: Uint8Array): void;
+  onRejected(reason: string, rejecter: Uint8Array): void;
   onUnreachable(reason: string): void;
 }
 
@@ -65,12 +65,12 @@ export class PeerLink {
   #isWoken = false;
   #connectedMs = 0;
   /** The last reported reason; '' once connected. The same reason is not reported again. */
-  #toldReason = '';
+  #reportedReason = '';
   /** True from the first batch that the queue had no room for, until the queue is empty. */
   #overflowing = false;
   #droppedBatches = 0;
   /** Only while turning: why the open stream was ended, if the owner does not know yet. */
-  #untoldLoss = '';
+  #unreportedLoss = '';
   #onDrained: (() => void) | undefined;
 
   constructor(options: LinkOptions) {
@@ -139,12 +139,12 @@ export class PeerLink {
     this.#address = address;
     this.#reachedAt = undefined;
     // After two calls in one turn, the owner still has to learn of the first loss.
-    const untold = this.connected ? why : this.#untoldLoss;
+    const unreported = this.connected ? why : this.#unreportedLoss;
     this.#endStream();
     this.#reset('turning');
-    this.#untoldLoss = untold;
+    this.#unreportedLoss = unreported;
     this.#failures = 0;
-    this.#toldReason = '';
+    this.#reportedReason = '';
     this.#timer = this.#options.clock.nextTurn(() => this.#turned());
   }
 
@@ -189,8 +189,8 @@ export class PeerLink {
   }
 
   #turned(): void {
-    const why = this.#untoldLoss;
-    this.#untoldLoss = '';
+    const why = this.#unreportedLoss;
+    this.#unreportedLoss = '';
     if (why !== '') this.#options.owner.onUnreachable(why);
     // The owner may have closed the link, or redialed.
     if (this.#state === 'turning') this.#dial();
@@ -210,8 +210,8 @@ export class PeerLink {
         onAccepted: (identity) => {
           if (current() && this.#state === 'dialing') this.#accepted(identity);
         },
-        onEnded: (reason, refuser) => {
-          if (current()) this.#failed(reason, refuser);
+        onEnded: (reason, rejecter) => {
+          if (current()) this.#failed(reason, rejecter);
         },
       },
       to,
@@ -224,9 +224,9 @@ export class PeerLink {
   }
 
   #accepted(identity: Uint8Array): void {
-    const refusal = this.#options.owner.onAnswer(identity);
-    if (refusal !== undefined) {
-      this.#failed(refusal.message);
+    const rejection = this.#options.owner.onResponse(identity);
+    if (rejection !== undefined) {
+      this.#failed(rejection.message);
       return;
     }
     this.#timer?.cancel();
@@ -234,11 +234,11 @@ export class PeerLink {
     this.#state = 'connected';
     this.#reachedAt = this.#address;
     this.#connectedMs = this.#options.clock.monotonicMs();
-    this.#toldReason = '';
+    this.#reportedReason = '';
     this.#options.owner.onConnected();
   }
 
-  #failed(reason: string, refuser?: Uint8Array): void {
+  #failed(reason: string, rejecter?: Uint8Array): void {
     const { clock, limits, owner } = this.#options;
     const wasOpen = this.#state === 'connected';
     // A peer may end each stream right after it has accepted it. Dialing must then wait.
@@ -250,11 +250,11 @@ export class PeerLink {
       [this.#address, this.#otherAddress] = [this.#otherAddress, this.#address];
     }
     this.#timer = clock.setTimer(this.#backoffMs(), () => this.#dial());
-    const isNews = reason !== this.#toldReason;
-    this.#toldReason = reason;
+    const isNews = reason !== this.#reportedReason;
+    this.#reportedReason = reason;
     // The owner may close the link in any of these calls. Then no event may follow.
     if (wasOpen) owner.onStreamEnded();
-    if (refuser !== undefined && !this.#isClosed) owner.onRefused(reason, refuser);
+    if (rejecter !== undefined && !this.#isClosed) owner.onRejected(reason, rejecter);
     if (isNews && !this.#isClosed) owner.onUnreachable(reason);
   }
 
@@ -274,7 +274,7 @@ export class PeerLink {
 
   #reset(state: 'waiting' | 'turning' | 'closed'): void {
     this.#state = state;
-    this.#untoldLoss = '';
+    this.#unreportedLoss = '';
     this.#stream = undefined;
     this.#timer?.cancel();
     this.#timer = undefined;

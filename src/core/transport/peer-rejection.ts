@@ -4,7 +4,7 @@ import type { StatusCode } from '../../domain/errors.ts';
  * Why a member ends a stream or call of a peer. The status message begins with the reason, so that the peer can read
  * it.
  */
-const refusalCodes = {
+const rejectionCodes = {
   /** This member has no identity yet, since its cluster is still forming. */
   'not-ready': 'UNAVAILABLE',
   stopping: 'UNAVAILABLE',
@@ -39,7 +39,7 @@ const refusalCodes = {
   'snapshot-refused': 'UNAVAILABLE',
 } as const satisfies Record<string, StatusCode>;
 
-export type PeerRejectionReason = keyof typeof refusalCodes;
+export type PeerRejectionReason = keyof typeof rejectionCodes;
 
 /**
  * Why a batch was dropped while its stream stays open. `late-boot`: from an earlier start of the sender.
@@ -55,13 +55,13 @@ export class PeerRejection extends Error {
   readonly reason: PeerRejectionReason;
   readonly code: StatusCode;
   /** The encoded PeerIdentity of the rejecting member, if the caller must be sure of it. Sent with the status. */
-  readonly refuser: Uint8Array | undefined;
+  readonly rejecter: Uint8Array | undefined;
 
-  constructor(reason: PeerRejectionReason, text: string, refuser?: Uint8Array) {
+  constructor(reason: PeerRejectionReason, text: string, rejecter?: Uint8Array) {
     super(`${reason}: ${printable(text)}`);
     this.reason = reason;
-    this.code = refusalCodes[reason];
-    this.refuser = refuser;
+    this.code = rejectionCodes[reason];
+    this.rejecter = rejecter;
   }
 }
 

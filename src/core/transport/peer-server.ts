@@ -16,7 +16,7 @@ import type { TLSSocket } from 'node:tls';
 import type { Clock } from '../../base/clock.ts';
 import type { MemberId } from '../raft/types.ts';
 import type { TransportLimits } from './transport-limits.ts';
-import { asBuffer, identityHeader, peerService, refuserHeader } from './peer-service.ts';
+import { asBuffer, identityHeader, peerService, rejecterHeader } from './peer-service.ts';
 import type { IncomingMessages, WireAcceptor } from './peer-wire.ts';
 import { PeerRejection } from './peer-rejection.ts';
 import { guardSessions, guardStreams, type StreamRejection } from './stream-guard.ts';
@@ -54,23 +54,23 @@ export class PeerServer {
         this.#heard(call);
         serveMessages(call, acceptor, this.#certified.get(call.getPeer()));
       },
-      installSnapshot: (call: ServerReadableStream<Uint8Array, Uint8Array>, answer: sendUnaryData<Uint8Array>) => {
+      installSnapshot: (call: ServerReadableStream<Uint8Array, Uint8Array>, respond: sendUnaryData<Uint8Array>) => {
         this.#heard(call);
-        serveSnapshot(call, acceptor, answer, this.#certified.get(call.getPeer()));
+        serveSnapshot(call, acceptor, respond, this.#certified.get(call.getPeer()));
       },
-      form: (call: ServerUnaryCall<Uint8Array, Uint8Array>, answer: sendUnaryData<Uint8Array>) => {
+      form: (call: ServerUnaryCall<Uint8Array, Uint8Array>, respond: sendUnaryData<Uint8Array>) => {
         this.#heard(call);
-        serveForm(call, acceptor, answer);
+        serveForm(call, acceptor, respond);
       },
     });
     const injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
     const serve = (socket: Socket): void => injector.injectConnection(socket);
-    const door = tls === undefined ? undefined : this.#door(tls, serve);
+    const tlsAcceptor = tls === undefined ? undefined : this.#acceptor(tls, serve);
     this.#listener = createServer({ noDelay: true }, (socket) => {
       this.#watch(socket);
-      if (door === undefined) return serve(socket);
+      if (tlsAcceptor === undefined) return serve(socket);
       firstBytes(socket, { clock, count: 1, withinMs: limits.silentMsMax }, ([byte]) => {
-        if (byte === tlsHandshake) door.take(socket);
+        if (byte === tlsHandshake) tlsAcceptor.take(socket);
         else if (tls?.allowsPlaintext === true) serve(socket);
         else socket.destroy();
       });
@@ -128,7 +128,7 @@ export class PeerServer {
     });
   }
 
-  #door({ source }: TlsOptions, serve: (socket: Socket) => void): TlsAcceptor {
+  #acceptor({ source }: TlsOptions, serve: (socket: Socket) => void): TlsAcceptor {
     const onConnection = (socket: TLSSocket): void => {
       const member = memberIn(socket.getPeerX509Certificate()?.subjectAltName);
       socket.on('error', () => socket.destroy());
@@ -182,11 +182,11 @@ function serveMessages(
       metadata.set(identityHeader, asBuffer(identity));
       call.sendMetadata(metadata);
     },
-    refuse: (refusal) => {
+    reject: (rejection) => {
       if (over) return;
       over = true;
       // The stream turns an error with a code into the status of the call.
-      call.emit('error', asServerError(refusal));
+      call.emit('error', asServerError(rejection));
     },
   };
   const events = acceptor.messages(stream);
@@ -207,7 +207,7 @@ function serveMessages(
 function serveSnapshot(
   call: ServerReadableStream<Uint8Array, Uint8Array>,
   acceptor: WireAcceptor,
-  answer: sendUnaryData<Uint8Array>,
+  respond: sendUnaryData<Uint8Array>,
   certified: MemberId | undefined,
 ): void {
   call.on('error', () => {});
@@ -216,9 +216,9 @@ function serveSnapshot(
     [Symbol.asyncIterator]: () => call.iterator({ destroyOnReturn: false }) as AsyncIterator<Uint8Array>,
   };
   acceptor.snapshot(chunks, certified).then(
-    (bytes) => answer(null, bytes),
+    (bytes) => respond(null, bytes),
     (error: unknown) => {
-      if (error instanceof PeerRejection) answer(asServerError(error));
+      if (error instanceof PeerRejection) respond(asServerError(error));
       else crash(error);
     },
   );
@@ -227,20 +227,24 @@ function serveSnapshot(
 function serveForm(
   call: ServerUnaryCall<Uint8Array, Uint8Array>,
   acceptor: WireAcceptor,
-  answer: sendUnaryData<Uint8Array>,
+  respond: sendUnaryData<Uint8Array>,
 ): void {
   try {
-    answer(null, acceptor.form(call.request));
+    respond(null, acceptor.form(call.request));
   } catch (error) {
-    if (error instanceof PeerRejection) answer(asServerError(error));
+    if (error instanceof PeerRejection) respond(asServerError(error));
     else crash(error);
   }
 }
 
-function asServerError(refusal: PeerRejection): ServerErrorResponse {
+function asServerError(rejection: PeerRejection): ServerErrorResponse {
   const metadata = new Metadata();
-  if (refusal.refuser !== undefined) metadata.set(refuserHeader, asBuffer(refusal.refuser));
-  return Object.assign(new Error(refusal.message), { code: status[refusal.code], details: refusal.message, metadata });
+  if (rejection.rejecter !== undefined) metadata.set(rejecterHeader, asBuffer(rejection.rejecter));
+  return Object.assign(new Error(rejection.message), {
+    code: status[rejection.code],
+    details: rejection.message,
+    metadata,
+  });
 }
 
 /** If a handler throws, grpc-js answers the caller and continues. A broken invariant must end the process instead. */

@@ -34,4 +34,4 @@ export const peerService = {
 export const identityHeader = 'rollcall-identity-bin';
 
 /** Trailer of a rejection that names its sender. Contains an encoded PeerIdentity. */
-export const refuserHeader = 'rollcall-refuser-bin';
+export const rejecterHeader = 'rollcall-refuser-bin';

@@ -5,7 +5,7 @@ import { WireError } from '../../base/encoding/wire-reader.ts';
 import type { MemberId } from '../raft/types.ts';
 import type { IncomingBatches } from './incoming-batches.ts';
 import { decodeIdentity, encodeBatchHead, encodeIdentity, type PeerIdentity } from './peer-codec.ts';
-import { PeerGate, type StreamStage, type Verdict } from './peer-gate.ts';
+import { PeerGate, type StreamStage, type Admission } from './peer-gate.ts';
 import { PeerLink } from './peer-link.ts';
 import { PeerRejection, printable, type RejectionCounter, type PeerRejectionReason } from './peer-rejection.ts';
 import type { PeerWire } from './peer-wire.ts';
@@ -21,7 +21,7 @@ export interface PeerTableOptions {
   readonly counter: RejectionCounter;
   readonly handlers: TransportHandlers;
   /** Whether this member accepts a peer with this identity now. */
-  readonly check: (identity: PeerIdentity, stage: StreamStage) => Verdict;
+  readonly check: (identity: PeerIdentity, stage: StreamStage) => Admission;
   readonly isStopping: () => boolean;
 }
 
@@ -30,7 +30,7 @@ export class PeerTable {
   readonly gate: PeerGate;
   readonly #options: PeerTableOptions;
   readonly #peers = new Map<MemberId, Peer>();
-  #toldRemoved = false;
+  #notifiedRemoved = false;
 
   constructor(local: LocalIdentity, options: PeerTableOptions) {
     const { handlers, limits } = options;
@@ -54,7 +54,7 @@ export class PeerTable {
       if (named.has(memberId) || this.gate.isCaller(memberId)) continue;
       this.#peers.delete(memberId);
       peer.close();
-      peer.incoming?.refuse(this.gate.absence(memberId));
+      peer.incoming?.reject(this.gate.absence(memberId));
     }
     for (const address of peers) {
       const known = this.#peers.get(address.memberId);
@@ -76,7 +76,7 @@ export class PeerTable {
     peer.incoming = stream;
     peer.ends.opened();
     // Order holds only within one stream, so nothing may arrive on the older one any more.
-    older?.refuse(new PeerRejection('replaced', `member ${identity.memberId} opened a newer stream`));
+    older?.reject(new PeerRejection('replaced', `member ${identity.memberId} opened a newer stream`));
     peer.callsAs(identity.boot);
     return encodeIdentity(this.gate.identityFor(identity.memberId));
   }
@@ -99,7 +99,7 @@ export class PeerTable {
   }
 
   /** The connection to a caller ends with the stream of the caller. */
-  letGo(stream: IncomingBatches): void {
+  release(stream: IncomingBatches): void {
     const caller = stream.sender?.memberId;
     if (caller === undefined || !this.gate.isCaller(caller)) return;
     const peer = must(this.#peers.get(caller), 'disconnected caller');
@@ -126,8 +126,8 @@ export class PeerTable {
     if (!peer.change(address)) return;
     // The peer may have called from another directory than the one that is known now.
     const sender = peer.incoming?.sender;
-    const verdict = sender === undefined ? undefined : this.#options.check(sender, 'later');
-    if (verdict?.kind === 'refuse') peer.incoming?.refuse(verdict.refusal);
+    const admission = sender === undefined ? undefined : this.#options.check(sender, 'later');
+    if (admission?.kind === 'reject') peer.incoming?.reject(admission.rejection);
   }
 
   #newPeer(address: PeerAddress): Peer {
@@ -139,7 +139,7 @@ export class PeerTable {
       address: address.address,
       owner: {
         batchHead: () => this.#batchHead(peer),
-        onAnswer: (identity) => this.#judgeAnswer(memberId, identity),
+        onResponse: (identity) => this.#checkResponse(memberId, identity),
         onConnected: () => {
           // The boot of the start that has just answered.
           peer.linkedBoot = this.gate.heardOf(memberId).boot;
@@ -147,7 +147,7 @@ export class PeerTable {
           handlers.onConnected(memberId);
         },
         onStreamEnded: () => this.#streamEnded(peer, peer.linkedBoot),
-        onRefused: (reason, refuser) => this.#judgeRefusal(memberId, reason, refuser),
+        onRejected: (reason, rejecter) => this.#checkRejection(memberId, reason, rejecter),
         onUnreachable: (reason) => handlers.onUnreachable(memberId, reason),
       },
     });
@@ -173,11 +173,11 @@ export class PeerTable {
    * Checks the identity of the member that has accepted our stream. An address may lead to another member, or to a copy
    * of the right one.
    */
-  #judgeAnswer(peer: MemberId, bytes: Uint8Array): PeerRejection | undefined {
+  #checkResponse(peer: MemberId, bytes: Uint8Array): PeerRejection | undefined {
     try {
       const identity = decodeIdentity(bytes);
-      const verdict = this.#options.check(identity, 'open');
-      if (verdict.kind === 'refuse') return this.#counted(verdict.refusal);
+      const admission = this.#options.check(identity, 'open');
+      if (admission.kind === 'reject') return this.#counted(admission.rejection);
       if (identity.memberId !== peer) {
         const text = `the address of member ${peer} leads to ${printable(identity.memberId)}`;
         return this.#counted(new PeerRejection('wrong-addressee', text));
@@ -194,21 +194,21 @@ export class PeerTable {
    * Only a rejection because of removal names its sender. The address may lead to another cluster that has removed a
    * member with the same id.
    */
-  #judgeRefusal(peer: MemberId, reason: string, bytes: Uint8Array): void {
+  #checkRejection(peer: MemberId, reason: string, bytes: Uint8Array): void {
     const prefix = `${'removed' satisfies PeerRejectionReason}: `;
-    if (this.#toldRemoved || !reason.startsWith(prefix)) return;
+    if (this.#notifiedRemoved || !reason.startsWith(prefix)) return;
     try {
       if (!this.gate.isFrom(peer, decodeIdentity(bytes))) return;
     } catch (error) {
       if (error instanceof WireError) return;
       throw error;
     }
-    this.#toldRemoved = true;
+    this.#notifiedRemoved = true;
     this.#options.handlers.onRemoved(peer, reason.slice(prefix.length));
   }
 
-  #counted(refusal: PeerRejection): PeerRejection {
-    this.#options.counter.add(refusal.reason);
-    return refusal;
+  #counted(rejection: PeerRejection): PeerRejection {
+    this.#options.counter.add(rejection.reason);
+    return rejection;
   }
 }

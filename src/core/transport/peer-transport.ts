@@ -16,7 +16,7 @@ import {
   type PeerIdentity,
   type SnapshotHead,
 } from './peer-codec.ts';
-import type { StreamStage, Verdict } from './peer-gate.ts';
+import type { StreamStage, Admission } from './peer-gate.ts';
 import { PeerTable } from './peer-table.ts';
 import type { Peer } from './peer.ts';
 import type { IncomingEvents, IncomingMessages, PeerWire, WireAcceptor } from './peer-wire.ts';
@@ -71,7 +71,7 @@ export class PeerTransport implements Transport {
   }
 
   /** Rejections and dropped batches since the start, by reason. */
-  refusals(): ReadonlyMap<PeerRejectionReason | DropReason, number> {
+  rejections(): ReadonlyMap<PeerRejectionReason | DropReason, number> {
     return this.#counter.all();
   }
 
@@ -151,7 +151,7 @@ export class PeerTransport implements Transport {
   async form(address: string, own: FormState, timeoutMs: number): Promise<FormState> {
     if (this.#stopping !== undefined) throw unavailable('the transport is stopping');
     try {
-      return decodeForm(await this.#wire.askForm(address, encodeForm(own), timeoutMs));
+      return decodeForm(await this.#wire.requestBootstrapState(address, encodeForm(own), timeoutMs));
     } catch (error) {
       if (error instanceof InvariantError) throw error;
       throw unavailable(connectFailure(messageOf(error)), error);
@@ -193,7 +193,7 @@ export class PeerTransport implements Transport {
     const endMs = this.#clock.monotonicMs() + graceMs;
     await this.#drained(graceMs);
     for (const peer of this.#allPeers) peer.link.close();
-    for (const stream of this.#incoming) stream.refuse(new PeerRejection('stopping', 'this member is stopping'));
+    for (const stream of this.#incoming) stream.reject(new PeerRejection('stopping', 'this member is stopping'));
     await this.#wire.close(Math.max(0, endMs - this.#clock.monotonicMs()));
   }
 
@@ -227,16 +227,16 @@ export class PeerTransport implements Transport {
   }
 
   /** @param certified The member that the caller's certificate names; undefined without TLS. */
-  #check(identity: PeerIdentity, stage: StreamStage, certified?: MemberId): Verdict {
+  #check(identity: PeerIdentity, stage: StreamStage, certified?: MemberId): Admission {
     if (certified !== undefined && !certifies(certified, identity.memberId)) {
       const text = `the certificate is that of member ${certified}, the caller says ${printable(identity.memberId)}`;
-      return { kind: 'refuse', refusal: new PeerRejection('wrong-certificate', text) };
+      return { kind: 'reject', rejection: new PeerRejection('wrong-certificate', text) };
     }
     if (this.#stopping !== undefined) {
-      return { kind: 'refuse', refusal: new PeerRejection('stopping', 'this member is stopping') };
+      return { kind: 'reject', rejection: new PeerRejection('stopping', 'this member is stopping') };
     }
     if (this.#peers === undefined) {
-      return { kind: 'refuse', refusal: new PeerRejection('not-ready', 'this member is still starting') };
+      return { kind: 'reject', rejection: new PeerRejection('not-ready', 'this member is still starting') };
     }
     return this.#peers.gate.check(identity, stage);
   }
@@ -249,7 +249,7 @@ export class PeerTransport implements Transport {
       },
       messages: (stream) => this.#incomingMessages(stream),
       snapshot: (chunks, certified) => this.#incomingSnapshot(chunks, certified),
-      form: (request) => this.#answerForm(request),
+      form: (request) => this.#respondToBootstrap(request),
     };
   }
 
@@ -260,11 +260,11 @@ export class PeerTransport implements Transport {
       onHeard: (identity) => this.#table.heard(identity),
       onBatch: (from, messages, forwarded) => this.#owner.onBatch(from, messages, forwarded),
       onCounted: (reason) => this.#counter.add(reason),
-      onRefused: (refusal, identity) => this.#tellOldCopy(refusal, identity),
+      onRejected: (rejection, identity) => this.#notifyOldCopy(rejection, identity),
       onClosed: (closed) => {
         this.#incoming.delete(closed);
         // Later, so that the end of the stream is reported first, and a newer stream can take its place.
-        this.#clock.nextTurn(() => this.#peers?.letGo(closed));
+        this.#clock.nextTurn(() => this.#peers?.release(closed));
       },
       onBroken: (broken, sender) => this.#table.incomingBroken(broken, sender),
     };
@@ -274,9 +274,9 @@ export class PeerTransport implements Transport {
   }
 
   /** This rejection concerns this member itself, so the owner must know. */
-  #tellOldCopy(refusal: PeerRejection, identity: PeerIdentity | undefined): void {
-    if (refusal.reason !== 'receiver-old-copy' || identity === undefined) return;
-    this.#owner.onUnreachable(identity.memberId, refusal.message);
+  #notifyOldCopy(rejection: PeerRejection, identity: PeerIdentity | undefined): void {
+    if (rejection.reason !== 'receiver-old-copy' || identity === undefined) return;
+    this.#owner.onUnreachable(identity.memberId, rejection.message);
   }
 
   async #incomingSnapshot(stream: AsyncIterable<Uint8Array>, certified?: MemberId): Promise<Uint8Array> {
@@ -291,19 +291,19 @@ export class PeerTransport implements Transport {
         this.#receivingSnapshot = false;
       }
     } catch (error) {
-      const refusal = asRefusal(error);
-      this.#counter.add(refusal.reason);
-      throw refusal;
+      const rejection = asRejection(error);
+      this.#counter.add(rejection.reason);
+      throw rejection;
     }
   }
 
   async #snapshotHead(chunks: SnapshotChunks, certified?: MemberId): Promise<SnapshotHead> {
     const head = decodeSnapshotHead(await chunks.next(this.#limits.firstBatchMsMax));
-    const verdict = this.#check(head.identity, 'open', certified);
-    switch (verdict.kind) {
-      case 'refuse':
-        this.#tellOldCopy(verdict.refusal, head.identity);
-        throw verdict.refusal;
+    const admission = this.#check(head.identity, 'open', certified);
+    switch (admission.kind) {
+      case 'reject':
+        this.#notifyOldCopy(admission.rejection, head.identity);
+        throw admission.rejection;
       case 'drop':
         throw new PeerRejection('earlier-life', 'the snapshot is for an earlier boot of this member');
       case 'accept':
@@ -321,20 +321,20 @@ export class PeerTransport implements Transport {
     return this.#owner.onSnapshot({ from, fromBoot, term, snapshot, body: chunks.bodies() });
   }
 
-  #answerForm(request: Uint8Array): Uint8Array {
+  #respondToBootstrap(request: Uint8Array): Uint8Array {
     try {
       if (this.#stopping !== undefined) throw new PeerRejection('stopping', 'this member is stopping');
       return encodeForm(this.#owner.onForm(decodeForm(request)));
     } catch (error) {
-      const refusal = error instanceof WireError ? new PeerRejection('malformed', error.message) : error;
-      if (refusal instanceof PeerRejection) this.#counter.add(refusal.reason);
-      throw refusal;
+      const rejection = error instanceof WireError ? new PeerRejection('malformed', error.message) : error;
+      if (rejection instanceof PeerRejection) this.#counter.add(rejection.reason);
+      throw rejection;
     }
   }
 }
 
 /** The rejection that the sender of a snapshot gets. A broken invariant is not sent to anyone. */
-function asRefusal(error: unknown): PeerRejection {
+function asRejection(error: unknown): PeerRejection {
   if (error instanceof PeerRejection) return error;
   if (error instanceof WireError) return new PeerRejection('malformed', error.message);
   if (error instanceof InvariantError) throw error;

@@ -20,7 +20,7 @@ export interface PeerWire {
   /** Tests the address with a new connection, which is then closed. Never rejects; 'silent' once closed. */
   probe(address: string, withinMs: number): Promise<ProbeResult>;
   /** Rejects with an Error that names the problem. */
-  askForm(address: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
+  requestBootstrapState(address: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
   /**
    * Closes the listener and all connections. Running calls have `graceMs` to end. Resolves when everything is closed.
    */
@@ -35,7 +35,7 @@ export interface OutgoingEvents {
    *
    * @param refuser The encoded PeerIdentity of the rejecting member, if the rejection names it.
    */
-  onEnded(reason: string, refuser?: Uint8Array): void;
+  onEnded(reason: string, rejecter?: Uint8Array): void;
 }
 
 export interface OutgoingMessages {
@@ -82,7 +82,7 @@ export interface IncomingMessages {
   /** Accepts the stream with this member's encoded PeerIdentity. Call it only once. */
   accept(identity: Uint8Array): void;
   /** Ends the stream with a reason. Nothing more arrives from it. */
-  refuse(refusal: PeerRejection): void;
+  reject(rejection: PeerRejection): void;
 }
 
 export interface IncomingEvents {

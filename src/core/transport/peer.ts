@@ -72,7 +72,7 @@ export class Peer {
 export class DisconnectDeduplicator {
   readonly #clock: Clock;
   readonly #sameEndMsMax: number;
-  #told: { readonly boot: number; readonly atMs: number } | undefined;
+  #reported: { readonly boot: number; readonly atMs: number } | undefined;
 
   constructor(clock: Clock, sameEndMsMax: number) {
     this.#clock = clock;
@@ -81,7 +81,7 @@ export class DisconnectDeduplicator {
 
   /** A stream from or to the peer was opened. */
   opened(): void {
-    this.#told = undefined;
+    this.#reported = undefined;
   }
 
   /**
@@ -93,9 +93,9 @@ export class DisconnectDeduplicator {
   ended(boot: number, present: number): boolean {
     if (boot !== present) return false;
     const nowMs = this.#clock.monotonicMs();
-    const told = this.#told;
-    if (told !== undefined && told.boot === boot && nowMs - told.atMs <= this.#sameEndMsMax) return false;
-    this.#told = { boot, atMs: nowMs };
+    const reported = this.#reported;
+    if (reported !== undefined && reported.boot === boot && nowMs - reported.atMs <= this.#sameEndMsMax) return false;
+    this.#reported = { boot, atMs: nowMs };
     return true;
   }
 }

@@ -37,7 +37,7 @@ type Kind = SentMessage['kind'];
 type Body<K extends Kind> = Omit<Extract<Message, { readonly kind: K }>, keyof Head | 'kind'>;
 
 const readContext = protoMessage<ReadContext>(
-  { member: id(1), boot: uint(2), counter: uint(3), patient: trueFlag(4) },
+  { member: id(1), boot: uint(2), counter: uint(3), piggybacked: trueFlag(4) },
   ({ boot, member }, { offset }) => {
     // Rejects empty elements: a few bytes on the wire would become many objects in memory.
     if (member === '' || boot === 0) throw new WireError('read context without member or boot', offset);

@@ -49,7 +49,7 @@ export async function sendSnapshot(
       }
     }
     await stream.write(snapshotEnd);
-    watch.expect('no answer to the snapshot', limits.snapshotAnswerMsMax);
+    watch.expect('no answer to the snapshot', limits.snapshotResponseMsMax);
     return decodeSnapshotResponse(await stream.finish());
   } catch (error) {
     stream.abort('aborted by the sender');

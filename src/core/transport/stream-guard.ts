@@ -24,7 +24,7 @@ type PingCallback = (error: Error | null, durationMs: number, payload: Buffer) =
  */
 export function guardStreams(
   server: Server,
-  refusal: (
+  rejection: (
     path: string,
     stream: ServerHttp2Stream,
     headers: IncomingHttpHeaders,
@@ -40,13 +40,13 @@ export function guardStreams(
     }
     const encoding = headers['grpc-encoding'];
     try {
-      const refused = refusal(headers[':path'] ?? '', stream, headers);
-      if (refused !== undefined) return refuse(stream, refused);
+      const rejected = rejection(headers[':path'] ?? '', stream, headers);
+      if (rejected !== undefined) return reject(stream, rejected);
       // grpc-js inflates each message as soon as it arrives, for all streams of a connection at once. A kilobyte
       // becomes a megabyte: 1.2 MB over 20 connections took 680 MB of a member's memory. Requests are small, so no
       // client needs compression.
       if (encoding !== undefined && encoding !== 'identity') {
-        return refuse(stream, { code: status.UNIMPLEMENTED, message: 'compressed requests are not supported' });
+        return reject(stream, { code: status.UNIMPLEMENTED, message: 'compressed requests are not supported' });
       }
       original.call(this, extraInterceptors, stream, headers);
     } catch (error) {
@@ -84,7 +84,7 @@ export function guardSessions(server: Server, onSession?: (session: ServerHttp2S
   };
 }
 
-function refuse(stream: ServerHttp2Stream, { code, message }: StreamRejection): void {
+function reject(stream: ServerHttp2Stream, { code, message }: StreamRejection): void {
   stream.on('error', ignore);
   stream.respond(
     {

@@ -34,7 +34,7 @@ export interface TransportLimits {
   /** Both sides give up a snapshot that makes no progress for this long. */
   readonly snapshotStallMsMax: number;
   /** Timeout from the last byte of a snapshot to the response that it is installed. */
-  readonly snapshotAnswerMsMax: number;
+  readonly snapshotResponseMsMax: number;
   readonly snapshotChunkBytesMax: number;
   /** Timeout for the first call on an accepted connection (gRPC only). */
   readonly silentMsMax: number;
@@ -59,7 +59,7 @@ export const transportDefaults: TransportLimits = {
   backoffMsMin: 20,
   backoffMsMax: 500,
   snapshotStallMsMax: 30_000,
-  snapshotAnswerMsMax: 300_000,
+  snapshotResponseMsMax: 300_000,
   snapshotChunkBytesMax: 256 * 1024,
   silentMsMax: 5_000,
   // TCP alone would need half a minute to detect a peer that died silently.

@@ -29,7 +29,7 @@ export interface PeerAddress {
 /** A request or a response between the serving sides of two members. The receiver owns `body`. */
 export interface Forwarded {
   readonly id: number;
-  readonly answer: boolean;
+  readonly isResponse: boolean;
   readonly body: Uint8Array;
 }
 
@@ -105,7 +105,7 @@ export interface TransportHandlers {
    */
   acknowledged(peer: MemberId): number;
   /** How this member describes itself while a cluster forms. Also called later. */
-  onForm(asked: FormState): FormState;
+  onForm(requested: FormState): FormState;
 }
 
 export interface PeerStatus {

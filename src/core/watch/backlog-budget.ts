@@ -18,7 +18,7 @@ export class BacklogBudget {
   }
 
   /** Whether one more queue may hold `batch`. */
-  hasRoom(batch: DeltaBatch): boolean {
+  hasCapacity(batch: DeltaBatch): boolean {
     const bytes = batch.waiting === 0 ? batch.bytes + placeBytes : placeBytes;
     return this.#bytes + bytes <= this.#bytesMax;
   }

@@ -41,7 +41,7 @@ export interface CacheSource {
 export class CatchUpCache {
   readonly #source: CacheSource;
   readonly #work: TurnBudget;
-  readonly #bounds: WatchHubLimits;
+  readonly #limits: WatchHubLimits;
   readonly #partBytesMax: number;
   readonly #chunkBytesMax: number;
   /** The newest batch of each key, complete or not. Least recently used first. */
@@ -58,12 +58,12 @@ export class CatchUpCache {
   /** Total size of complete batches without readers. */
   #cachedBytes = 0;
 
-  constructor(source: CacheSource, work: TurnBudget, bounds: WatchHubLimits) {
+  constructor(source: CacheSource, work: TurnBudget, limits: WatchHubLimits) {
     this.#source = source;
     this.#work = work;
-    this.#bounds = bounds;
-    this.#partBytesMax = Math.min(bounds.catchUpPartBytesMax, bounds.partBytesMax) - envelopeBytesMax;
-    this.#chunkBytesMax = Math.ceil(bounds.turnWorkBytesMax / 8);
+    this.#limits = limits;
+    this.#partBytesMax = Math.min(limits.catchUpPartBytesMax, limits.partBytesMax) - envelopeBytesMax;
+    this.#chunkBytesMax = Math.ceil(limits.turnWorkBytesMax / 8);
   }
 
   get bytes(): number {
@@ -186,7 +186,7 @@ export class CatchUpCache {
   #isUseful(batch: CatchUpBatch, coveredTo: number): boolean {
     if (batch.complete) {
       // Above half of the memory limit, reuse the existing batch: it still moves its reader forward.
-      const isPressed = this.#bytes + batch.bytes > this.#bounds.snapshotBytesMax / 2;
+      const isPressed = this.#bytes + batch.bytes > this.#limits.snapshotBytesMax / 2;
       return batch.reader.from <= coveredTo && coveredTo < batch.revision && (isPressed || this.#isFresh(batch));
     }
     if (!batch.begun && batch.reader instanceof ChangesReader) batch.reader.include(coveredTo);
@@ -194,7 +194,7 @@ export class CatchUpCache {
   }
 
   #isFresh(batch: CatchUpBatch): boolean {
-    return this.#source.nowMs() - batch.finishedMs <= this.#bounds.changesReuseMs;
+    return this.#source.nowMs() - batch.finishedMs <= this.#limits.changesReuseMs;
   }
 
   #make(batch: CatchUpBatch): void {
@@ -203,7 +203,7 @@ export class CatchUpCache {
       const before = batch.bytes;
       this.#work.spend(readWorkBytes + batch.reader.read(this.#source.state(), batch, this.#chunkBytesMax));
       const added = batch.bytes - before;
-      const bytesMax = limitWithin(this.#source.memory, this.#bounds.snapshotBytesMax, this.#bytes, added);
+      const bytesMax = limitWithin(this.#source.memory, this.#limits.snapshotBytesMax, this.#bytes, added);
       this.#bytes += added;
       if (!this.#shrinkTo(bytesMax)) {
         this.#lose(batch, bytesMax);
@@ -263,7 +263,7 @@ export class CatchUpCache {
     if (this.#bytes <= bytesMax) return true;
     for (const batch of this.#newest.values()) if (isCached(batch)) this.#drop(batch);
     if (this.#bytes <= bytesMax) return true;
-    const stalledSinceMs = this.#source.nowMs() - this.#bounds.snapshotStallMs;
+    const stalledSinceMs = this.#source.nowMs() - this.#limits.snapshotStallMs;
     for (const batch of this.#alive) {
       if (this.#bytes <= bytesMax) return true;
       for (const holder of batch.holders) {
@@ -271,7 +271,7 @@ export class CatchUpCache {
         this.release(holder);
         if (holder.partsTaken === 0) holder.batchReady();
         else
-          holder.batchLost(`the batch was not read for ${this.#bounds.snapshotStallMs} ms and its memory was needed`);
+          holder.batchLost(`the batch was not read for ${this.#limits.snapshotStallMs} ms and its memory was needed`);
       }
     }
     return this.#bytes <= bytesMax;
@@ -304,7 +304,7 @@ export class CatchUpCache {
 
   #trimCache(): void {
     for (const batch of this.#newest.values()) {
-      if (this.#cachedBytes <= this.#bounds.snapshotCacheBytesMax) return;
+      if (this.#cachedBytes <= this.#limits.snapshotCacheBytesMax) return;
       if (isCached(batch)) this.#drop(batch);
     }
   }

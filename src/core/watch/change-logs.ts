@@ -67,7 +67,7 @@ export class ChangeLogs {
       this.#note(serviceKey(namespace, service), id, event.revision, bytes);
       this.#note(namespaceKey(namespace), instanceKey(service, id), event.revision, bytes);
     }
-    if (this.#bytes > this.#bytesMax) this.#makeRoom();
+    if (this.#bytes > this.#bytesMax) this.#makeSpace();
   }
 
   /** The changes up to `revision` are unknown, so all logs are dropped. */
@@ -85,7 +85,7 @@ export class ChangeLogs {
   }
 
   /** Drops the largest logs first: few watches use them, or a snapshot costs about as much as the changes. */
-  #makeRoom(): void {
+  #makeSpace(): void {
     const bySize = [...this.#logs.values()].toSorted((a, b) => b.bytes - a.bytes);
     for (const log of bySize) {
       if (this.#bytes <= this.#bytesMax * (1 - freedPart)) return;

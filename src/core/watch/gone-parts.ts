@@ -59,17 +59,17 @@ export class GoneParts {
 
   /** The number of parts with changes after `after`. */
   partsBehind(after: number): number {
-    return this.#starts.length - this.#firstBehind(after);
+    return this.#starts.length - this.#firstAfter(after);
   }
 
   /** The largest size of the first of these parts. */
   firstPartBytes(after: number): number {
-    return must(this.#sizes[this.#firstBehind(after)], 'size of a part');
+    return must(this.#sizes[this.#firstAfter(after)], 'size of a part');
   }
 
   /** Encodes part `index`, counting only changes after `after`. Its events carry the revision `to`. */
   part(index: number, after: number, to: number): Uint8Array {
-    const part = this.#firstBehind(after) + index;
+    const part = this.#firstAfter(after) + index;
     const out = new WireWriter();
     for (const gone of this.#entries.slice(must(this.#starts[part], 'part'), this.#starts[part + 1])) {
       if (gone.revision <= after) continue;
@@ -78,7 +78,7 @@ export class GoneParts {
     return out.finish();
   }
 
-  #firstBehind(after: number): number {
+  #firstAfter(after: number): number {
     const index = this.#starts.findIndex((_, part) => {
       const last = this.#entries[(this.#starts[part + 1] ?? this.#entries.length) - 1];
       return must(last, 'last of a part').revision > after;

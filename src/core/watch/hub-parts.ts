@@ -16,11 +16,11 @@ export interface Flushable {
 }
 
 export interface HubParts {
-  readonly bounds: WatchHubLimits;
+  readonly limits: WatchHubLimits;
   readonly index: WatchIndex<HubWatch>;
   readonly cache: CatchUpCache;
   readonly logs: ChangeLogs;
-  readonly room: BacklogBudget;
+  readonly backlogBudget: BacklogBudget;
   readonly wheel: DueWheel<HubWatch>;
   readonly work: TurnBudget;
   readonly counters: {

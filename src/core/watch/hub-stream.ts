@@ -68,7 +68,7 @@ export class HubStream implements WatchStream, WatchOwner, CatchUpHost {
     if (stopReason !== undefined) throw new RollcallError('NOT_SERVING', stopReason, { retryAfterMs: 1_000 });
     if (this.#watches.has(watchId))
       throw invalidField('create.watch_id', `is ${watchId}, which is open on this stream`);
-    const max = this.#hub.bounds.watchesPerStreamMax;
+    const max = this.#hub.limits.watchesPerStreamMax;
     if (this.#watches.size + this.#endings >= max) {
       const message = `a stream allows ${max} watches, including ended ones with unread responses; use another stream`;
       throw new RollcallError('OVERLOADED', message, { retryAfterMs: 1_000 });
@@ -79,7 +79,7 @@ export class HubStream implements WatchStream, WatchOwner, CatchUpHost {
       throw new RollcallError('MEMBER_BEHIND', `${message}; retry, or use another member`, { retryAfterMs: 1_000 });
     }
     if (this.#closed) return;
-    const watch = new HubWatch(spec, this, this.#hub.index, this.#hub.room);
+    const watch = new HubWatch(spec, this, this.#hub.index, this.#hub.backlogBudget);
     watch.sentMs = this.#hub.nowMs();
     this.#watches.set(watchId, watch);
     this.#ready.add(watch);
@@ -106,11 +106,11 @@ export class HubStream implements WatchStream, WatchOwner, CatchUpHost {
     if (this.#closed) return;
     let watch = this.#watches.get(watchId);
     if (watch === undefined) {
-      const max = this.#hub.bounds.endingsPerStreamMax;
+      const max = this.#hub.limits.endingsPerStreamMax;
       if (this.#endings >= max) {
         throw new RollcallError('OVERLOADED', `${max} responses on this stream are unread`, { retryAfterMs: 1_000 });
       }
-      watch = new HubWatch(neverOpened(watchId), this, this.#hub.index, this.#hub.room);
+      watch = new HubWatch(neverOpened(watchId), this, this.#hub.index, this.#hub.backlogBudget);
     }
     this.#end(watch, error);
     this.flush();
@@ -208,7 +208,7 @@ export class HubStream implements WatchStream, WatchOwner, CatchUpHost {
 
   #deliverBatch(watch: HubWatch, batch: DeltaBatch, nowMs: number): void {
     const direct = this.#writable && !watch.queued;
-    if (!(direct && batch.parts === 1) && !this.#hasRoom(batch, batch.bytes)) {
+    if (!(direct && batch.parts === 1) && !this.#hasCapacity(batch, batch.bytes)) {
       this.#fallBehind(watch);
       return;
     }
@@ -232,8 +232,8 @@ export class HubStream implements WatchStream, WatchOwner, CatchUpHost {
     if (!watch.hasUnbegun) {
       // From here on, the watch may need the change log.
       const { logs } = this.#hub;
-      const told = sent > 0 ? batch.to : Math.max(coveredBefore, logs.notedTo);
-      watch.neededFrom = Math.max(watch.neededFrom, told);
+      const reported = sent > 0 ? batch.to : Math.max(coveredBefore, logs.notedTo);
+      watch.neededFrom = Math.max(watch.neededFrom, reported);
       logs.need(watch, watch.spec);
     }
     this.#backlogBytes += watch.enqueue(batch, from, sent);
@@ -269,14 +269,16 @@ export class HubStream implements WatchStream, WatchOwner, CatchUpHost {
 
   queueRest(watch: HubWatch, batch: DeltaBatch, from: number, anyway: boolean): boolean {
     const bytes = batch.bytes - batch.partBytes(0);
-    const fits = anyway ? this.#backlogBytes + bytes <= this.#hub.bounds.backlogBytesMax : this.#hasRoom(batch, bytes);
+    const fits = anyway
+      ? this.#backlogBytes + bytes <= this.#hub.limits.backlogBytesMax
+      : this.#hasCapacity(batch, bytes);
     if (!fits) return false;
     this.#backlogBytes += watch.enqueue(batch, from, 1);
     return true;
   }
 
-  #hasRoom(batch: DeltaBatch, bytes: number): boolean {
-    return this.#backlogBytes + bytes <= this.#hub.bounds.backlogBytesMax && this.#hub.room.hasRoom(batch);
+  #hasCapacity(batch: DeltaBatch, bytes: number): boolean {
+    return this.#backlogBytes + bytes <= this.#hub.limits.backlogBytesMax && this.#hub.backlogBudget.hasCapacity(batch);
   }
 
   #send(response: Uint8Array): void {

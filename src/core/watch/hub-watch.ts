@@ -67,7 +67,7 @@ export class HubWatch implements BatchHolder, DueEntry, LogUser {
   sentMs = 0;
   slot: number | undefined = undefined;
 
-  readonly #room: BacklogBudget;
+  readonly #backlogBudget: BacklogBudget;
   #queue: DeltaBatch[] = [];
   /** The index of the first batch in the queue. */
   #first = 0;
@@ -77,7 +77,7 @@ export class HubWatch implements BatchHolder, DueEntry, LogUser {
   #partsSent = 0;
   #ending: Uint8Array | undefined;
 
-  constructor(spec: WatchSpec, owner: WatchOwner, index: WatchIndex<HubWatch>, room: BacklogBudget) {
+  constructor(spec: WatchSpec, owner: WatchOwner, index: WatchIndex<HubWatch>, backlogBudget: BacklogBudget) {
     this.spec = spec;
     this.id = spec.watchId;
     this.progressIntervalMs = spec.progressIntervalMs;
@@ -89,7 +89,7 @@ export class HubWatch implements BatchHolder, DueEntry, LogUser {
     this.takenTo = spec.resumeRevision;
     this.ackedTo = spec.resumeRevision;
     this.owner = owner;
-    this.#room = room;
+    this.#backlogBudget = backlogBudget;
     this.group = index.join(this, spec, spec.matcher);
   }
 
@@ -134,7 +134,7 @@ export class HubWatch implements BatchHolder, DueEntry, LogUser {
       this.#partsSent = partsSent;
     }
     this.#queue.push(batch);
-    this.#room.take(batch);
+    this.#backlogBudget.take(batch);
     return restBytes(batch, partsSent);
   }
 
@@ -162,7 +162,7 @@ export class HubWatch implements BatchHolder, DueEntry, LogUser {
       this.#firstFrom = batch.to;
       this.#partsSent = 0;
       this.#first++;
-      this.#room.giveBack(batch);
+      this.#backlogBudget.giveBack(batch);
       this.#tidy();
     }
     return { response, bytes };
@@ -176,7 +176,7 @@ export class HubWatch implements BatchHolder, DueEntry, LogUser {
     const dropped = this.#queue.splice(at);
     let bytes = 0;
     for (const batch of dropped) {
-      this.#room.giveBack(batch);
+      this.#backlogBudget.giveBack(batch);
       bytes += batch.bytes;
     }
     if (dropped.length > 0) {
@@ -192,7 +192,7 @@ export class HubWatch implements BatchHolder, DueEntry, LogUser {
     const begun = this.#partsSent > 0 ? this.#queue[this.#first] : undefined;
     let bytes = begun === undefined ? 0 : restBytes(begun, this.#partsSent);
     for (const batch of this.#queue.slice(this.#first)) {
-      this.#room.giveBack(batch);
+      this.#backlogBudget.giveBack(batch);
       if (batch !== begun) bytes += batch.bytes;
     }
     bytes += this.#ending?.length ?? 0;

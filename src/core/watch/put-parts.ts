@@ -67,12 +67,12 @@ export class PutParts {
 
   /** The number of parts with changes after `after`. Requires ascending revisions. */
   partsBehind(after: number): number {
-    return this.#parts.length - this.#firstBehind(after);
+    return this.#parts.length - this.#firstAfter(after);
   }
 
   /** Returns part `index`, counting only changes after `after`. */
   part(index: number, after: number): Uint8Array {
-    const part = this.#parts[this.#firstBehind(after) + index];
+    const part = this.#parts[this.#firstAfter(after) + index];
     // A snapshot has one part even if there are no instances.
     if (part === undefined) return noEvents;
     if (part.fixed !== undefined) {
@@ -87,7 +87,7 @@ export class PutParts {
     return selected(part, (revision) => revision > after).bytes;
   }
 
-  #firstBehind(after: number): number {
+  #firstAfter(after: number): number {
     if (after === 0) return 0;
     const index = this.#parts.findIndex(({ lastRevision }) => lastRevision > after);
     return index < 0 ? this.#parts.length : index;

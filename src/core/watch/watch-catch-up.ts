@@ -91,7 +91,7 @@ export class WatchCatchUp {
   }
 
   #missed(watch: HubWatch): Uint8Array | undefined {
-    const { bounds, cache } = this.#hub;
+    const { limits, cache } = this.#hub;
     const { historyFloor, position } = this.#hub.state();
     const { coveredTo } = watch;
     assert(coveredTo <= position.revision, () => `watch at revision ${coveredTo}, state at ${position.revision}`);
@@ -99,7 +99,7 @@ export class WatchCatchUp {
       this.#host.goLive(watch);
       return undefined;
     }
-    const plainBytesMax = watch.behind ? bounds.plainCatchUpBytesMax : bounds.backlogBytesMax;
+    const plainBytesMax = watch.behind ? limits.plainCatchUpBytesMax : limits.backlogBytesMax;
     if (isLogged(watch) && (coveredTo < historyFloor || watch.log.noted - watch.logMark > plainBytesMax)) {
       const batch = cache.changes(watch.group, watch, watch.log);
       watch.logMark = watch.log.noted;
@@ -137,8 +137,8 @@ export class WatchCatchUp {
   #changes(watch: HubWatch): { batch: DeltaBatch | undefined; to: number; looked: number } {
     const { group, coveredTo } = watch;
     const state = this.#hub.state();
-    const { bounds } = this.#hub;
-    const builder = new DeltaBuilder(Math.min(bounds.catchUpPartBytesMax, bounds.partBytesMax) - envelopeBytesMax);
+    const { limits } = this.#hub;
+    const builder = new DeltaBuilder(Math.min(limits.catchUpPartBytesMax, limits.partBytesMax) - envelopeBytesMax);
     let to = state.position.revision;
     let looked = 0;
     let last = coveredTo;

@@ -39,7 +39,7 @@ export interface WatchHubOptions {
   readonly onError?: ((error: unknown) => void) | undefined;
   /** Default: no budget. */
   readonly memory?: FreeMemory | undefined;
-  readonly bounds?: Partial<WatchHubLimits>;
+  readonly limits?: Partial<WatchHubLimits>;
 }
 
 /**
@@ -57,14 +57,14 @@ export interface WatchHubOptions {
  */
 export class WatchHub {
   readonly #options: WatchHubOptions;
-  readonly #bounds: WatchHubLimits;
+  readonly #limits: WatchHubLimits;
   readonly #index = new WatchIndex<HubWatch>();
   readonly #streams = new Set<HubStream>();
   /** Streams that continue in a later turn, oldest request first. */
   readonly #later = new Set<Flushable>();
   readonly #cache: CatchUpCache;
   readonly #logs: ChangeLogs;
-  readonly #room: BacklogBudget;
+  readonly #backlogBudget: BacklogBudget;
   readonly #wheel: DueWheel<HubWatch>;
   readonly #work: TurnBudget;
   readonly #counters = { resets: 0, batches: 0, coalesced: 0, behind: 0 };
@@ -72,28 +72,28 @@ export class WatchHub {
   #served: number;
   #stopReason: string | undefined;
   /** The state has diverged or is corrupt, and is not replaced yet. */
-  #isVoid = false;
+  #isStateInvalid = false;
   #cacheFirst = false;
 
   constructor(options: WatchHubOptions) {
     const { clock, state } = options;
     this.#options = options;
-    this.#bounds = { ...watchHubLimits, ...options.bounds };
+    this.#limits = { ...watchHubLimits, ...options.limits };
     this.#served = state().position.revision;
     const served = (): number => this.#served;
     const nowMs = (): number => clock.monotonicMs();
     this.#wheel = new DueWheel(clock, (watch) => this.#mark(watch));
-    this.#work = new TurnBudget(clock, this.#bounds.turnWorkBytesMax, () => this.#goOn());
-    this.#cache = new CatchUpCache({ state, served, nowMs, memory: options.memory }, this.#work, this.#bounds);
-    this.#logs = new ChangeLogs(this.#bounds.changedKeysBytesMax, this.#served);
-    this.#room = new BacklogBudget(this.#bounds.backlogsBytesMax);
+    this.#work = new TurnBudget(clock, this.#limits.turnWorkBytesMax, () => this.#resume());
+    this.#cache = new CatchUpCache({ state, served, nowMs, memory: options.memory }, this.#work, this.#limits);
+    this.#logs = new ChangeLogs(this.#limits.changedKeysBytesMax, this.#served);
+    this.#backlogBudget = new BacklogBudget(this.#limits.backlogsBytesMax);
 
     this.#parts = {
-      bounds: this.#bounds,
+      limits: this.#limits,
       index: this.#index,
       cache: this.#cache,
       logs: this.#logs,
-      room: this.#room,
+      backlogBudget: this.#backlogBudget,
       wheel: this.#wheel,
       work: this.#work,
       counters: this.#counters,
@@ -125,7 +125,7 @@ export class WatchHub {
    * later changes, which the next turn brings.
    */
   applied(turn: WatchTurn): void {
-    if (this.#stopReason !== undefined || this.#isVoid) return;
+    if (this.#stopReason !== undefined || this.#isStateInvalid) return;
     const { events, revision } = turn;
     assert(revision >= this.#served, () => `turn of revision ${revision} after ${this.#served}`);
     const groups = this.#route(events, revision);
@@ -151,8 +151,8 @@ export class WatchHub {
     if (this.#stopReason !== undefined) return;
     assertEqual(revision, this.#options.state().position.revision, 'revision of the state that was put in place');
     // A diverged state may have been ahead of its replacement. Its watches have already ended.
-    const served = this.#isVoid ? Math.min(this.#served, revision) : this.#served;
-    this.#isVoid = false;
+    const served = this.#isStateInvalid ? Math.min(this.#served, revision) : this.#served;
+    this.#isStateInvalid = false;
     assert(revision >= served, () => `state replaced as of revision ${revision} after ${served}`);
     this.#served = revision;
     this.#cache.replaced();
@@ -163,7 +163,7 @@ export class WatchHub {
   /** Ends all watches with NOT_SERVING because the state is wrong. New watches work once the state is replaced. */
   interrupt(reason: string): void {
     if (this.#stopReason !== undefined) return;
-    this.#isVoid = true;
+    this.#isStateInvalid = true;
     this.#endAll(reason);
   }
 
@@ -268,13 +268,13 @@ export class WatchHub {
   }
 
   #encode(events: readonly ClassifiedEvent[], to: number): DeltaBatch[] {
-    const builder = new DeltaBuilder(this.#bounds.partBytesMax - envelopeBytesMax);
+    const builder = new DeltaBuilder(this.#limits.partBytesMax - envelopeBytesMax);
     for (const { event, kind } of events) builder.add(event, kind);
     return builder.finish(to, this.#header(false));
   }
 
   /** Continues with postponed work in a new turn. */
-  #goOn(): void {
+  #resume(): void {
     if (this.#stopReason !== undefined) return;
     // The cache and the streams take turns going first, so that neither starves the other.
     this.#cacheFirst = !this.#cacheFirst;

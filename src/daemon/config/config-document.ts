@@ -76,14 +76,14 @@ export function problemsOf(error: z.ZodError, document: YamlDocument, schema: z.
  * @throws FileError
  */
 export async function readConfigText(file: string, workingDirectory: string, example: string): Promise<string> {
-  const refuse = (text: string): never => {
+  const reject = (text: string): never => {
     throw new FileError([{ file, line: 0, field: '', text }]);
   };
   const bytes = await readFile(resolve(workingDirectory, file)).catch((error: unknown) =>
-    refuse(whyUnreadable(error, example)),
+    reject(whyUnreadable(error, example)),
   );
   if (bytes.length > fileBytesMax) {
-    refuse(`has ${bytes.length} bytes, at most ${fileBytesMax} are allowed; name a configuration file`);
+    reject(`has ${bytes.length} bytes, at most ${fileBytesMax} are allowed; name a configuration file`);
   }
   return textOf(bytes, file);
 }

@@ -43,7 +43,7 @@ function leaf<T>(values: string, check: Check<T>) {
 export function wholeNumber(min: number, max: number, unit: string) {
   return leaf(`integer, ${min} to ${max} ${unit}`, (value): number | WrongValue => {
     if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max) return value;
-    return refused(value, `write a whole number from ${min} to ${max} (${unit})`);
+    return rejected(value, `write a whole number from ${min} to ${max} (${unit})`);
   });
 }
 
@@ -57,7 +57,7 @@ export function byteCount(min: number, max: number, step = 1) {
   return leaf(`size, ${range}`, (value): number | WrongValue => {
     const bytes = typeof value === 'string' ? parseBytes(value) : value;
     const fits = typeof bytes === 'number' && Number.isInteger(bytes) && bytes >= min && bytes <= max;
-    return fits && bytes % step === 0 ? bytes : refused(value, allowed);
+    return fits && bytes % step === 0 ? bytes : rejected(value, allowed);
   });
 }
 
@@ -68,7 +68,7 @@ export function optionalByteCount(min: number) {
     if (value === 'auto' || value === 'off') return value;
     const bytes = typeof value === 'string' ? parseBytes(value) : value;
     const fits = typeof bytes === 'number' && Number.isSafeInteger(bytes) && bytes >= min;
-    return fits ? bytes : refused(value, `write auto, off, or at least ${shownBytes(min)}, such as "1 GiB"`);
+    return fits ? bytes : rejected(value, `write auto, off, or at least ${shownBytes(min)}, such as "1 GiB"`);
   });
 }
 
@@ -84,14 +84,14 @@ function shownBytes(bytes: number): string {
 
 export function flag() {
   return leaf('`true` or `false`', (value): boolean | WrongValue =>
-    typeof value === 'boolean' ? value : refused(value, 'write true or false'),
+    typeof value === 'boolean' ? value : rejected(value, 'write true or false'),
   );
 }
 
 /** A number from 0 to 100, which may be fractional. */
 export function percentage() {
   return leaf('number, 0 to 100', (value): number | WrongValue =>
-    typeof value === 'number' && value >= 0 && value <= 100 ? value : refused(value, 'write 0 to 100, such as 0.5'),
+    typeof value === 'number' && value >= 0 && value <= 100 ? value : rejected(value, 'write 0 to 100, such as 0.5'),
   );
 }
 
@@ -113,7 +113,7 @@ export function collectorUrl() {
 export function choice<const Word extends string>(words: readonly Word[]) {
   return leaf(words.map((word) => `\`${word}\``).join(', '), (value): Word | WrongValue => {
     const word = words.find((one) => one === value);
-    return word ?? refused(value, `write one of ${words.join(', ')}`);
+    return word ?? rejected(value, `write one of ${words.join(', ')}`);
   });
 }
 
@@ -123,7 +123,7 @@ export function entryName() {
     const [, index = '', hash = ''] =
       (typeof value === 'string' && /^([1-9]\d{0,14}):([0-9a-f]{16})$/.exec(value)) || [];
     if (hash !== '') return { index: Number(index), hash };
-    return refused(value, 'write the index and hash from the log message, such as 1234:0123456789abcdef');
+    return rejected(value, 'write the index and hash from the log message, such as 1234:0123456789abcdef');
   });
 }
 
@@ -140,7 +140,7 @@ const idPattern = /^[a-z0-9](?:[a-z0-9-]{0,62}[a-z0-9])?$/;
 export function matching(pattern: RegExp, instead: string) {
   return leaf('text', (value): string | WrongValue => {
     if (typeof value === 'string' && pattern.test(value)) return value;
-    return isUnquoted(value) ? new WrongValue(needsQuotes) : refused(value, instead);
+    return isUnquoted(value) ? new WrongValue(needsQuotes) : rejected(value, instead);
   });
 }
 
@@ -171,7 +171,7 @@ function path(unitsMin: number, instead: string) {
   return leaf('path', (value): string | WrongValue => {
     const isText = typeof value === 'string' && !value.includes('\0');
     if (isUnquoted(value)) return new WrongValue(needsQuotes);
-    return isText && value.length >= unitsMin && value.length <= textUnitsMax ? value : refused(value, instead);
+    return isText && value.length >= unitsMin && value.length <= textUnitsMax ? value : rejected(value, instead);
   });
 }
 
@@ -181,7 +181,7 @@ export function duration(min: string, max: string) {
   return leaf(`duration, ${min} to ${max}`, (value): number | WrongValue => {
     const ms = typeof value === 'string' ? durationOf(value) : undefined;
     if (ms !== undefined && ms >= msMin && ms <= msMax) return Math.round(ms);
-    return refused(value, `write ${min} to ${max}, such as 6h`);
+    return rejected(value, `write ${min} to ${max}, such as 6h`);
   });
 }
 
@@ -189,7 +189,7 @@ export function duration(min: string, max: string) {
 export function network() {
   return leaf('network', (value): Network | WrongValue => {
     const parsed = typeof value === 'string' ? parseNetwork(value) : undefined;
-    return parsed ?? refused(value, 'write the first address of a network and its length, such as "10.0.0.0/8"');
+    return parsed ?? rejected(value, 'write the first address of a network and its length, such as "10.0.0.0/8"');
   });
 }
 
@@ -216,10 +216,10 @@ export function nameServer() {
   );
 }
 
-function address(portMin: number, refuse: (parsed: HostPort) => string | undefined) {
+function address(portMin: number, reject: (parsed: HostPort) => string | undefined) {
   return leaf('host:port', (value): HostPort | WrongValue => {
     const parsed = parsedAddress(value, portMin);
-    const reason = parsed instanceof WrongValue ? undefined : refuse(parsed);
+    const reason = parsed instanceof WrongValue ? undefined : reject(parsed);
     return reason === undefined ? parsed : new WrongValue(`is ${shown(value)}; ${reason}`);
   });
 }
@@ -229,7 +229,7 @@ function parsedAddress(value: unknown, portMin: number): HostPort | WrongValue {
   if (Array.isArray(value)) return new WrongValue('is a list; write an IPv6 address in quotes, such as "[::1]:7400"');
   const parsed = typeof value === 'string' ? parseHostPort(value) : undefined;
   if (parsed !== undefined && parsed.port >= portMin) return parsed;
-  return refused(value, `write host:port with a port of ${portMin} to ${portMax}, such as 127.0.0.1:7400`);
+  return rejected(value, `write host:port with a port of ${portMin} to ${portMax}, such as 127.0.0.1:7400`);
 }
 
 /** An RFC 1123 label, plus "_", which Compose and other tools use in container names. */
@@ -257,7 +257,7 @@ function isHost(text: string): boolean {
 export function hostName() {
   const instead = 'write a host name without a port, such as "registry.example.com"';
   return leaf('host name', (value): string | WrongValue =>
-    typeof value === 'string' && isHost(value) ? value : refused(value, instead),
+    typeof value === 'string' && isHost(value) ? value : rejected(value, instead),
   );
 }
 
@@ -265,7 +265,7 @@ export function formatHostPort({ host, port }: HostPort): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-function refused(value: unknown, instead: string): WrongValue {
+function rejected(value: unknown, instead: string): WrongValue {
   if (value === undefined) return new WrongValue(`is missing; ${instead}`);
   if (value === null) return new WrongValue(`is empty; ${instead}`);
   return new WrongValue(`is ${shown(value)}; ${instead}`);

@@ -61,7 +61,7 @@ export const httpLimits: HttpLimits = {
 const timeoutCheckMs = 1_000;
 
 /** Status codes with which a well-formed request can be rejected. */
-const refusals: ReadonlySet<StatusCode> = new Set([
+const rejections: ReadonlySet<StatusCode> = new Set([
   'UNAUTHENTICATED',
   'PERMISSION_DENIED',
   'RESOURCE_EXHAUSTED',
@@ -141,7 +141,7 @@ export class HttpServer {
     this.#server.maxRequestsPerSocket = limits.requestsPerConnectionMax;
     this.#server.setTimeout(limits.socketTimeoutMs, (socket) => socket.destroy());
     this.#server.on('request', (request, response) => {
-      this.#answer(request, response).catch((error: unknown) => {
+      this.#respond(request, response).catch((error: unknown) => {
         options.onError(error);
         response.destroy();
       });
@@ -173,7 +173,7 @@ export class HttpServer {
     });
   }
 
-  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { clock, limits = httpLimits, onError, routes } = this.#options;
     const [path = ''] = (request.url ?? '').split('?', 1);
     const route = routes.find((each) => (each.isPrefix === true ? path.startsWith(each.path) : each.path === path));
@@ -190,14 +190,14 @@ export class HttpServer {
       if (response.headersSent) throw error;
       onError(error);
       const failure = internalError();
-      const page = route?.refusal?.(failure) ?? { status: 500, contentType: textType, body: `${failure.message}\n` };
+      const page = route?.rejection?.(failure) ?? { status: 500, contentType: textType, body: `${failure.message}\n` };
       await send(page);
     }
   }
 
   async #page(request: IncomingMessage, route: Route | undefined): Promise<Page> {
     const { admit, routes } = this.#options;
-    const { methods = readMethods, refusal = rejectionPage } = route ?? {};
+    const { methods = readMethods, rejection = rejectionPage } = route ?? {};
     this.#idle?.count(request.socket, 1);
     try {
       await admit?.(request, route);
@@ -206,9 +206,9 @@ export class HttpServer {
         return { status: 405, contentType: textType, body: `Use ${methods.join(' or ')}.\n`, headers };
       }
       if (route === undefined) return { status: 404, contentType: textType, body: notFoundText(routes) };
-      return await route.answer(request);
+      return await route.respond(request);
     } catch (error) {
-      const page = error instanceof RollcallError ? refusal(error) : undefined;
+      const page = error instanceof RollcallError ? rejection(error) : undefined;
       if (page === undefined) throw error;
       return page;
     } finally {
@@ -219,7 +219,7 @@ export class HttpServer {
 
 /** Returns undefined if the error is an internal error rather than a rejection. */
 function rejectionPage({ code, message, retryAfterMs }: RollcallError): Page | undefined {
-  if (!refusals.has(code)) return undefined;
+  if (!rejections.has(code)) return undefined;
   const status = httpStatuses[code];
   const headers: Record<string, string> = {};
   if (status === 401) headers['WWW-Authenticate'] = 'Bearer';
@@ -237,10 +237,15 @@ function secure(server: Server, { tls, clock, onConnection }: HttpServerOptions,
     onConnection?.(socket);
     serve.call(server, socket);
   };
-  const door = new TlsAcceptor({ source: tls.source, callers: 'clients', protocol: 'http/1.1', onConnection: hand });
+  const acceptor = new TlsAcceptor({
+    source: tls.source,
+    callers: 'clients',
+    protocol: 'http/1.1',
+    onConnection: hand,
+  });
   server.on('connection', (socket: Socket) => {
     firstBytes(socket, { clock, count: 1, withinMs: silentMsMax }, ([byte]) => {
-      if (byte === tlsHandshake) door.take(socket);
+      if (byte === tlsHandshake) acceptor.take(socket);
       else if (mayBePlaintext(tls, socket)) hand(socket);
       else socket.destroy();
     });

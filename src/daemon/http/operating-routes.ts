@@ -23,18 +23,18 @@ export function operatingRoutes({ metrics, health, isReady }: OperatingRoutesOpt
     {
       path: '/metrics',
       text: 'metrics for Prometheus',
-      answer: async () => ({ status: 200, contentType: metrics.contentType, body: await scraped() }),
+      respond: async () => ({ status: 200, contentType: metrics.contentType, body: await scraped() }),
     },
     {
       path: '/healthz',
       text: '200 while this member serves, otherwise 503 with the reason',
-      answer: () => healthPage(health()),
+      respond: () => healthPage(health()),
     },
     ...(isReady === undefined ? [] : [readyRoute(health, isReady)]),
     {
       path: '/livez',
       text: '200 while the process responds',
-      answer: () => ({ status: 200, contentType: jsonType, body: '{"status":"live"}\n' }),
+      respond: () => ({ status: 200, contentType: jsonType, body: '{"status":"live"}\n' }),
     },
   ];
 }
@@ -43,7 +43,7 @@ function readyRoute(health: OperatingRoutesOptions['health'], isReady: () => boo
   return {
     path: '/readyz',
     text: 'the same as /healthz, but also 200 while this member serves stale reads without a leader',
-    answer: () => ({ ...healthPage(health()), status: isReady() ? 200 : 503 }),
+    respond: () => ({ ...healthPage(health()), status: isReady() ? 200 : 503 }),
   };
 }
 

@@ -22,9 +22,9 @@ export interface Route {
   /** Description for the list of routes in a 404 response. */
   readonly text: string;
   /** Throws RollcallError to reject the request. */
-  readonly answer: (request: IncomingMessage) => Page | Promise<Page>;
+  readonly respond: (request: IncomingMessage) => Page | Promise<Page>;
   /** Renders a rejection, or returns undefined for an internal error. Default: plain text. */
-  readonly refusal?: (error: RollcallError) => Page | undefined;
+  readonly rejection?: (error: RollcallError) => Page | undefined;
   /**
    * Who may use an unknown host name without a token: `anybody`, for routes that need no permission, or `programs`,
    * meaning callers that do not look like a browser page. Default: nobody.

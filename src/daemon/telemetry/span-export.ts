@@ -74,7 +74,7 @@ export class SpanExport implements SpanSource {
     const decides = isKnown && flags !== undefined;
     if (isWanted && (decides || this.#isDrawn())) {
       // Without a span the headers stay unchanged, so the services behind this process still record the call.
-      if (isStream || !this.#hasRoom(isKnown)) return undefined;
+      if (isStream || !this.#hasCapacity(isKnown)) return undefined;
       return new CallSpan(this.#recording, name, asServer, parent);
     }
     // An authenticated caller's sampling decision is still propagated downstream.
@@ -97,7 +97,7 @@ export class SpanExport implements SpanSource {
     return random.below('sample', percentSteps) < (settings.samplePercent / 100) * percentSteps;
   }
 
-  #hasRoom(isKnown: boolean): boolean {
+  #hasCapacity(isKnown: boolean): boolean {
     const { isPaused } = this.#queue;
     if (!isPaused && this.#buckets[isKnown ? 'known' : 'others'].take()) return true;
     this.#options.onDropped(isPaused ? 'collector' : 'rate', 1);

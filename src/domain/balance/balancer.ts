@@ -1,7 +1,7 @@
 import { priorities } from '../routing/routing.ts';
 import { type HashRing, hashRing, loadBound, nodesFor } from './hash-ring.ts';
 import { capacityFactors, capacityOf, type LoadReport } from './load-report.ts';
-import { evenRoll, nearPart, placeAt, type Share, type Shares, sharesOf } from './shares.ts';
+import { evenRoll, localZoneShare, placeAt, type Share, type Shares, sharesOf } from './shares.ts';
 
 /** How to choose among the instances that can be called. */
 export type Policy = (typeof policies)[number];
@@ -267,7 +267,7 @@ export class Balancer<T extends Target> {
     this.#open = open;
     this.#avoided = this.#order.flatMap((each) => (!each.isOpen && each.avoidedUntilMs > nowMs ? [each.target] : []));
     // Avoided instances count as absent, so calls may spill over to the standby zones.
-    this.#shares = sharesOf(shares, nearPart(open.filter(isCalled).length, this.#order.filter(isCalled).length));
+    this.#shares = sharesOf(shares, localZoneShare(open.filter(isCalled).length, this.#order.filter(isCalled).length));
     this.#sharesUntilMs = isMoving ? nowMs + shareAgeMsMax : Number.POSITIVE_INFINITY;
     for (const { avoidedUntilMs } of this.#order) {
       if (avoidedUntilMs > nowMs) this.#sharesUntilMs = Math.min(this.#sharesUntilMs, avoidedUntilMs);

@@ -1,6 +1,6 @@
 // Rules for retrying a failed call on another instance.
 
-export const retryBounds = {
+export const retryLimits = {
   /** Instances that one call may try. */
   attemptsMax: 3,
   /** Connect timeout: a dead host does not respond at all. */

@@ -12,15 +12,15 @@ export interface Shares {
   readonly areEqual: boolean;
 }
 
-/** Overprovisioning factor of a zone; see `nearPart`. */
-const spareOfZone = 1.4;
+/** Overprovisioning factor of a zone; see `localZoneShare`. */
+const zoneOverprovisioning = 1.4;
 
 /**
  * Which part of the calls stays in the caller's zone: all of them, until so many of its instances are missing that the
  * others would get 1.4 times their usual load.
  */
-export function nearPart(available: number, registered: number): number {
-  return registered === 0 ? 0 : Math.min(1, (spareOfZone * available) / registered);
+export function localZoneShare(available: number, registered: number): number {
+  return registered === 0 ? 0 : Math.min(1, (zoneOverprovisioning * available) / registered);
 }
 
 /** @param near The part of the calls that stays in the caller's zone; without effect if either side is empty. */

@@ -1,4 +1,4 @@
-import { nearPart } from '../balance/shares.ts';
+import { localZoneShare } from '../balance/shares.ts';
 import { type RoutePart, routeParts } from './route-parts.ts';
 import type { CallableSet, Choosable } from './callable-set.ts';
 import { chooseFrom, subsetWeights } from './choose-instances.ts';
@@ -106,7 +106,7 @@ function fractionsOf<Instance extends Choosable>(
   };
   const [near, far] = [side(true), side(false)];
   const available = near.own.length === 0 ? 0 : near.all.length;
-  const staying = far.own.length === 0 ? 1 : nearPart(available, Math.max(available, registeredInZone));
+  const staying = far.own.length === 0 ? 1 : localZoneShare(available, Math.max(available, registeredInZone));
   const fractions = new Map<Instance, { priority: number; fraction: number }>();
   for (const [{ all, own }, part] of [
     [near, staying],

@@ -50,26 +50,26 @@ export class Agent implements PathHandler {
     this.#parts = parts;
   }
 
-  async answer(asked: ConsulRequest, path: string): Promise<ConsulResponse | undefined> {
+  async respond(request: ConsulRequest, path: string): Promise<ConsulResponse | undefined> {
     const { members, registered, sync } = this.#parts;
-    await registered.whole(asked.signal);
-    if (path === agentPaths.sync || path === agentPaths.dns) return this.#forAgent(asked, path);
-    if (path === agentPaths.permissions) return this.#read(asked, () => sync.permissionsOf(this.#agentOf(asked)));
+    await registered.whole(request.signal);
+    if (path === agentPaths.sync || path === agentPaths.dns) return this.#forAgent(request, path);
+    if (path === agentPaths.permissions) return this.#read(request, () => sync.permissionsOf(this.#agentOf(request)));
     const [area = '', kind = '', ...rest] = path.split('/');
     const id = rest.join('/');
-    if (path === 'self') return this.#read(asked, () => selfOf(asked, this.#agentOf(asked), members, registered));
-    if (path === 'members') return this.#read(asked, () => serfMembersOf(asked, members, registered));
-    if (path === 'services') return this.#services(asked);
-    if (path === 'checks') return this.#checks(asked);
-    if (path === 'service/register') return this.#register(asked);
-    if (path === 'check/register') return this.#registerCheck(asked);
-    if (area === 'health' && kind === 'service') return this.#health(asked, rest);
-    if (path === 'maintenance') return this.#maintainNode(asked);
+    if (path === 'self') return this.#read(request, () => selfOf(request, this.#agentOf(request), members, registered));
+    if (path === 'members') return this.#read(request, () => serfMembersOf(request, members, registered));
+    if (path === 'services') return this.#services(request);
+    if (path === 'checks') return this.#checks(request);
+    if (path === 'service/register') return this.#register(request);
+    if (path === 'check/register') return this.#registerCheck(request);
+    if (area === 'health' && kind === 'service') return this.#health(request, rest);
+    if (path === 'maintenance') return this.#maintainNode(request);
     if (area === 'service' && kind !== '') {
-      const changed = id === '' ? undefined : await this.#changeService(asked, kind, id);
-      return changed ?? this.#read(asked, () => this.#one(asked, path.slice('service/'.length)));
+      const changed = id === '' ? undefined : await this.#changeService(request, kind, id);
+      return changed ?? this.#read(request, () => this.#one(request, path.slice('service/'.length)));
     }
-    if (area === 'check' && id !== '') return this.#changeCheck(asked, kind, id);
+    if (area === 'check' && id !== '') return this.#changeCheck(request, kind, id);
     return undefined;
   }
 
@@ -82,122 +82,122 @@ export class Agent implements PathHandler {
     return resolveDns && { body: await agentDnsResponse(request, by.address, resolveDns) };
   }
 
-  async #read(asked: ConsulRequest, read: () => unknown): Promise<ConsulResponse> {
-    requireMethod('GET', asked);
+  async #read(request: ConsulRequest, read: () => unknown): Promise<ConsulResponse> {
+    requireMethod('GET', request);
     return { body: await read() };
   }
 
-  async #services(asked: ConsulRequest): Promise<ConsulResponse> {
-    const filter = filterFor(asked.parameters, serviceOf(sample));
-    const body = LazyJson.object(await this.#own(asked), (entry) =>
+  async #services(request: ConsulRequest): Promise<ConsulResponse> {
+    const filter = filterFor(request.parameters, serviceOf(sample));
+    const body = LazyJson.object(await this.#own(request), (entry) =>
       [entry]
         .filter(isOfService)
         .map(serviceOf)
         .filter(filter)
         .map((each) => [each.ID, each]),
     );
-    return this.#read(asked, () => body);
+    return this.#read(request, () => body);
   }
 
-  async #checks(asked: ConsulRequest): Promise<ConsulResponse> {
-    const filter = filterFor(asked.parameters, sample.Checks[0]);
+  async #checks(request: ConsulRequest): Promise<ConsulResponse> {
+    const filter = filterFor(request.parameters, sample.Checks[0]);
     // Consul's agents do not list the check of their own machine.
-    const body = LazyJson.object(await this.#own(asked), ({ Checks: checks }) =>
+    const body = LazyJson.object(await this.#own(request), ({ Checks: checks }) =>
       checks.filter((each) => each.CheckID !== 'serfHealth' && filter(each)).map((each) => [each.CheckID, each]),
     );
-    return this.#read(asked, () => body);
+    return this.#read(request, () => body);
   }
 
-  async #one(asked: ConsulRequest, id: string): Promise<object> {
+  async #one(request: ConsulRequest, id: string): Promise<object> {
     const { registrations, services } = this.#parts;
-    services.authorizeList(asked.caller);
-    const name = await registrations.readable(id, this.#agentOf(asked)).catch((error: unknown) => {
+    services.authorizeList(request.caller);
+    const name = await registrations.readable(id, this.#agentOf(request)).catch((error: unknown) => {
       if (error instanceof NotFound) return undefined;
       throw error;
     });
-    const [entry] = name === undefined ? [] : services.own([name], asked.caller);
+    const [entry] = name === undefined ? [] : services.own([name], request.caller);
     if (entry === undefined) throw new NotFound(`unknown service ID: ${id}`);
     return serviceOf(entry);
   }
 
-  async #register(asked: ConsulRequest): Promise<ConsulResponse> {
-    requireMethod('PUT', asked);
-    const fields = await fieldsOf(asked.request, bodyBytesMax);
-    const replacesChecks = asked.parameters.flag('replace-existing-checks');
-    return { body: await this.#parts.registrations.register(fields, replacesChecks, this.#agentOf(asked)) };
+  async #register(request: ConsulRequest): Promise<ConsulResponse> {
+    requireMethod('PUT', request);
+    const fields = await fieldsOf(request.request, bodyBytesMax);
+    const replacesChecks = request.parameters.flag('replace-existing-checks');
+    return { body: await this.#parts.registrations.register(fields, replacesChecks, this.#agentOf(request)) };
   }
 
-  async #registerCheck(asked: ConsulRequest): Promise<ConsulResponse> {
-    requireMethod('PUT', asked);
-    const fields = await fieldsOf(asked.request, bodyBytesMax);
+  async #registerCheck(request: ConsulRequest): Promise<ConsulResponse> {
+    requireMethod('PUT', request);
+    const fields = await fieldsOf(request.request, bodyBytesMax);
     if (fields.text('Name') === '') throw new BadRequest('Missing check name');
-    return { body: await this.#parts.registrations.registerCheck(fields, this.#agentOf(asked)) };
+    return { body: await this.#parts.registrations.registerCheck(fields, this.#agentOf(request)) };
   }
 
-  async #changeService(asked: ConsulRequest, kind: string, id: string): Promise<ConsulResponse | undefined> {
+  async #changeService(request: ConsulRequest, kind: string, id: string): Promise<ConsulResponse | undefined> {
     const { registrations } = this.#parts;
-    const { parameters } = asked;
+    const { parameters } = request;
     if (kind === 'deregister') {
-      requireMethod('PUT', asked);
-      return { body: await registrations.deregister(id, this.#agentOf(asked)) };
+      requireMethod('PUT', request);
+      return { body: await registrations.deregister(id, this.#agentOf(request)) };
     }
     if (kind !== 'maintenance') return undefined;
-    requireMethod('PUT', asked);
-    return { body: await registrations.setMaintenance(id, maintenanceIn(parameters), this.#agentOf(asked)) };
+    requireMethod('PUT', request);
+    return { body: await registrations.setMaintenance(id, maintenanceIn(parameters), this.#agentOf(request)) };
   }
 
-  async #maintainNode(asked: ConsulRequest): Promise<ConsulResponse> {
-    requireMethod('PUT', asked);
-    await this.#parts.registrations.setNodeMaintenance(maintenanceIn(asked.parameters), this.#agentOf(asked));
+  async #maintainNode(request: ConsulRequest): Promise<ConsulResponse> {
+    requireMethod('PUT', request);
+    await this.#parts.registrations.setNodeMaintenance(maintenanceIn(request.parameters), this.#agentOf(request));
     return { body: undefined };
   }
 
-  async #changeCheck(asked: ConsulRequest, kind: string, id: string): Promise<ConsulResponse | undefined> {
+  async #changeCheck(request: ConsulRequest, kind: string, id: string): Promise<ConsulResponse | undefined> {
     const { registrations } = this.#parts;
     const status = wordStatuses.get(kind);
     if (status === undefined && kind !== 'update' && kind !== 'deregister') return undefined;
-    requireMethod('PUT', asked);
-    const by = this.#agentOf(asked);
+    requireMethod('PUT', request);
+    const by = this.#agentOf(request);
     if (kind === 'deregister') return { body: await registrations.deregisterCheck(id, by) };
     if (status !== undefined)
-      return { body: await registrations.setStatus(id, status, asked.parameters.text('note'), by) };
-    const fields = await fieldsOf(asked.request, bodyBytesMax);
+      return { body: await registrations.setStatus(id, status, request.parameters.text('note'), by) };
+    const fields = await fieldsOf(request.request, bodyBytesMax);
     return { body: await registrations.setStatus(id, checkedStatus(fields.text('Status')), fields.text('Output'), by) };
   }
 
   /** Reports the worst check of a service on this node as the HTTP status. */
-  async #health(asked: ConsulRequest, [kind, ...rest]: readonly string[]): Promise<ConsulResponse | undefined> {
+  async #health(request: ConsulRequest, [kind, ...rest]: readonly string[]): Promise<ConsulResponse | undefined> {
     const name = rest.join('/');
     if ((kind !== 'id' && kind !== 'name') || name === '') return undefined;
-    requireMethod('GET', asked);
+    requireMethod('GET', request);
     const found: ServiceEntry[] = [];
     const { registrations, services } = this.#parts;
-    services.authorizeList(asked.caller);
+    services.authorizeList(request.caller);
     const entries =
       kind === 'id'
-        ? services.own(registrations.readableOnNode(name, this.#agentOf(asked)), asked.caller)
-        : await this.#own(asked, (each) => each.name.service === name.toLowerCase());
-    await asked.work.forEach(entries, (entry) => {
-      asked.work.retain(JSON.stringify(entry).length);
+        ? services.own(registrations.readableOnNode(name, this.#agentOf(request)), request.caller)
+        : await this.#own(request, (each) => each.name.service === name.toLowerCase());
+    await request.work.forEach(entries, (entry) => {
+      request.work.retain(JSON.stringify(entry).length);
       if (kind === 'id' || entry.Service.Service === name) found.push(entry);
     });
     const [first] = found;
     if (first === undefined) throw new NotFound(`Unknown service ${JSON.stringify(name)}`);
     const worst = worstOf((kind === 'id' ? [first] : found).flatMap(({ Checks: checks }) => checks));
     const status = healthStatusCodes[worst];
-    if (asked.parameters.text('format') === 'text') return { status, body: new PlainText(worst) };
+    if (request.parameters.text('format') === 'text') return { status, body: new PlainText(worst) };
     return { status, body: kind === 'id' ? healthOf(first) : LazyJson.array(found, (entry) => [healthOf(entry)]) };
   }
 
   async #own(
-    asked: ConsulRequest,
+    request: ConsulRequest,
     matches: (each: Registered) => boolean = () => true,
   ): Promise<Iterable<ServiceEntry>> {
     const { registrations, services } = this.#parts;
-    const onNode = await registrations.onNode(this.#agentOf(asked));
+    const onNode = await registrations.onNode(this.#agentOf(request));
     return services.own(
       onNode.filter(matches).map(({ name }) => name),
-      asked.caller,
+      request.caller,
     );
   }
 

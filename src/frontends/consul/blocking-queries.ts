@@ -59,14 +59,14 @@ export class BlockingQueries {
    * Waits for a change that the client does not know yet, and returns the index of the response. Checks permission and
    * freshness before, during and after the wait.
    */
-  async until(asked: ConsulRequest, subject: Subject): Promise<number> {
+  async until(request: ConsulRequest, subject: Subject): Promise<number> {
     const { access, replica } = this.#options;
-    const { caller, parameters } = asked;
+    const { caller, parameters } = request;
     const { index, isStale } = parameters;
     if (parameters.has('stale') && parameters.has('consistent')) {
       throw new BadRequest('Cannot specify ?stale with ?consistent: choose one');
     }
-    waitMsOf(asked);
+    waitMsOf(request);
     const check = async (isUpToDate: boolean): Promise<void> => {
       const needsBarrier = !isStale && (!isUpToDate || parameters.has('consistent') || this.#isCutOff());
       if (needsBarrier) await replica.readBarrier();
@@ -77,7 +77,7 @@ export class BlockingQueries {
     // A query that is going to wait for the next change needs no read barrier first.
     await check(index > this.at(0) && index <= this.now() && replica.status().leader !== '');
     const hold: Hold = async (wait) => {
-      await this.hold(asked, { authorize: subject.authorize, needsLeader: !isStale }, wait);
+      await this.hold(request, { authorize: subject.authorize, needsLeader: !isStale }, wait);
       await check(true);
     };
     return untilChanged(subject, index, () => replica.state, hold);
@@ -85,13 +85,13 @@ export class BlockingQueries {
 
   /** Runs `wait` as a blocking query: see `Hold`. */
   async hold(
-    asked: ConsulRequest,
+    request: ConsulRequest,
     conditions: Conditions,
     wait: (signal: AbortSignal) => Promise<void>,
   ): Promise<void> {
     const { clock } = this.#options;
-    const { caller, work } = asked;
-    const ms = waitMsOf(asked);
+    const { caller, work } = request;
+    const ms = waitMsOf(request);
     const end = new AbortController();
     const holding = this.#quota.acquire(quotaKeyOf(caller), () => end.abort(this.#overloaded()));
     if (holding === undefined) throw this.#overloaded();

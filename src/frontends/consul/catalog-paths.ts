@@ -25,64 +25,64 @@ export class CatalogPaths implements PathHandler {
     this.#parts = parts;
   }
 
-  async answer(asked: ConsulRequest, path: string): Promise<ConsulResponse | undefined> {
-    if (path === 'register') return this.#parts.writes.register(asked);
-    if (path === 'deregister') return this.#parts.writes.deregister(asked);
+  async respond(request: ConsulRequest, path: string): Promise<ConsulResponse | undefined> {
+    if (path === 'register') return this.#parts.writes.register(request);
+    if (path === 'deregister') return this.#parts.writes.deregister(request);
     const [kind = '', ...rest] = path.split('/');
     const name = rest.join('/');
     const read = this.#readOf(name === '' ? kind : `${kind}/`);
     if (name === '' && this.#readOf(`${kind}/`) !== undefined) throw missingName(kind);
     if (read === undefined) return undefined;
-    requireMethod('GET', asked);
-    return read(asked, name);
+    requireMethod('GET', request);
+    return read(request, name);
   }
 
   /** Checks of a node, and of the services on it. */
-  async checksOnNode(asked: ConsulRequest, name: string): Promise<ConsulResponse> {
-    const index = await this.#parts.lists.untilChanged(asked);
-    const filter = filterFor(asked.parameters, sample.Checks[0]);
+  async checksOnNode(request: ConsulRequest, name: string): Promise<ConsulResponse> {
+    const index = await this.#parts.lists.untilChanged(request);
+    const filter = filterFor(request.parameters, sample.Checks[0]);
     // Each service repeats the checks of its node.
     const isNew = firstOccurrence();
-    const body = LazyJson.array(this.#entriesOn(asked, name), ({ Checks: checks }) =>
+    const body = LazyJson.array(this.#entriesOn(request, name), ({ Checks: checks }) =>
       checks.filter((check) => isNew(`${check.ServiceName} ${check.CheckID}`) && filter(check)),
     );
     return { index, body };
   }
 
   /** Rollcall has no service mesh. */
-  async none(asked: ConsulRequest): Promise<ConsulResponse> {
-    return { index: await this.#parts.lists.untilChanged(asked), body: [] };
+  async none(request: ConsulRequest): Promise<ConsulResponse> {
+    return { index: await this.#parts.lists.untilChanged(request), body: [] };
   }
 
-  #readOf(kind: string): ((asked: ConsulRequest, name: string) => Promise<ConsulResponse>) | undefined {
+  #readOf(kind: string): ((request: ConsulRequest, name: string) => Promise<ConsulResponse>) | undefined {
     const { lists, services } = this.#parts;
     switch (kind) {
       case 'datacenters':
         return async () => ({ body: services.datacenters() });
       case 'services':
-        return (asked) => lists.services(asked);
+        return (request) => lists.services(request);
       case 'service/':
-        return (asked, name) => services.instances(asked, name, catalogOf);
+        return (request, name) => services.instances(request, name, catalogOf);
       case 'connect/':
-        return (asked) => this.none(asked);
+        return (request) => this.none(request);
       case 'nodes':
-        return (asked) => lists.nodes(asked);
+        return (request) => lists.nodes(request);
       case 'node/':
-        return (asked, name) => this.#node(asked, name, 'object');
+        return (request, name) => this.#node(request, name, 'object');
       case 'node-services/':
-        return (asked, name) => this.#node(asked, name, 'array');
+        return (request, name) => this.#node(request, name, 'array');
       default:
         return undefined;
     }
   }
 
-  async #node(asked: ConsulRequest, name: string, shape: 'object' | 'array'): Promise<ConsulResponse> {
-    const index = await this.#parts.lists.untilChanged(asked);
-    const [first] = this.#entriesOn(asked, name);
+  async #node(request: ConsulRequest, name: string, shape: 'object' | 'array'): Promise<ConsulResponse> {
+    const index = await this.#parts.lists.untilChanged(request);
+    const [first] = this.#entriesOn(request, name);
     if (first === undefined) return { index, body: shape === 'object' ? null : { Node: null, Services: null } };
-    const filter = filterFor(asked.parameters, sample.Service);
+    const filter = filterFor(request.parameters, sample.Service);
     const shown = (entry: ServiceEntry): Service[] => (isOfService(entry) ? [entry.Service].filter(filter) : []);
-    const entries = this.#entriesOn(asked, name);
+    const entries = this.#entriesOn(request, name);
     const services =
       shape === 'array'
         ? LazyJson.array(entries, shown)
@@ -91,14 +91,14 @@ export class CatalogPaths implements PathHandler {
   }
 
   /** The node itself comes first, if it has a record. */
-  #entriesOn(asked: ConsulRequest, given: string): Iterable<ServiceEntry> {
+  #entriesOn(request: ConsulRequest, given: string): Iterable<ServiceEntry> {
     const { members, registered, services } = this.#parts;
-    const isExact = registered.onNode(asked.namespace, given).length > 0;
-    const node = isExact ? given : (registered.nodeNamed(asked.namespace, given)?.name ?? given);
-    const names = registered.onNode(asked.namespace, node).map(({ name }) => name);
+    const isExact = registered.onNode(request.namespace, given).length > 0;
+    const node = isExact ? given : (registered.nodeNamed(request.namespace, given)?.name ?? given);
+    const names = registered.onNode(request.namespace, node).map(({ name }) => name);
     const records = names.filter(({ service }) => service === nodeService);
     const others = names.filter(({ service }) => service !== nodeService);
-    const ofMember = members.entries(asked).filter((entry) => entry.Node.Node === node);
-    return chained(services.own(records, asked.caller), ofMember, services.own(others, asked.caller));
+    const ofMember = members.entries(request).filter((entry) => entry.Node.Node === node);
+    return chained(services.own(records, request.caller), ofMember, services.own(others, request.caller));
   }
 }

@@ -97,7 +97,7 @@ export class ConsulFrontEnd {
     this.#areas = new Map<string, PathHandler>([
       ['agent', new Agent({ members, nodes, registered, registrations, resolveDns, services, sync })],
       ['catalog', catalog],
-      ['health', { answer: (asked, path) => healthResponse(asked, path, services, catalog, lists) }],
+      ['health', { respond: (request, path) => healthResponse(request, path, services, catalog, lists) }],
       ['kv', new KeyPaths(options, waiting, changes)],
       ['session', new SessionPaths({ ...options, changes, members, nodeOf, writer }, waiting)],
       ['status', members],
@@ -105,7 +105,7 @@ export class ConsulFrontEnd {
     ]);
   }
 
-  async answer(request: IncomingMessage): Promise<Page> {
+  async respond(request: IncomingMessage): Promise<Page> {
     let work: ResponseWork | undefined;
     let hasLeft = false;
     const leave = (): void => {
@@ -116,11 +116,11 @@ export class ConsulFrontEnd {
     const forget = (): unknown => request.socket.off('close', leave);
     request.socket.once('close', leave);
     try {
-      const asked = await this.#askedIn(request);
-      ({ work } = asked);
+      const consulRequest = await this.#consulRequestOf(request);
+      ({ work } = consulRequest);
       work.onEnd(forget);
       if (hasLeft) work.end();
-      const page = await this.#page(asked);
+      const page = await this.#page(consulRequest);
       if (typeof page.body === 'string' || page.body instanceof Uint8Array) work.end();
       return page;
     } catch (error) {
@@ -133,7 +133,7 @@ export class ConsulFrontEnd {
     }
   }
 
-  async #askedIn(request: IncomingMessage): Promise<ConsulRequest> {
+  async #consulRequestOf(request: IncomingMessage): Promise<ConsulRequest> {
     const parameters = new Parameters(request);
     // A blocking query may monitor a lock, so it must fail as early here as on a member that has started.
     const isBlocking = Number(parameters.text('index')) > 0;
@@ -163,21 +163,21 @@ export class ConsulFrontEnd {
     await retried(check, clock, [...leaderLost, 'NOT_SERVING']).catch(() => undefined);
   }
 
-  async #page(asked: ConsulRequest): Promise<Page> {
-    const { caller, parameters, request } = asked;
+  async #page(consulRequest: ConsulRequest): Promise<Page> {
+    const { caller, parameters, request } = consulRequest;
     // An agent may repeat a write until it has sent the body, even an empty one.
     if (request.method === 'DELETE' && request.headers[agentHeaders.node] !== undefined) await bodyOf(request, 0);
     const [area = '', ...rest] = parameters.path.split('/');
-    const answer = await this.#areas.get(area)?.answer(asked, decodeURIComponent(rest.join('/')));
-    if (answer === undefined && !otherAreas.has(area) && !otherPaths.test(parameters.path)) {
+    const response = await this.#areas.get(area)?.respond(consulRequest, decodeURIComponent(rest.join('/')));
+    if (response === undefined && !otherAreas.has(area) && !otherPaths.test(parameters.path)) {
       throw new NotFound(`Invalid URL path: Consul has no /v1/${parameters.path}`);
     }
-    if (answer === undefined) throw unsupported(`${request.method} /v1/${parameters.path}`);
+    if (response === undefined) throw unsupported(`${request.method} /v1/${parameters.path}`);
     const authorize = (): void => checkCredential(this.#options.access, caller);
     // A write that was applied must not be reported as forbidden.
-    if (isRead(asked)) authorize();
-    const headers = this.#headers(answer, parameters);
-    return { status: answer.status ?? 200, headers, ...(await encodedBody(answer, asked, authorize)) };
+    if (isRead(consulRequest)) authorize();
+    const headers = this.#headers(response, parameters);
+    return { status: response.status ?? 200, headers, ...(await encodedBody(response, consulRequest, authorize)) };
   }
 
   #headers({ index }: ConsulResponse, parameters: Parameters): Readonly<Record<string, string>> {
@@ -217,7 +217,7 @@ const otherPaths =
 
 /** Serves `health/`. */
 async function healthResponse(
-  asked: ConsulRequest,
+  request: ConsulRequest,
   path: string,
   services: ServiceReads,
   catalog: CatalogPaths,
@@ -226,13 +226,13 @@ async function healthResponse(
   const [, kind, name = ''] = /^(service|state|checks|node|connect|ingress)(?:\/(.*))?$/s.exec(path) ?? [];
   if (kind === undefined) return undefined;
   if (name === '') throw missingName(kind);
-  requireMethod('GET', asked);
-  if (kind === 'service') return services.instances(asked, name, (entry) => entry);
-  if (kind === 'state') return lists.checks(asked, name);
+  requireMethod('GET', request);
+  if (kind === 'service') return services.instances(request, name, (entry) => entry);
+  if (kind === 'state') return lists.checks(request, name);
   if (kind === 'checks')
-    return services.instances(asked, name, ({ Checks: checks }) => checks.filter((check) => check.ServiceID !== ''));
-  if (kind === 'node') return catalog.checksOnNode(asked, name);
-  return catalog.none(asked);
+    return services.instances(request, name, ({ Checks: checks }) => checks.filter((check) => check.ServiceID !== ''));
+  if (kind === 'node') return catalog.checksOnNode(request, name);
+  return catalog.none(request);
 }
 
 const statuses: Readonly<Partial<Record<RollcallError['code'], number>>> = {

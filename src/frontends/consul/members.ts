@@ -22,10 +22,10 @@ export class Members implements PathHandler {
     this.#options = options;
   }
 
-  async answer(asked: ConsulRequest, path: string): Promise<ConsulResponse | undefined> {
-    requireMethod('GET', asked);
+  async respond(request: ConsulRequest, path: string): Promise<ConsulResponse | undefined> {
+    requireMethod('GET', request);
     if (path === 'leader') return { body: this.leaderAddress() };
-    if (path === 'peers') return { body: this.nodes(asked).map(({ Address }) => `${Address}:8300`) };
+    if (path === 'peers') return { body: this.nodes(request).map(({ Address }) => `${Address}:8300`) };
     return undefined;
   }
 
@@ -41,8 +41,8 @@ export class Members implements PathHandler {
   }
 
   /** The members as instances of the service `consul`. */
-  entries(asked: ConsulRequest): readonly ServiceEntry[] {
-    return this.nodes(asked).map((node) => {
+  entries(request: ConsulRequest): readonly ServiceEntry[] {
+    return this.nodes(request).map((node) => {
       const instance = { spec: { service: 'consul', id: 'consul', endpoints: [{ port: 8_300 }] } };
       const at = { name: node.Node, address: node.Address };
       const written = { id: 'consul', node: at, agent: true, isAtNode: true, checks: [] } as const;
@@ -54,9 +54,9 @@ export class Members implements PathHandler {
   }
 
   /** The response to `agent/members`. */
-  agents(asked: ConsulRequest): readonly object[] {
-    const isWide = asked.parameters.has('wan');
-    return this.nodes(asked).map((node) =>
+  agents(request: ConsulRequest): readonly object[] {
+    const isWide = request.parameters.has('wan');
+    return this.nodes(request).map((node) =>
       agentOf({ ...node, Node: isWide ? `${node.Node}.${node.Datacenter}` : node.Node }),
     );
   }
@@ -67,10 +67,10 @@ export class Members implements PathHandler {
   }
 
   /** The response to `agent/self`. */
-  self(asked: ConsulRequest): object {
+  self(request: ConsulRequest): object {
     const { datacenter, replica, version } = this.#options;
     const { memberId } = replica;
-    const own = this.nodes(asked).find(({ Node: name }) => name === memberId);
+    const own = this.nodes(request).find(({ Node: name }) => name === memberId);
     return {
       Config: {
         Datacenter: datacenter,

@@ -45,7 +45,7 @@ export class Parameters {
   }
 
   /** The path and the parameters that determine the response body. */
-  get question(): string {
+  get cacheKey(): string {
     const query = new URLSearchParams(this.#query);
     for (const name of ['index', 'wait', 'token', 'stale', 'consistent']) query.delete(name);
     return `${this.path}?${query.toString()}`;

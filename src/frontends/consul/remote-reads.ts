@@ -19,26 +19,26 @@ export const remotePaths = /^(?:health\/(?:service|checks)|catalog\/service)\/./
 export async function remoteEntries(
   clusters: ClusterView,
   waiting: BlockingQueries,
-  asked: ConsulRequest,
+  request: ConsulRequest,
   service: string,
 ): Promise<{
   readonly index: number;
   readonly set: CallableSet<Candidate>;
   readonly list: () => Iterable<ListedInstance>;
 }> {
-  const { caller, datacenter: cluster, namespace, parameters } = asked;
-  const question = { namespace, service, cluster, endpoint: '', protocol: '', maybePortless: true, matcher: matchAll };
+  const { caller, datacenter: cluster, namespace, parameters } = request;
+  const query = { namespace, service, cluster, endpoint: '', protocol: '', maybePortless: true, matcher: matchAll };
   const at = (revision: number): number => indexOf(revision, { restored: undefined });
-  clusters.of(question, caller);
-  await clusters.known(question);
-  if (parameters.index >= at(clusters.read(question).revision)) {
+  clusters.of(query, caller);
+  await clusters.known(query);
+  if (parameters.index >= at(clusters.read(query).revision)) {
     // The other cluster's data does not depend on a leader here.
-    await waiting.hold(asked, { authorize: () => clusters.of(question, caller), needsLeader: false }, (signal) =>
-      untilCalled<void>((listener) => clusters.followElsewhere(question, listener), signal),
+    await waiting.hold(request, { authorize: () => clusters.of(query, caller), needsLeader: false }, (signal) =>
+      untilCalled<void>((listener) => clusters.followElsewhere(query, listener), signal),
     );
   }
-  const { revision, set } = clusters.of(question, caller);
-  const there = clusters.elsewhere(cluster, question);
+  const { revision, set } = clusters.of(query, caller);
+  const there = clusters.elsewhere(cluster, query);
   assertKnown(there);
   // Consul's clients cannot call through a gateway.
   const views = there.gateway === '' ? (there.instances?.views ?? []) : [];

@@ -36,7 +36,7 @@ export interface PathHandler {
    * @param path The decoded rest of the path. Ids and keys may contain slashes.
    * @returns Undefined for an unknown path.
    */
-  answer(asked: ConsulRequest, path: string): Promise<ConsulResponse | undefined>;
+  respond(request: ConsulRequest, path: string): Promise<ConsulResponse | undefined>;
 }
 
 export class PlainText {

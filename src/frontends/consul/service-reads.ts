@@ -73,17 +73,17 @@ export class ServiceReads {
 
   /** @param shownAs Renders one instance. Returned lists are concatenated. */
   async instances(
-    asked: ConsulRequest,
+    request: ConsulRequest,
     service: string,
     shownAs: (entry: ServiceEntry) => object,
   ): Promise<ConsulResponse> {
     const { members, registered, view } = this.#options;
-    const { caller, namespace, parameters } = asked;
+    const { caller, namespace, parameters } = request;
     const passing = parameters.flag('passing');
     const tags = parameters.all('tag').map((tag) => tag.toLowerCase());
     const isOnNode = nodeTest(parameters);
     const filter = filterFor(parameters, [shownAs(sample)].flat()[0]);
-    const question = allOf(namespace, service.toLowerCase());
+    const query = allOf(namespace, service.toLowerCase());
     const isWanted = (entry: ServiceEntry): boolean => {
       // An instance with a warning is callable, but not passing.
       if (passing && !entry.Checks.every(({ Status: status }) => status === 'passing')) return false;
@@ -100,35 +100,35 @@ export class ServiceReads {
       passing
         ? passingEntries(set, list, isFiltered ? (entry) => render(entry).length > 0 : undefined)
         : entriesOf(list());
-    if (asked.datacenter !== this.#options.datacenter) {
-      checkService('service', question.service);
-      const { index, list, set } = await remoteEntries(this.#options.clusters, this.#waiting, asked, question.service);
+    if (request.datacenter !== this.#options.datacenter) {
+      checkService('service', query.service);
+      const { index, list, set } = await remoteEntries(this.#options.clusters, this.#waiting, request, query.service);
       return { index, body: LazyJson.array(select(set, list), render) };
     }
-    const index = await this.#waiting.until(asked, {
+    const index = await this.#waiting.until(request, {
       authorize: () => {
-        this.#options.access.check('Resolve', caller, () => [serviceTarget(question)]);
-        if (!parameters.path.startsWith('health/checks/')) this.#options.noteLookup?.('consul', question, caller);
+        this.#options.access.check('Resolve', caller, () => [serviceTarget(query)]);
+        if (!parameters.path.startsWith('health/checks/')) this.#options.noteLookup?.('consul', query, caller);
       },
-      revision: () => view.read(question).revision,
-      changed: (_, signal) => untilCalled<void>((listener) => view.follow(question, listener), signal),
+      revision: () => view.read(query).revision,
+      changed: (_, signal) => untilCalled<void>((listener) => view.follow(query, listener), signal),
     });
     // Rollcall has no peering.
     if (parameters.text('peer') !== '') return { index, body: [] };
-    await registered.whole(asked.signal);
-    const own = question.service === 'consul' ? members.entries(asked) : [];
-    const { set } = view.read(question);
+    await registered.whole(request.signal);
+    const own = query.service === 'consul' ? members.entries(request) : [];
+    const { set } = view.read(query);
     // A tag or filter may name a role, which a missing instance may have lost.
     const missing = passing && set.degraded && !isFiltered ? set.instances.filter((each) => each.missing) : [];
-    const near = this.nearNode(asked);
+    const near = this.nearNode(request);
     const list = (): Iterable<ListedInstance> =>
-      chained(this.#list(question, passing ? set.failedOpen : undefined), this.#listMissing(question, missing));
+      chained(this.#list(query, passing ? set.failedOpen : undefined), this.#listMissing(query, missing));
     const entries = nearestFirst(near, () => chained(own, select(set, list)));
     const body = LazyJson.array(entries, render);
     if (own.length > 0 || parameters.has('pretty')) return { index, body };
     // The view of a service does not cover the records of its nodes.
-    const key = `${registered.recordChanges} ${namespace} ${parameters.question} ${near}`;
-    return { index, body: this.#shared.of(key, view.read(question), asked.work, (work) => body.chunks(work, false)) };
+    const key = `${registered.recordChanges} ${namespace} ${parameters.cacheKey} ${near}`;
+    return { index, body: this.#shared.of(key, view.read(query), request.work, (work) => body.chunks(work, false)) };
   }
 
   /** The node that `?near` names, or ''. */

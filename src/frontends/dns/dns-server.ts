@@ -12,7 +12,7 @@ import { UdpListener } from './udp-listener.ts';
 export type QueryOutcome = ResponseCode | 'unlisted' | 'limited';
 
 export interface DnsServerOptions {
-  readonly answerer: Pick<DnsResponder, 'answer' | 'failure' | 'refusal'>;
+  readonly responder: Pick<DnsResponder, 'answer' | 'failure' | 'rejection'>;
   readonly clock: Clock;
   readonly networks: readonly Network[];
   /** Rate limit per network, counted separately for UDP and TCP. */
@@ -37,7 +37,7 @@ const attemptsMax = 10;
 export class DnsServer {
   readonly #options: DnsServerOptions;
   /** UDP source addresses can be spoofed, so UDP must not consume the TCP allowance of real clients. */
-  readonly #bounds: Readonly<Record<'udp' | 'tcp', NetworkLimits>>;
+  readonly #limits: Readonly<Record<'udp' | 'tcp', NetworkLimits>>;
   readonly #connections = new Set<Socket>();
   readonly #quota: SharedQuota;
   #tcp: Server | undefined;
@@ -47,8 +47,8 @@ export class DnsServer {
   constructor(options: DnsServerOptions) {
     this.#options = options;
     this.#quota = options.quotas.create('dns_connections', dnsLimits.connectionsMax);
-    const bounds = (): NetworkLimits => new NetworkLimits(options.networks, options.queriesPerSecondMax, options.clock);
-    this.#bounds = { udp: bounds(), tcp: bounds() };
+    const limits = (): NetworkLimits => new NetworkLimits(options.networks, options.queriesPerSecondMax, options.clock);
+    this.#limits = { udp: limits(), tcp: limits() };
   }
 
   /** Resolves with the port. Rejects if the address is not available. */
@@ -86,7 +86,7 @@ export class DnsServer {
     const { clock, onQuery } = this.#options;
     const address = socket.remoteAddress ?? '';
     socket.on('error', ignore);
-    if (this.#bounds.tcp.of(address) === undefined) {
+    if (this.#limits.tcp.of(address) === undefined) {
       onQuery('unlisted', address);
       socket.destroy();
       return;
@@ -99,7 +99,7 @@ export class DnsServer {
     const send = (answer: Buffer): void => {
       socket.write(Buffer.concat([Buffer.of(answer.length >> 8, answer.length & 0xff), answer]));
     };
-    const answerAll = (): void => {
+    const respondToAll = (): void => {
       while (unread.length >= 2 && !socket.writableNeedDrain) {
         const end = 2 + unread.readUInt16BE(0);
         if (end > dnsLimits.queryBytesMax) return void socket.destroy();
@@ -113,9 +113,9 @@ export class DnsServer {
       else socket.resume();
     };
     this.#connections.add(socket);
-    socket.on('drain', answerAll).on('data', (bytes: Buffer) => {
+    socket.on('drain', respondToAll).on('data', (bytes: Buffer) => {
       unread = Buffer.concat([unread, bytes]);
-      answerAll();
+      respondToAll();
     });
     socket.on('close', () => {
       timer.cancel();
@@ -125,29 +125,29 @@ export class DnsServer {
   }
 
   /** Returns false if the bytes are not a query, or come from an unlisted network. */
-  #answer(bytes: Buffer, asker: QuerySource, send: (answer: Buffer) => void): boolean {
-    const { answerer, clock, onError, onQuery } = this.#options;
-    const allowance = this.#bounds[asker.isTcp ? 'tcp' : 'udp'].of(asker.address);
-    if (allowance === undefined) onQuery('unlisted', asker.address);
+  #answer(bytes: Buffer, source: QuerySource, send: (answer: Buffer) => void): boolean {
+    const { responder, clock, onError, onQuery } = this.#options;
+    const allowance = this.#limits[source.isTcp ? 'tcp' : 'udp'].of(source.address);
+    if (allowance === undefined) onQuery('unlisted', source.address);
     const query = allowance && readQuery(bytes);
     if (allowance === undefined || query === undefined) return false;
     if (!allowance.isLeft) {
-      onQuery('limited', asker.address);
+      onQuery('limited', source.address);
       // Every second UDP query is redirected to TCP, with a response no larger than the query.
-      if (asker.isTcp || this.#limited++ % 2 === 0) send(answerer.refusal(query, !asker.isTcp).bytes);
+      if (source.isTcp || this.#limited++ % 2 === 0) send(responder.rejection(query, !source.isTcp).bytes);
       return true;
     }
     const end = ({ bytes: answer, code }: DnsResult): void => {
-      onQuery(code, asker.address);
+      onQuery(code, source.address);
       send(answer);
     };
     const fail = (error: unknown): void => {
       onError(error);
-      end(answerer.failure(query));
+      end(responder.failure(query));
     };
     const startMs = clock.monotonicMs();
     try {
-      const answer = answerer.answer(query, asker);
+      const answer = responder.answer(query, source);
       allowance.spend(clock.monotonicMs() - startMs);
       if (answer instanceof Promise) answer.then(end, fail).catch(onError);
       else end(answer);

@@ -54,20 +54,20 @@ const classes = { internet: 1, any: 255 } as const;
 export function readQuery(bytes: Buffer): Query | undefined {
   // Ignore responses, or two servers could reply to each other forever.
   if (bytes.length < headerBytes || (bytes.readUInt8(2) & 0x80) !== 0) return undefined;
-  const refused = (problem: ResponseCode): Query => {
+  const rejected = (problem: ResponseCode): Query => {
     return { head: bytes.subarray(0, headerBytes), labels: [], type: 0, ednsBytes: undefined, problem };
   };
-  if ((bytes.readUInt8(2) & 0x78) !== 0) return refused('NOTIMP');
+  if ((bytes.readUInt8(2) & 0x78) !== 0) return rejected('NOTIMP');
   const name = bytes.readUInt16BE(4) === 1 ? readName(bytes) : undefined;
-  if (name === undefined || name.end + 4 > bytes.length) return refused('FORMERR');
-  const [type, asked] = [bytes.readUInt16BE(name.end), bytes.readUInt16BE(name.end + 2)];
+  if (name === undefined || name.end + 4 > bytes.length) return rejected('FORMERR');
+  const [type, requested] = [bytes.readUInt16BE(name.end), bytes.readUInt16BE(name.end + 2)];
   const query = { head: bytes.subarray(0, name.end + 4), labels: name.labels, type };
   const options = readOptions(bytes, name.end + 4);
   if (options === undefined || options.length > 1) return { ...query, ednsBytes: undefined, problem: 'FORMERR' };
   const [edns] = options;
   const problemOf = (): ResponseCode | undefined => {
     if (edns !== undefined && edns.version > 0) return 'BADVERS';
-    if (asked !== classes.internet && asked !== classes.any) return 'REFUSED';
+    if (requested !== classes.internet && requested !== classes.any) return 'REFUSED';
     return type === recordTypes.axfr || type === recordTypes.ixfr ? 'NOTIMP' : undefined;
   };
   return { ...query, ednsBytes: edns?.bytes, isLikeBind: edns?.isLikeBind === true, problem: problemOf() };

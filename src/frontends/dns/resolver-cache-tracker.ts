@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Registry, ServiceName } from '../../core/state-machine/interfaces.ts';
 
 /** The responses sent for a service since one of its changes. */
-interface Given {
+interface SentResponses {
   /** The service's revision at the time of the first response. */
   readonly revision: number;
   readonly firstMs: number;
@@ -20,7 +20,7 @@ export class ResolverCacheTracker implements WatcherSource {
   readonly #clock: Clock;
   readonly #ttlMs: number;
   /** Keyed by service, least recently queried first. */
-  readonly #given = new Map<string, Given[]>();
+  readonly #given = new Map<string, SentResponses[]>();
 
   constructor(state: () => Registry, clock: Clock, ttlMs: number) {
     this.#state = state;
@@ -54,7 +54,7 @@ export class ResolverCacheTracker implements WatcherSource {
     return [{ identity: 'dns', origin: 'the caches of resolvers', acknowledgedRevision, obeysRoutes: false }];
   }
 
-  #cached(key: string): Given[] {
+  #cached(key: string): SentResponses[] {
     const nowMs = this.#clock.monotonicMs();
     return (this.#given.get(key) ?? []).filter(({ untilMs }) => untilMs > nowMs);
   }

@@ -85,10 +85,10 @@ export class DnsResponder {
     return this.#attempt({ query, source, deadlineMs: this.#options.clock.monotonicMs() + hostLimits.waitMsMax });
   }
 
-  /** A response without records. @param isCut Sets the truncation flag, so the client retries over TCP. */
-  refusal(query: Query, isCut: boolean): DnsResult {
+  /** A response without records. @param isTruncated Sets the truncation flag, so the client retries over TCP. */
+  rejection(query: Query, isTruncated: boolean): DnsResult {
     const response = new DnsResponse(query, { bytesMax: plainUdpBytes, domainLabels: 0, ttlSeconds: 0 });
-    return finished(response, isCut ? 'NOERROR' : 'REFUSED', isCut);
+    return finished(response, isTruncated ? 'NOERROR' : 'REFUSED', isTruncated);
   }
 
   /** SERVFAIL, after which a resolver tries another member. */
@@ -269,8 +269,8 @@ export class DnsResponder {
   }
 }
 
-function finished(response: DnsResponse, code: ResponseCode, isCut = false): DnsResult {
-  return { code, bytes: response.finish(code, isCut) };
+function finished(response: DnsResponse, code: ResponseCode, isTruncated = false): DnsResult {
+  return { code, bytes: response.finish(code, isTruncated) };
 }
 
 function acceptsAddress({ type }: Query, bytes: number): boolean {

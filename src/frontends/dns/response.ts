@@ -33,8 +33,8 @@ export class DnsResponse {
   readonly #domainAt: number;
   readonly #isAuthoritative: boolean;
   /** The additional section, by name. */
-  readonly #further = new Map<string, RecordTarget>();
-  #room: number;
+  readonly #additional = new Map<string, RecordTarget>();
+  #capacity: number;
   #at: number;
   #answers = 0;
   #authorities = 0;
@@ -48,7 +48,7 @@ export class DnsResponse {
       .slice(0, labels.length - domainLabels)
       .reduce((at, { length }) => at + 1 + length, headerBytes);
     this.#at = head.copy(buffer);
-    this.#room = bytesMax - head.length - (ednsBytes === undefined ? 0 : optionBytes);
+    this.#capacity = bytesMax - head.length - (ednsBytes === undefined ? 0 : optionBytes);
   }
 
   get answers(): number {
@@ -56,8 +56,8 @@ export class DnsResponse {
   }
 
   /** How many records with this many bytes of data fit, at most. */
-  roomFor(dataBytes: number): number {
-    return Math.floor(this.#room / (recordBytes + dataBytes));
+  capacityFor(dataBytes: number): number {
+    return Math.floor(this.#capacity / (recordBytes + dataBytes));
   }
 
   /** An A or AAAA record. */
@@ -73,26 +73,26 @@ export class DnsResponse {
   addNameServer(addresses: readonly Buffer[]): void {
     const target = { name: 'ns', isRelative: true, addresses: [...addresses] };
     if (!this.#answer(recordTypes.ns, this.#targetName(target))) return;
-    while (additionalBytes(target) > this.#room) target.addresses.pop();
-    this.#further.set(target.name, target);
+    while (additionalBytes(target) > this.#capacity) target.addresses.pop();
+    this.#additional.set(target.name, target);
   }
 
   /** How many of these SRV records fit, from the first on, each with the addresses of its target. */
   countFitting(targets: readonly RecordTarget[]): number {
     const seen = new Set<string>();
-    let room = this.#room;
+    let capacity = this.#capacity;
     const end = targets.findIndex((target) => {
-      room -= recordBytes + srvHeadBytes + this.#targetName(target).length;
-      if (!seen.has(target.name)) room -= additionalBytes(target);
+      capacity -= recordBytes + srvHeadBytes + this.#targetName(target).length;
+      if (!seen.has(target.name)) capacity -= additionalBytes(target);
       seen.add(target.name);
-      return room < 0;
+      return capacity < 0;
     });
     return end < 0 ? targets.length : end;
   }
 
   /** Adds an SRV record counted by `countFitting`, plus its target's addresses to save clients a query. */
   addService(target: RecordTarget, port: number, weight: number): void {
-    this.#further.set(target.name, target);
+    this.#additional.set(target.name, target);
     const head = Buffer.of(0, 1, weight >> 8, weight & 0xff, port >> 8, port & 0xff);
     this.#answer(recordTypes.srv, Buffer.concat([head, this.#targetName(target)]));
   }
@@ -110,16 +110,16 @@ export class DnsResponse {
     else this.#authorities += 1;
   }
 
-  /** @param isCut Sets the truncation flag, so the client retries over TCP. */
-  finish(code: ResponseCode, isCut = false): Buffer {
+  /** @param isTruncated Sets the truncation flag, so the client retries over TCP. */
+  finish(code: ResponseCode, isTruncated = false): Buffer {
     const { ednsBytes, head } = this.#query;
-    let further = ednsBytes === undefined ? 0 : 1;
-    for (const { addresses, isRelative, name } of this.#further.values()) {
+    let additional = ednsBytes === undefined ? 0 : 1;
+    for (const { addresses, isRelative, name } of this.#additional.values()) {
       for (const address of addresses) {
         this.#at += (isRelative ? labelsOf(name) : nameOf(name)).copy(buffer, this.#at);
         this.#write(isRelative ? this.#domainAt : undefined, addressType(address), address);
       }
-      further += addresses.length;
+      additional += addresses.length;
     }
     const number = responseCodes[code];
     if (ednsBytes !== undefined) {
@@ -128,9 +128,9 @@ export class DnsResponse {
     }
     const isAuthoritative = this.#isAuthoritative && (code === 'NOERROR' || code === 'NXDOMAIN');
     // The opcode and "recursion desired" are copied from the query.
-    buffer.writeUInt8(0x80 | (head.readUInt8(2) & 0x79) | (isAuthoritative ? 0x04 : 0) | (isCut ? 0x02 : 0), 2);
+    buffer.writeUInt8(0x80 | (head.readUInt8(2) & 0x79) | (isAuthoritative ? 0x04 : 0) | (isTruncated ? 0x02 : 0), 2);
     buffer.writeUInt8(number & 0x0f, 3);
-    const counts = [head.length > headerBytes ? 1 : 0, this.#answers, this.#authorities, further];
+    const counts = [head.length > headerBytes ? 1 : 0, this.#answers, this.#authorities, additional];
     for (const [i, count] of counts.entries()) buffer.writeUInt16BE(count, 4 + 2 * i);
     return Buffer.from(buffer.subarray(0, this.#at));
   }
@@ -141,8 +141,8 @@ export class DnsResponse {
   }
 
   #answer(type: number, data: Buffer): boolean {
-    if (recordBytes + data.length > this.#room) return false;
-    this.#room -= recordBytes + data.length;
+    if (recordBytes + data.length > this.#capacity) return false;
+    this.#capacity -= recordBytes + data.length;
     this.#write(headerBytes, type, data);
     this.#answers += 1;
     return true;

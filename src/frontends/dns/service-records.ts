@@ -75,7 +75,7 @@ export class ServiceRecords {
   /** Adds a weighted random subset that fits. @param seed Must differ for each response. */
   addAddresses(response: DnsResponse, query: Query, seed: string): void {
     const isV6 = query.type === recordTypes.aaaa || (query.type === recordTypes.any && this.#a.length === 0);
-    const countMax = Math.min(recordsMaxOf(query), response.roomFor(isV6 ? 16 : 4));
+    const countMax = Math.min(recordsMaxOf(query), response.capacityFor(isV6 ? 16 : 4));
     for (const { address } of chooseFrom(isV6 ? this.#aaaa : this.#a, { zone: '', seed, countMax })) {
       response.addAddress(address);
     }

@@ -3,7 +3,7 @@ import { levelAllows } from '../../domain/feature-levels.ts';
 import type { Replica } from '../../core/replica/types.ts';
 import { ClusterAge } from '../../registry/api/cluster-age.ts';
 
-type TrustedReplica = Pick<Replica, 'ageMs' | 'ask' | 'onReplaced' | 'state' | 'status'>;
+type TrustedReplica = Pick<Replica, 'ageMs' | 'request' | 'onReplaced' | 'state' | 'status'>;
 
 /** After this long without leader contact, a member's state is stale. */
 const staleMs = 15_000;
@@ -14,8 +14,8 @@ const pollMs = 1_000;
 const reportMs = 3_000;
 
 /** Reports to peers whether this member has a live leader. */
-export function reportFreshness(replica: Pick<Replica, 'ageMs' | 'onQuestion'>): void {
-  replica.onQuestion('freshness', async () => Uint8Array.of(Number(replica.ageMs() <= freshMs)));
+export function reportFreshness(replica: Pick<Replica, 'ageMs' | 'onQuery'>): void {
+  replica.onQuery('freshness', async () => Uint8Array.of(Number(replica.ageMs() <= freshMs)));
 }
 
 /** Decides when a member responds with an error instead of its state, so that resolvers query another member. */
@@ -56,7 +56,7 @@ export class StateTrust {
       .status()
       .peers.filter(({ connected, levels }) => connected && levels && levelAllows(levels.max, 'freshness-query'));
     const polls = peers.map(async ({ memberId }) => {
-      const response = await replica.ask(memberId, 'freshness', new Uint8Array());
+      const response = await replica.request(memberId, 'freshness', new Uint8Array());
       if (response?.[0] === 1) this.#freshPeerMs = this.#clock.monotonicMs();
     });
     if (polls.length > 0 && pauseMs > reportMs - pollMs) this.#firstPoll = this.#briefly(Promise.all(polls));

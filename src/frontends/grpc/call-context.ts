@@ -122,7 +122,7 @@ export class StreamRecord {
   readonly #context: CallContext;
   readonly #method: MethodName;
   readonly #startedMs: number;
-  #told = false;
+  #isReported = false;
 
   constructor(context: CallContext, method: MethodName) {
     this.#context = context;
@@ -131,8 +131,8 @@ export class StreamRecord {
   }
 
   end(outcome: CallOutcome): void {
-    if (this.#told) return;
-    this.#told = true;
+    if (this.#isReported) return;
+    this.#isReported = true;
     const durationMs = this.#context.clock.monotonicMs() - this.#startedMs;
     assert(durationMs >= 0, () => `a ${this.#method} stream lasted ${durationMs} ms`);
     this.#context.observer.callEnded(this.#method, outcome, durationMs);

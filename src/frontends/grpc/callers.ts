@@ -28,16 +28,16 @@ export class Callers {
   }
 
   /** Returns why a call is rejected before its body is read, if it is. Every call must pass this check first. */
-  refusal(path: string, connectionId: string, hasToken: boolean): StreamRejection | undefined {
-    const refusal = hasToken ? undefined : this.#credentials.refusalOf(connectionId);
-    return refusal === undefined || openPath.test(path)
+  rejection(path: string, connectionId: string, hasToken: boolean): StreamRejection | undefined {
+    const rejection = hasToken ? undefined : this.#credentials.rejectionOf(connectionId);
+    return rejection === undefined || openPath.test(path)
       ? undefined
-      : { code: status.UNAUTHENTICATED, message: refusal };
+      : { code: status.UNAUTHENTICATED, message: rejection };
   }
 
   /** Await this before calling `of`. Returns undefined for most calls, which need no asynchronous work. */
   prepare(call: CredentialedCall): Promise<void> | undefined {
-    return this.#credentials.verify(tokenOf(call))?.then((verdict) => void this.#verified.set(call, verdict));
+    return this.#credentials.verify(tokenOf(call))?.then((result) => void this.#verified.set(call, result));
   }
 
   /** Throws UNAUTHENTICATED if neither the connection nor the call has a valid credential. */

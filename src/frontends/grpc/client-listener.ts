@@ -29,7 +29,7 @@ const leaveMs = 100;
 export class ClientListener {
   readonly #options: ClientListenerOptions;
   readonly #server: Server;
-  readonly #door: TlsAcceptor | undefined;
+  readonly #acceptor: TlsAcceptor | undefined;
   readonly #sockets = new Set<Socket>();
   /** Origins of the connections that are about to be closed. */
   readonly #leaving = new Set<string>();
@@ -42,7 +42,7 @@ export class ClientListener {
     const keepAlive = { keepAlive: true, keepAliveInitialDelay: options.limits.keepaliveTimeMs };
     const onConnection = (socket: Socket): void => this.#awaitPreface(socket, socket.remoteAddress ?? '');
     const { tls: source } = options;
-    this.#door = source && new TlsAcceptor({ source, callers: 'clients', protocol: 'h2', onConnection });
+    this.#acceptor = source && new TlsAcceptor({ source, callers: 'clients', protocol: 'h2', onConnection });
     this.#server = createServer({ noDelay: true, ...keepAlive }, (socket) => this.#accept(socket));
   }
 
@@ -58,7 +58,7 @@ export class ClientListener {
       this.#server.listen({ host, port, backlog: this.#options.limits.acceptBacklogMax }, () => {
         this.#server.off('error', reject);
         // A failed accept, for example without free file descriptors, only loses that connection.
-        this.#server.on('error', () => this.#options.observer.connectionRefused('broken', ''));
+        this.#server.on('error', () => this.#options.observer.connectionRejected('broken', ''));
         resolve((this.#server.address() as AddressInfo).port);
       });
     });
@@ -88,18 +88,18 @@ export class ClientListener {
 
   #accept(socket: Socket): void {
     const address = socket.remoteAddress ?? '';
-    const refusal = this.#refusalFor(address);
-    if (refusal !== undefined) {
+    const rejection = this.#rejectionFor(address);
+    if (rejection !== undefined) {
       socket.on('error', ignore);
       socket.destroy();
-      this.#options.observer.connectionRefused(refusal, address);
+      this.#options.observer.connectionRejected(rejection, address);
       return;
     }
     this.#count(socket, address);
     this.#awaitPreface(socket, address);
   }
 
-  #refusalFor(address: string): RejectionCause | undefined {
+  #rejectionFor(address: string): RejectionCause | undefined {
     const { limits } = this.#options;
     if (this.#sockets.size >= limits.connectionsMax) return 'connections';
     return (this.#perAddress.get(address) ?? 0) >= limits.connectionsPerAddressMax ? 'address' : undefined;
@@ -121,9 +121,9 @@ export class ClientListener {
   #awaitPreface(socket: Socket, address: string): void {
     const { clock, limits, observer, onConnection } = this.#options;
     let seen: Buffer = Buffer.alloc(0);
-    const refuse = (cause: RejectionCause): void => {
+    const reject = (cause: RejectionCause): void => {
       release();
-      observer.connectionRefused(cause, address);
+      observer.connectionRejected(cause, address);
       socket.on('error', ignore);
       if (cause === 'http1') socket.end(http1Response, () => socket.destroy());
       else socket.destroy();
@@ -132,18 +132,18 @@ export class ClientListener {
       const chunk = socket.read() as Buffer | null;
       if (chunk === null) return;
       seen = seen.length === 0 ? chunk : Buffer.concat([seen, chunk]);
-      const verdict: DetectedProtocol = detectProtocol(seen);
-      if (verdict === 'more') return;
-      const isEncrypted = verdict === 'tls' && this.#door !== undefined && !(socket instanceof TLSSocket);
-      if (verdict !== 'http2' && !isEncrypted) return refuse(verdict);
+      const protocol: DetectedProtocol = detectProtocol(seen);
+      if (protocol === 'more') return;
+      const isEncrypted = protocol === 'tls' && this.#acceptor !== undefined && !(socket instanceof TLSSocket);
+      if (protocol !== 'http2' && !isEncrypted) return reject(protocol);
       release();
       socket.unshift(seen);
-      if (isEncrypted) this.#door?.take(socket);
+      if (isEncrypted) this.#acceptor?.take(socket);
       else onConnection(socket);
     };
-    const onError = (): void => refuse('broken');
-    const onEnd = (): void => refuse(seen.length === 0 ? 'silent' : 'garbage');
-    const timer: Timer = clock.setTimer(limits.firstFrameTimeoutMs, () => refuse('silent'), { unref: true });
+    const onError = (): void => reject('broken');
+    const onEnd = (): void => reject(seen.length === 0 ? 'silent' : 'garbage');
+    const timer: Timer = clock.setTimer(limits.firstFrameTimeoutMs, () => reject('silent'), { unref: true });
     const release = (): void => {
       timer.cancel();
       socket.off('readable', onReadable).off('error', onError).off('end', onEnd).off('close', release);

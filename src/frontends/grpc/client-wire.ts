@@ -12,7 +12,7 @@ export interface WireOptions {
   readonly clock: Clock;
   readonly limits: GrpcLimits;
   /** Returns why a call is rejected before its body is read, if it is. */
-  readonly refusal: (path: string, connectionId: string, hasToken: boolean) => StreamRejection | undefined;
+  readonly rejection: (path: string, connectionId: string, hasToken: boolean) => StreamRejection | undefined;
 }
 
 /** Dispatches the calls on connections to handlers. Add all services before the first connection. */

@@ -8,13 +8,13 @@ import type { Wire, WireOptions } from './client-wire.ts';
 import type { GrpcLimits } from './limits.ts';
 
 /** The server of grpc-js, which `listen.wire: grpc-js` chooses. */
-export function grpcJsWire({ limits, refusal }: WireOptions): Wire {
+export function grpcJsWire({ limits, rejection }: WireOptions): Wire {
   const server = new Server(serverOptions(limits));
   boundHeaderList(server, limits);
   guardStreams(server, (path, stream, headers) => {
     const connectionId = connectionIdOf(stream.session?.socket);
     headers[connectionHeader] = connectionId;
-    return refusal(path, connectionId, headers.authorization !== undefined);
+    return rejection(path, connectionId, headers.authorization !== undefined);
   });
   const sessions = new Map<string, Http2Session>();
   guardSessions(server, (session) => {

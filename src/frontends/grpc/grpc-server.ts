@@ -103,7 +103,7 @@ export class GrpcServer {
     this.calls = new LocalCalls(context, unary);
     this.#clock = options.clock;
     this.#limits = limits;
-    const wired: WireOptions = { clock: options.clock, limits, refusal: callers.refusal.bind(callers) };
+    const wired: WireOptions = { clock: options.clock, limits, rejection: callers.rejection.bind(callers) };
     this.#wire = options.wire === 'grpc-js' ? grpcJsWire(wired) : new WireServer(wired);
     const services: GrpcService[] = [...options.services(context), this.#health, ...reflectionServices()];
     for (const service of services) {

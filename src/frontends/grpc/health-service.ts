@@ -19,7 +19,7 @@ const { SERVING, NOT_SERVING, SERVICE_UNKNOWN } = HealthCheckResponse.ServingSta
 type ServiceRequest = Pick<grpc.health.v1.HealthCheckRequest, 'service'>;
 
 interface HealthWatch extends EndableStream {
-  tell(): void;
+  notify(): void;
 }
 
 /**
@@ -43,7 +43,7 @@ export class HealthService implements GrpcService {
       return [name, { ...method, requestDeserialize: (bytes: Buffer) => request.decode(bytes) }];
     });
     const check: handleUnaryCall<ServiceRequest, Buffer> = ({ request: { service } }, callback) => {
-      if (this.#services.includes(service)) callback(null, this.#answerFor(service));
+      if (this.#services.includes(service)) callback(null, this.#responseFor(service));
       else callback({ code: status.NOT_FOUND, details: `Health status unknown for service ${service}` });
     };
     const watch: handleServerStreamingCall<ServiceRequest, Buffer> = (call) => this.#watch(call);
@@ -63,14 +63,14 @@ export class HealthService implements GrpcService {
   setServing(serving: boolean): void {
     if (serving === this.#serving) return;
     this.#serving = serving;
-    this.#watches.forEach((watch) => watch.tell());
+    this.#watches.forEach((watch) => watch.notify());
   }
 
   get #status(): grpc.health.v1.HealthCheckResponse.ServingStatus {
     return this.#serving ? SERVING : NOT_SERVING;
   }
 
-  #answerFor(service: string): Buffer {
+  #responseFor(service: string): Buffer {
     const known = this.#services.includes(service);
     return Buffer.from(HealthCheckResponse.encode({ status: known ? this.#status : SERVICE_UNKNOWN }).finish());
   }
@@ -79,8 +79,8 @@ export class HealthService implements GrpcService {
     const { service } = call.request;
     const watch: HealthWatch = {
       caller: undefined,
-      tell: () => {
-        if (this.#services.includes(service)) call.write(this.#answerFor(service));
+      notify: () => {
+        if (this.#services.includes(service)) call.write(this.#responseFor(service));
       },
       endWith: (error) => {
         this.#watches.remove(watch);
@@ -89,6 +89,6 @@ export class HealthService implements GrpcService {
     };
     this.#watches.add(watch);
     call.on('cancelled', () => this.#watches.remove(watch));
-    call.write(this.#answerFor(service));
+    call.write(this.#responseFor(service));
   }
 }

@@ -14,7 +14,7 @@ import { callStatusOf } from './status-errors.ts';
 /** One request, and its response once available. */
 interface Renewal {
   readonly leaseIds: readonly number[];
-  answer: Uint8Array | undefined;
+  response: Uint8Array | undefined;
 }
 
 /**
@@ -29,11 +29,11 @@ export class KeepAliveCall {
   readonly #context: CallContext;
   readonly #record: StreamRecord;
   readonly #onClosed: () => void;
-  /** In request order. `#unasked` is the tail that has not been submitted yet. */
+  /** In request order. `#unsent` is the tail that has not been submitted yet. */
   readonly #waiting: Renewal[] = [];
-  #unasked: Renewal[] = [];
+  #unsent: Renewal[] = [];
   /** Invariant: #unanswered >= #waiting.length; the difference is written and not yet taken by HTTP/2. */
-  #unanswered = 0;
+  #pending = 0;
   #turn: Timer | undefined;
   /** The client has finished sending, or its input is now ignored. */
   #inputEnded = false;
@@ -75,29 +75,29 @@ export class KeepAliveCall {
   }
 
   #take({ leaseIds, clusterId }: KeepAliveRequest): void {
-    const renewal: Renewal = { leaseIds, answer: undefined };
+    const renewal: Renewal = { leaseIds, response: undefined };
     this.#waiting.push(renewal);
-    this.#unanswered += 1;
-    if (this.#unanswered >= this.#context.limits.keepAliveUnansweredMax) this.#call.pause();
+    this.#pending += 1;
+    if (this.#pending >= this.#context.limits.keepAliveUnansweredMax) this.#call.pause();
     if (this.#registry.isOfAnother(clusterId)) {
       // Ids count from 1 in every cluster: here they may belong to leases of other clients.
       const results = leaseIds.map((leaseId) => ({ leaseId, status: 'unknown', ttlMs: 0 }) as const);
-      renewal.answer = encode(writeKeepAliveResponse, { results });
+      renewal.response = encode(writeKeepAliveResponse, { results });
       this.#sendInOrder();
       return;
     }
-    this.#unasked.push(renewal);
-    this.#turn ??= this.#context.clock.nextTurn(() => this.#ask());
+    this.#unsent.push(renewal);
+    this.#turn ??= this.#context.clock.nextTurn(() => this.#request());
   }
 
   /** Renews the leases of this turn, in batches of at most `renewBatchIdsMax` ids or one request. */
-  #ask(): void {
+  #request(): void {
     this.#turn = undefined;
-    const asked = this.#unasked;
-    this.#unasked = [];
+    const requested = this.#unsent;
+    this.#unsent = [];
     let batch: Renewal[] = [];
     let ids: number[] = [];
-    for (const renewal of asked) {
+    for (const renewal of requested) {
       if (ids.length > 0 && ids.length + renewal.leaseIds.length > this.#context.limits.renewBatchIdsMax) {
         this.#renew(batch, ids);
         batch = [];
@@ -112,7 +112,7 @@ export class KeepAliveCall {
   #renew(batch: readonly Renewal[], ids: readonly number[]): void {
     this.#registry
       .renew(ids, this.caller)
-      .then((results) => this.#answer(batch, ids, results))
+      .then((results) => this.#respond(batch, ids, results))
       .catch((thrown: unknown) => {
         // Responses must stay in order, so none can follow a failed batch.
         this.#waiting.length = Math.min(this.#waiting.length, this.#positionOf(batch));
@@ -125,12 +125,12 @@ export class KeepAliveCall {
     return at === -1 ? this.#waiting.length : at;
   }
 
-  #answer(batch: readonly Renewal[], ids: readonly number[], results: readonly RenewResponse[]): void {
+  #respond(batch: readonly Renewal[], ids: readonly number[], results: readonly RenewResponse[]): void {
     assertEqual(results.length, ids.length, 'answers to renewals');
     let at = 0;
     for (const renewal of batch) {
       const to = at + renewal.leaseIds.length;
-      renewal.answer = encode(writeKeepAliveResponse, { results: results.slice(at, to) });
+      renewal.response = encode(writeKeepAliveResponse, { results: results.slice(at, to) });
       at = to;
     }
     this.#sendInOrder();
@@ -138,17 +138,17 @@ export class KeepAliveCall {
 
   #sendInOrder(): void {
     while (!this.#ended) {
-      const answer = this.#waiting[0]?.answer;
-      if (answer === undefined) break;
+      const response = this.#waiting[0]?.response;
+      if (response === undefined) break;
       this.#waiting.shift();
-      this.#call.write(asBuffer(answer), () => this.#written());
+      this.#call.write(asBuffer(response), () => this.#written());
     }
     this.#endIfDone();
   }
 
   #written(): void {
-    this.#unanswered -= 1;
-    if (!this.#inputEnded && this.#unanswered < this.#context.limits.keepAliveUnansweredMax) this.#call.resume();
+    this.#pending -= 1;
+    if (!this.#inputEnded && this.#pending < this.#context.limits.keepAliveUnansweredMax) this.#call.resume();
   }
 
   #endInput(failure: RollcallError | undefined): void {
@@ -172,7 +172,7 @@ export class KeepAliveCall {
     this.#ended = true;
     this.#inputEnded = true;
     this.#waiting.length = 0;
-    this.#unasked = [];
+    this.#unsent = [];
     this.#turn?.cancel();
     this.#onClosed();
   }

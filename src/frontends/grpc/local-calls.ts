@@ -23,9 +23,9 @@ export class LocalCalls {
     const ended = (outcome: 'OK' | RollcallError['code']): void =>
       observer.callEnded(method.name, outcome, clock.monotonicMs() - startedMs);
     try {
-      const answer = method.render(await method.run(request, caller, call));
+      const response = method.render(await method.run(request, caller, call));
       ended('OK');
-      return answer;
+      return response;
     } catch (thrown) {
       const error = toCallerError(this.#context, thrown);
       ended(error.code);

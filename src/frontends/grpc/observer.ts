@@ -17,7 +17,7 @@ export interface GrpcObserver {
   callEnded(method: MethodName, outcome: CallOutcome, durationMs: number): void;
   streamsChanged(method: 'KeepAlive' | 'Session' | 'Watch' | 'Follow' | 'ConfigWatch' | 'Xds', open: number): void;
   connectionsChanged(open: number): void;
-  connectionRefused(cause: RejectionCause, address: string): void;
+  connectionRejected(cause: RejectionCause, address: string): void;
   /** A request failed with an internal error. By default this is fatal, so that tests notice. */
   requestFailed?(error: unknown): void;
   /** Fields of a spec that this version does not know. */

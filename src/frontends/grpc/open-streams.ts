@@ -38,8 +38,8 @@ export class OpenStreams<Stream extends EndableStream = EndableStream> {
     if (this.#open.delete(stream)) this.#onChanged(this.#open.size);
   }
 
-  forEach(tell: (stream: Stream) => void): void {
-    for (const stream of this.#open) tell(stream);
+  forEach(notify: (stream: Stream) => void): void {
+    for (const stream of this.#open) notify(stream);
   }
 
   endAll(error: RollcallError): void {

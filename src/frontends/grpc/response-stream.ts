@@ -46,12 +46,12 @@ export class ResponseStream {
   }
 
   /** Sends responses until they run out or the stream ends. Never rejects. */
-  async run(answers: ResponseSource): Promise<void> {
+  async run(responses: ResponseSource): Promise<void> {
     const { signal } = this.#stop;
     try {
-      for await (const answer of answers(this.#call.request, this.caller, signal)) {
+      for await (const response of responses(this.#call.request, this.caller, signal)) {
         if (signal.aborted) return;
-        await this.#sent(asBuffer(answer));
+        await this.#sent(asBuffer(response));
       }
       if (signal.aborted) return;
       // The wire also reports the end of a call that has succeeded as cancelled.
@@ -94,12 +94,12 @@ export function serverStreamHandler(
   context: CallContext,
   open: OpenStreams<ResponseStream>,
   options: Omit<ResponseStreamOptions, 'onClosed'>,
-  answers: ResponseSource,
+  responses: ResponseSource,
 ): (call: ServerWritableStream<Buffer, Buffer>) => void {
   return (call) =>
     openForCaller(context, call, () => {
       const stream = new ResponseStream(call, context, { ...options, onClosed: () => open.remove(stream) });
       open.add(stream);
-      void stream.run(answers);
+      void stream.run(responses);
     });
 }

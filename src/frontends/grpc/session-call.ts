@@ -65,7 +65,7 @@ export class SessionStreamCall implements SessionSink {
     call.on('cancelled', () => this.#close());
   }
 
-  send(answer: SessionResponse): void {
+  send(response: SessionResponse): void {
     if (this.#ended) return;
     const { sessionUnsentEndMax } = this.#context.limits;
     if (this.#unsent >= sessionUnsentEndMax) {
@@ -76,7 +76,7 @@ export class SessionStreamCall implements SessionSink {
     }
     this.#unsent++;
     try {
-      this.#call.write(asBuffer(renderSessionResponse(answer)), () => {
+      this.#call.write(asBuffer(renderSessionResponse(response)), () => {
         this.#unsent--;
         this.#regulate();
       });
@@ -85,7 +85,7 @@ export class SessionStreamCall implements SessionSink {
       return;
     }
     this.#regulate();
-    if (answer.kind !== 'opened') return;
+    if (response.kind !== 'opened') return;
     this.#opened = true;
     if (this.#sentAway) this.send({ kind: 'going' });
   }
@@ -147,7 +147,7 @@ export class SessionStreamCall implements SessionSink {
   #open(request: SessionOpenRequest): void {
     if (this.#session !== undefined) throw invalidField('open', 'is only allowed as the first message of a stream');
     this.#session = this.#registry.openSession(request, this, this.caller);
-    this.#session.onRoom(() => this.#regulate());
+    this.#session.onCapacity(() => this.#regulate());
   }
 
   #endInput(): void {

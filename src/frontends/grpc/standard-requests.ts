@@ -60,11 +60,11 @@ function decoded(bytes: Buffer, decode: (bytes: Buffer) => unknown): unknown {
 }
 
 /** Wraps a handler that takes a single request. */
-function checkedCall(handler: Handler, answersByStream: boolean): Handler {
+function checkedCall(handler: Handler, respondsByStream: boolean): Handler {
   return (call, callback) => {
     const { request } = call;
     if (!(request instanceof RejectedRequest)) handler(call, callback);
-    else if (answersByStream) call.emit('error', callStatusOf(request.error));
+    else if (respondsByStream) call.emit('error', callStatusOf(request.error));
     else callback(callStatusOf(request.error));
   };
 }
@@ -78,11 +78,11 @@ function checkedStream(handler: Handler): Handler {
     handler(call, callback);
     const listeners = call.listeners('data');
     call.removeAllListeners('data');
-    let refused = false;
+    let rejected = false;
     call.on('data', (request: unknown) => {
-      if (refused) return;
+      if (rejected) return;
       if (request instanceof RejectedRequest) {
-        refused = true;
+        rejected = true;
         call.emit('error', callStatusOf(request.error));
         return;
       }

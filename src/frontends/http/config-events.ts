@@ -39,9 +39,9 @@ export class ConfigEvents implements EventSource {
   readonly #wake: () => void;
   readonly #stop = new AbortController();
   readonly #batches: AsyncIterator<ConfigBatch, unknown>;
-  #isAsked = false;
+  #isRequested = false;
   /** Returns the next batch, or throws the watch's error. */
-  #answer: (() => IteratorResult<ConfigBatch, unknown>) | undefined;
+  #respond: (() => IteratorResult<ConfigBatch, unknown>) | undefined;
 
   constructor(
     options: ConfigEventsOptions,
@@ -57,13 +57,13 @@ export class ConfigEvents implements EventSource {
   }
 
   async take(): Promise<string | undefined> {
-    const answer = this.#answer;
-    if (answer === undefined) {
-      this.#ask();
+    const respond = this.#respond;
+    if (respond === undefined) {
+      this.#request();
       return '';
     }
-    this.#answer = undefined;
-    const { done, value } = answer();
+    this.#respond = undefined;
+    const { done, value } = respond();
     return done === true ? undefined : this.#text(value);
   }
 
@@ -73,18 +73,18 @@ export class ConfigEvents implements EventSource {
     void this.#batches.return?.();
   }
 
-  #ask(): void {
-    if (this.#isAsked) return;
-    this.#isAsked = true;
-    const onAnswer = (answer: () => IteratorResult<ConfigBatch, unknown>): void => {
-      this.#isAsked = false;
-      this.#answer = answer;
+  #request(): void {
+    if (this.#isRequested) return;
+    this.#isRequested = true;
+    const onResponse = (respond: () => IteratorResult<ConfigBatch, unknown>): void => {
+      this.#isRequested = false;
+      this.#respond = respond;
       this.#wake();
     };
     this.#batches.next().then(
-      (result) => onAnswer(() => result),
+      (result) => onResponse(() => result),
       (error: unknown) =>
-        onAnswer(() => {
+        onResponse(() => {
           throw error;
         }),
     );

@@ -27,7 +27,7 @@ export class CrossSiteGuard {
   }
 
   /** Rejects with PERMISSION_DENIED. */
-  async refuse(request: IncomingMessage, route: Route | undefined): Promise<void> {
+  async reject(request: IncomingMessage, route: Route | undefined): Promise<void> {
     const problem = this.#problemOf(request, route);
     if (problem === undefined) return;
     const { credentials } = this.#options;

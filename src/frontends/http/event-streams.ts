@@ -71,18 +71,18 @@ export class EventStreams {
     const alarm = new Alarm(clock);
     const source = open(caller, () => alarm.ring());
     try {
-      for (let toldMs = clock.monotonicMs(); !socket.destroyed; ) {
+      for (let reportedMs = clock.monotonicMs(); !socket.destroyed; ) {
         evicted.throwIfAborted();
         assertServing();
         const lost = access.endOf(caller);
         if (lost !== undefined) throw lost;
         let text = await source.take();
         if (text === undefined) return;
-        if (text === '' && clock.monotonicMs() - toldMs >= silentMsMax) text = ':\n\n';
+        if (text === '' && clock.monotonicMs() - reportedMs >= silentMsMax) text = ':\n\n';
         if (text === '') await alarm.wait(reviewMs);
         else {
           yield text;
-          toldMs = clock.monotonicMs();
+          reportedMs = clock.monotonicMs();
         }
       }
     } catch (error) {

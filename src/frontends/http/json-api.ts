@@ -40,7 +40,7 @@ export class JsonApi {
     return this.#types;
   }
 
-  async answer(request: IncomingMessage): Promise<Page> {
+  async respond(request: IncomingMessage): Promise<Page> {
     const { pathname, searchParams } = new URL(request.url ?? '', 'http://member');
     if (pathname === documentPath) return { status: 200, contentType: jsonType, body: openApiOf(this.#types) };
     return orProblem(() => this.#call(request, pathname, searchParams));
@@ -51,16 +51,16 @@ export class JsonApi {
     const method = methods.get(path);
     if (method === undefined) throw new RollcallError('UNKNOWN_METHOD', `see ${documentPath} for all calls`);
     const json = await messageOf(request, method, query);
-    const answer = await this.#options.call(method.name, encoded(method.method.input, json, this.#types), request);
+    const response = await this.#options.call(method.name, encoded(method.method.input, json, this.#types), request);
     const { output } = method.method;
     const { hold, slices } = this.#options;
     const format = { registry, alwaysEmitImplicit: true };
-    if (answer.length <= responseLimits.smallBytesMax) {
-      return { status: 200, contentType: jsonType, body: `${await jsonText(output, answer, format, slices)}\n` };
+    if (response.length <= responseLimits.smallBytesMax) {
+      return { status: 200, contentType: jsonType, body: `${await jsonText(output, response, format, slices)}\n` };
     }
-    const holding = await hold(request, answer.length);
+    const holding = await hold(request, response.length);
     if (holding === undefined) throw tooManyResponses();
-    const body = asLine(jsonPieces(output, answer, format, slices));
+    const body = asLine(jsonPieces(output, response, format, slices));
     return { status: 200, contentType: jsonType, body, onClosed: () => holding.release() };
   }
 }
@@ -71,9 +71,9 @@ async function* asLine(pieces: AsyncIterable<string>): AsyncGenerator<string> {
 }
 
 /** Converts a RollcallError to a problem details response. */
-export async function orProblem(answer: () => Promise<Page>): Promise<Page> {
+export async function orProblem(respond: () => Promise<Page>): Promise<Page> {
   try {
-    return await answer();
+    return await respond();
   } catch (error) {
     if (error instanceof RollcallError) return problemPage(error);
     throw error;

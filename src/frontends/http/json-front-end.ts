@@ -24,7 +24,7 @@ class ServiceEvents implements EventSource {
   readonly #counts: Pick<ServiceCounts, 'of'>;
   readonly #caller: Caller;
   readonly #leave: () => void;
-  #told: ReadonlyMap<string, ServiceCount> | undefined;
+  #reported: ReadonlyMap<string, ServiceCount> | undefined;
   #revision = -1;
 
   constructor(counts: Pick<ServiceCounts, 'of' | 'follow'>, caller: Caller, wake: () => void) {
@@ -34,12 +34,12 @@ class ServiceEvents implements EventSource {
   }
 
   async take(): Promise<string> {
-    const before = this.#told;
+    const before = this.#reported;
     const { revision, services: found } = await this.#counts.of(this.#caller);
     if (revision === this.#revision) return '';
     this.#revision = revision;
     const now = new Map(found.map((count) => [nameOf(count), count]));
-    this.#told = now;
+    this.#reported = now;
     // Unchanged services keep the same count object.
     const services = before === undefined ? found : found.filter((count) => before.get(nameOf(count)) !== count);
     const removed = [...(before?.keys() ?? [])].filter((name) => !now.has(name));
@@ -76,8 +76,11 @@ export class JsonFrontEnd {
     const { types } = this.api;
     return streamed(request, async () => {
       const lastId = [request.headers['last-event-id'] ?? ''].flat().join();
-      const asked = configWatchQuery(new URL(request.url ?? '', 'http://member').searchParams, lastId, types);
-      return this.#streams.page(request, (caller, wake) => new ConfigEvents(this.#options, types, asked, caller, wake));
+      const requested = configWatchQuery(new URL(request.url ?? '', 'http://member').searchParams, lastId, types);
+      return this.#streams.page(
+        request,
+        (caller, wake) => new ConfigEvents(this.#options, types, requested, caller, wake),
+      );
     });
   }
 

@@ -22,8 +22,8 @@ export function openApiOf(types: ApiTypes): string {
   const schemas: Record<string, Schema> = { Problem: problem };
   const paths: Record<string, object> = {};
   for (const { isRead, method, name, path } of types.methods.values()) {
-    const answer = content('The response.', 'application/json', referenceTo(method.output, schemas));
-    const common = { tags: [method.parent.name], responses: { 200: answer, default: refusal } };
+    const response = content('The response.', 'application/json', referenceTo(method.output, schemas));
+    const common = { tags: [method.parent.name], responses: { 200: response, default: rejection } };
     const schema = referenceTo(method.input, schemas);
     const requestBody = { required: true, content: { 'application/json': { schema } } };
     const post = { ...common, operationId: name, requestBody };
@@ -64,7 +64,9 @@ const servicesEvent: Schema = {
   },
 };
 
-const refusal = content('The call was rejected.', 'application/problem+json', { $ref: '#/components/schemas/Problem' });
+const rejection = content('The call was rejected.', 'application/problem+json', {
+  $ref: '#/components/schemas/Problem',
+});
 
 /** The response schema describes the data of one event. */
 function streamOf(
@@ -81,7 +83,7 @@ function streamOf(
     summary: text,
     // An event stream has a single watch, which needs no id.
     parameters: [...fields.filter(({ name }) => name !== 'watchId'), ...(resumes ? [lastId] : [])],
-    responses: { 200: content('Server-sent events.', 'text/event-stream', data), default: refusal },
+    responses: { 200: content('Server-sent events.', 'text/event-stream', data), default: rejection },
   };
 }
 

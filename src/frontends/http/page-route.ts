@@ -38,14 +38,14 @@ export function pageRoutes(): readonly Route[] {
   // Relative, since a proxy may serve the member below a path.
   const toPage: Page = { status: 308, contentType: 'text/plain', body: '', headers: { Location: 'ui/' } };
   return [
-    { path: '/', text, byAnyName, answer: () => toPage },
-    { path: '/ui', text, byAnyName, answer: () => toPage },
+    { path: '/', text, byAnyName, respond: () => toPage },
+    { path: '/ui', text, byAnyName, respond: () => toPage },
     {
       path,
       text,
       byAnyName,
       isPrefix: true,
-      answer: ({ url = '' }) => {
+      respond: ({ url = '' }) => {
         files ??= readFiles();
         const name = url.replace(/\?.*$/s, '').slice(path.length);
         return (

@@ -35,7 +35,7 @@ export function prometheusTargetsRoute(options: Options): Route {
     path: '/sd/prometheus',
     text: 'targets for Prometheus; filter with ?service=web&endpoint=metrics',
     byAnyName: 'programs',
-    answer: async (request) => {
+    respond: async (request) => {
       const { slices, views } = options;
       const { searchParams } = new URL(request.url ?? '', 'http://member');
       const query = await checkedQuery(options, request, searchParams);

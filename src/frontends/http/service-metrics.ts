@@ -91,7 +91,7 @@ export function serviceMetricsRoutes({ clock, counts, credentials, traffic }: Se
     path: '/metrics/services',
     text: 'metrics of services for Prometheus',
     byAnyName: 'programs',
-    answer: async (request) => {
+    respond: async (request) => {
       const counted = await counts.of(await callerOf(request, credentials));
       return { status: 200, contentType, body: textOf(metrics, counted.services, serviceLabels, clock) };
     },
@@ -99,7 +99,7 @@ export function serviceMetricsRoutes({ clock, counts, credentials, traffic }: Se
   const map: Route = {
     path: '/metrics/map',
     text: 'who calls whom, for Prometheus',
-    answer: async (request) => {
+    respond: async (request) => {
       const { arrows } = await traffic.getMap({ namespace: '', service: '' }, await callerOf(request, credentials));
       return { status: 200, contentType, body: textOf(edgeMetrics, arrows, edgeLabels, clock) };
     },
@@ -107,7 +107,7 @@ export function serviceMetricsRoutes({ clock, counts, credentials, traffic }: Se
   const versions: Route = {
     path: '/metrics/versions',
     text: 'calls to each version of a service, for Prometheus',
-    answer: async (request) => {
+    respond: async (request) => {
       const all = { namespace: '', service: '', windowMs: callHistoryLimits.windowMsMax };
       const stats = await traffic.getCallStats(all, await callerOf(request, credentials));
       return { status: 200, contentType, body: textOf(versionMetrics, stats.versions, versionLabels, clock) };

@@ -3,7 +3,7 @@ import { isIP } from 'node:net';
 import type { TlsPolicy } from '../../core/state-machine/tables/policy-table.ts';
 import { any, configSource, double, joined, message, number, type Source, text, wrapped } from './fields.ts';
 import { concurrencyMax } from './limits.ts';
-import { type CallKind, plaintextMark } from './names.ts';
+import { type CallKind, plaintextSuffix } from './names.ts';
 import type { XdsNode } from './node.ts';
 
 export interface ClusterSpec {
@@ -42,7 +42,7 @@ export function clusterOf(spec: ClusterSpec): Uint8Array {
   // Envoy waits for the endpoints of a changed cluster, but requests them again only under a new name.
   const hash = createHash('sha256').update(settings).digest('hex').slice(0, 8);
   // A gRPC channel may have TLS credentials of its own.
-  const mark = node.isEnvoy && tls === undefined ? plaintextMark : '';
+  const mark = node.isEnvoy && tls === undefined ? plaintextSuffix : '';
   return joined(message(3, configSource(1, source), text(2, `${name}#${mark}${hash}`)), settings);
 }
 

@@ -12,7 +12,7 @@ export interface NamedCluster extends NamedService {
 }
 
 /** Starts the `#` suffix in the endpoints name of a cluster without TLS. */
-export const plaintextMark = 'plain';
+export const plaintextSuffix = 'plain';
 
 /** Name of the listener and the routes that Envoy gets for the services of its bootstrap. */
 export const proxyName = 'rollcall@services';
@@ -36,5 +36,5 @@ export function clusterName(target: string, calls: Exclude<CallKind, ''>): strin
 export function clusterOfName(name: string): NamedCluster | undefined {
   const [, target = '', calls = ''] = /^([^@#]+)(?:@(grpc|http))?(?:#\w+)?$/.exec(name) ?? [];
   const service = serviceOfTarget(target);
-  return service && { ...service, calls: calls as CallKind, isPlaintext: name.includes(`#${plaintextMark}`) };
+  return service && { ...service, calls: calls as CallKind, isPlaintext: name.includes(`#${plaintextSuffix}`) };
 }

@@ -25,15 +25,15 @@ export interface SubscriptionOptions {
 const sliceNamesMin = 8;
 
 /** A resource as of a revision. */
-interface Told {
+interface SentResource {
   readonly body: Uint8Array;
   readonly revision: number;
 }
 
 interface Wanted {
   readonly reader: ResourceReader;
-  sent: Told | undefined;
-  accepted: Told | undefined;
+  sent: SentResource | undefined;
+  accepted: SentResource | undefined;
   /** It was read at least once since the client subscribed. */
   isRead: boolean;
 }
@@ -55,7 +55,7 @@ export class Subscription {
   #nonce = '';
   /** The resources in the response that awaits an ACK or NACK. */
   #awaited: readonly Wanted[] | undefined;
-  #owesAnswer = false;
+  #owesResponse = false;
 
   constructor(options: SubscriptionOptions) {
     this.#options = options;
@@ -66,13 +66,13 @@ export class Subscription {
   }
 
   /** The client is waiting for newly requested resources. */
-  get owesAnswer(): boolean {
-    return this.#owesAnswer;
+  get owesResponse(): boolean {
+    return this.#owesResponse;
   }
 
   /** `next` may have a response. */
   get isDue(): boolean {
-    return this.#awaited === undefined && (this.#owesAnswer || this.#due.size > 0);
+    return this.#awaited === undefined && (this.#owesResponse || this.#due.size > 0);
   }
 
   /** Returns whether the request rejects the last response. Throws RollcallError for too many names. */
@@ -99,14 +99,14 @@ export class Subscription {
     const { changed, removed } = this.#changes(revision);
     // These responses carry the full state: the client deletes omitted resources.
     const isWhole = !isDelta && (type === 'cluster' || type === 'listener');
-    const isAwaited = this.#owesAnswer && (isWhole || (isDelta && this.#nonce === '' && this.#isWildcard()));
-    this.#owesAnswer &&= this.#due.size > 0 && this.#hasUnread();
+    const isAwaited = this.#owesResponse && (isWhole || (isDelta && this.#nonce === '' && this.#isWildcard()));
+    this.#owesResponse &&= this.#due.size > 0 && this.#hasUnread();
     if (changed.length === 0 && !isAwaited && !(isDelta && removed.length > 0)) return undefined;
-    const told = isWhole ? [...this.#wanted] : changed;
+    const reported = isWhole ? [...this.#wanted] : changed;
     this.#nonce = nonce;
-    this.#awaited = told.map(([, wanted]) => wanted);
+    this.#awaited = reported.map(([, wanted]) => wanted);
     return {
-      resources: told.flatMap(([name, { sent }]): Resource[] => (sent ? [{ name, body: sent.body }] : [])),
+      resources: reported.flatMap(([name, { sent }]): Resource[] => (sent ? [{ name, body: sent.body }] : [])),
       removed,
     };
   }
@@ -139,7 +139,7 @@ export class Subscription {
       const body = wanted.reader.read();
       if (body === null || isSame(body, wanted.sent?.body)) continue;
       if (body === undefined) {
-        if (this.#owesAnswer) removed.push(name);
+        if (this.#owesResponse) removed.push(name);
         continue;
       }
       wanted.sent = { body, revision };
@@ -173,7 +173,7 @@ export class Subscription {
       wanted.sent = undefined;
       wanted.isRead = false;
       this.#due.add(name);
-      this.#owesAnswer = true;
+      this.#owesResponse = true;
     }
   }
 
@@ -188,7 +188,7 @@ export class Subscription {
     const names = new Set([...named, ...(this.#isWildcard() ? this.#options.wildcard : [])]);
     names.delete('*');
     if (names.size > xdsLimits.namesMax) throw tooManyNames();
-    this.#owesAnswer ||= this.#isFirst;
+    this.#owesResponse ||= this.#isFirst;
     for (const [name, { reader }] of this.#wanted) {
       if (names.has(name)) continue;
       reader.leave?.();
@@ -203,7 +203,7 @@ export class Subscription {
       });
       this.#wanted.set(name, { reader, sent: undefined, accepted: undefined, isRead: false });
       this.#due.add(name);
-      this.#owesAnswer = true;
+      this.#owesResponse = true;
     }
   }
 }

@@ -55,7 +55,7 @@ export class XdsServer implements WatcherSource {
   readonly #open: OpenStreams<XdsStream>;
   #isLooking = false;
   /** The revisions of permissions and policies that the streams know. */
-  #known = { rights: 0, policies: 0 };
+  #known = { accessRevision: 0, policies: 0 };
 
   constructor(options: XdsServerOptions, context: CallContext) {
     const { access, observer = { rejected: () => undefined, leftOut: () => undefined }, replica, view } = options;
@@ -129,10 +129,10 @@ export class XdsServer implements WatcherSource {
     if (this.#open.size === 0) return;
     const { access, replica } = this.#options;
     const known = this.#known;
-    const rights = access.revision;
+    const accessRevision = access.revision;
     const policies = replica.state.table(policyTableName).changedAt('tls');
-    if (rights === known.rights && policies === known.policies) return;
-    this.#known = { rights, policies };
+    if (accessRevision === known.accessRevision && policies === known.policies) return;
+    this.#known = { accessRevision, policies };
     this.#review();
   }
 

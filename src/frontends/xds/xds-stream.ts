@@ -158,7 +158,7 @@ export class XdsStream {
     const added = [...this.#subscriptions.values()].reduce((sum, { size }) => sum + size, -this.#counted);
     this.#counted += added;
     if (this.#followed?.grow(added) !== true) throw overloaded(resourceLimit);
-    if (subscription.owesAnswer && !this.#parts.slices.isUsedUp) this.#send([type]);
+    if (subscription.owesResponse && !this.#parts.slices.isUsedUp) this.#send([type]);
     else this.#continue(subscription);
   }
 
@@ -166,7 +166,7 @@ export class XdsStream {
   #continue(subscription: Subscription): void {
     const { pacer, slices } = this.#parts;
     if (!subscription.isDue || this.#awaitsSlice) return;
-    if (!subscription.owesAnswer) return pacer.add(this);
+    if (!subscription.owesResponse) return pacer.add(this);
     this.#awaitsSlice = true;
     void slices.run(() => {
       this.#awaitsSlice = false;

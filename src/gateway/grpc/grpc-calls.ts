@@ -108,25 +108,25 @@ export class GrpcCalls {
     const stream = connection.call(hop ? { ...call.headers, ...hop.headers } : call.headers);
     const left = (): void => stream.close(NGHTTP2_CANCEL);
     call.signal.addEventListener('abort', left);
-    const answer = new GrpcResponse(stream, connection);
-    void answer.ended.then(() => {
+    const response = new GrpcResponse(stream, connection);
+    void response.ended.then(() => {
       call.signal.removeEventListener('abort', left);
-      const load = answer.trailers?.[trailerKey];
+      const load = response.trailers?.[trailerKey];
       server.done({
-        failed: !call.signal.aborted && answer.isFailure,
-        erred: faultCodes.has(Number(answer.trailers?.['grpc-status'])),
-        abandoned: call.signal.aborted && answer.headers === undefined,
+        failed: !call.signal.aborted && response.isFailure,
+        erred: faultCodes.has(Number(response.trailers?.['grpc-status'])),
+        abandoned: call.signal.aborted && response.headers === undefined,
         load: load === undefined ? undefined : parseLoad(Buffer.from(String(load), 'base64')),
       });
     });
     request.sendTo(stream);
-    await Promise.race([answer.begun, answer.ended]);
-    if (answer.headers !== undefined) {
+    await Promise.race([response.begun, response.ended]);
+    if (response.headers !== undefined) {
       request.forget();
-      return answer;
+      return response;
     }
     const isUntouched = stream.rstCode === NGHTTP2_REFUSED_STREAM;
-    const error = answer.isLost ? new Error('the connection was lost') : new ResetByInstance(stream.rstCode);
+    const error = response.isLost ? new Error('the connection was lost') : new ResetByInstance(stream.rstCode);
     return { error, isUntouched };
   }
 }

@@ -33,7 +33,7 @@ export class GrpcJson {
    *
    * @param answer Sends a unary response.
    */
-  async forward(call: HttpCall, answer: (json: Buffer) => void): Promise<void> {
+  async forward(call: HttpCall, respond: (json: Buffer) => void): Promise<void> {
     const { name, timeoutMs } = call.service;
     const path = pathIn(call);
     const body = await readBody(call.request, this.#clock);
@@ -46,7 +46,7 @@ export class GrpcJson {
       const json = new JsonCall(call, service, end.signal);
       const { body: messages, type } = await json.send(await json.prepare(path, body));
       if (type === linesType) await sendLines(call.response, messages, end.signal, () => timer.cancel());
-      else answer(must((await all(messages))[0], 'message'));
+      else respond(must((await all(messages))[0], 'message'));
     } catch (error) {
       // The caller has disconnected.
       if (call.response.destroyed) return;

@@ -44,13 +44,13 @@ export class GrpcProxy {
     this.#options = options;
   }
 
-  async answer(caller: ServerHttp2Stream, headers: IncomingHttpHeaders, raw: readonly string[]): Promise<void> {
+  async respond(caller: ServerHttp2Stream, headers: IncomingHttpHeaders, raw: readonly string[]): Promise<void> {
     const { server } = this.#options;
     const report = server.recordOf({ method: 'POST', url: headers[':path'], headers });
     const left = new AbortController();
     const closed = new Promise<void>((resolve) => caller.once('close', resolve));
     void closed.then(() => left.abort());
-    let answer: GrpcResponse | undefined;
+    let response: GrpcResponse | undefined;
     try {
       const calls = this.#admit(headers, report);
       const call = {
@@ -60,15 +60,15 @@ export class GrpcProxy {
         signal: left.signal,
         wish: reachOf(headers),
       };
-      answer = await calls.begin(call);
-      passOn(answer, caller);
+      response = await calls.begin(call);
+      passOn(response, caller);
     } catch (error) {
       if (error instanceof ResetByInstance) caller.close(error.code || NGHTTP2_INTERNAL_ERROR);
-      else refuse(caller, report.refuse(server.problemOf(error)));
+      else reject(caller, report.reject(server.problemOf(error)));
     }
     await closed;
     const { problem } = report;
-    const code = statusIn(problem ? statusTrailers(problem) : (answer?.trailers ?? {}))?.code ?? 'CANCELLED';
+    const code = statusIn(problem ? statusTrailers(problem) : (response?.trailers ?? {}))?.code ?? 'CANCELLED';
     report.end(problem?.status ?? httpStatuses[code], code);
   }
 
@@ -110,9 +110,9 @@ export class GrpcProxy {
   }
 }
 
-function passOn(answer: GrpcResponse, caller: ServerHttp2Stream): void {
+function passOn(response: GrpcResponse, caller: ServerHttp2Stream): void {
   if (caller.destroyed) return;
-  const { headers = {}, stream, trailers } = answer;
+  const { headers = {}, stream, trailers } = response;
   // Send a Date header only if the service did.
   const own = { sendDate: false };
   if (trailers === headers) {
@@ -123,26 +123,26 @@ function passOn(answer: GrpcResponse, caller: ServerHttp2Stream): void {
   caller.respond(headers, { ...own, waitForTrailers: true });
   const end = (): void => {
     if (caller.destroyed) return;
-    if (answer.trailers === undefined) caller.close(stream.rstCode || NGHTTP2_INTERNAL_ERROR);
-    else caller.sendTrailers(answer.trailers);
+    if (response.trailers === undefined) caller.close(stream.rstCode || NGHTTP2_INTERNAL_ERROR);
+    else caller.sendTrailers(response.trailers);
   };
   caller.once('wantTrailers', () => {
-    if (answer.trailers === undefined) void answer.ended.then(end);
+    if (response.trailers === undefined) void response.ended.then(end);
     else end();
   });
-  void answer.ended.then(() => {
+  void response.ended.then(() => {
     // Unread request data would keep the caller's stream open.
     caller.resume();
-    if (answer.trailers !== undefined) return;
-    if (answer.isLost) {
-      answer.trailers = statusTrailers({ status: 503, message: 'the connection to the instance was lost' });
+    if (response.trailers !== undefined) return;
+    if (response.isLost) {
+      response.trailers = statusTrailers({ status: 503, message: 'the connection to the instance was lost' });
       caller.end();
     } else end();
   });
   stream.pipe(caller);
 }
 
-function refuse(caller: ServerHttp2Stream, problem: Problem): void {
+function reject(caller: ServerHttp2Stream, problem: Problem): void {
   if (caller.destroyed) return;
   const headers = { ':status': 200, 'content-type': 'application/grpc', ...statusTrailers(problem) };
   caller.respond(headers, { endStream: true });

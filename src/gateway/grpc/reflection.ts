@@ -20,11 +20,11 @@ const request = { fileByFilename: 3, fileContainingSymbol: 4 } as const;
 const response = { files: 4, error: 7 } as const;
 
 /** Fetches a type or service and its dependencies by server reflection. Rejects with Problem. */
-export async function reflect(symbol: string, ask: ReflectionCall): Promise<FileRegistry> {
+export async function reflect(symbol: string, request: ReflectionCall): Promise<FileRegistry> {
   for (const version of versions) {
     const path = `/grpc.reflection.${version}.ServerReflection/ServerReflectionInfo`;
     try {
-      return typesIn(await filesOf(symbol, (messages) => ask(path, messages)));
+      return typesIn(await filesOf(symbol, (messages) => request(path, messages)));
     } catch (error) {
       if (error instanceof Problem && error.status === 501) continue;
       if (error instanceof Problem) throw error;
@@ -39,15 +39,15 @@ export async function reflect(symbol: string, ask: ReflectionCall): Promise<File
 
 async function filesOf(
   symbol: string,
-  ask: (messages: readonly Uint8Array[]) => Promise<readonly Uint8Array[]>,
+  sendRequest: (messages: readonly Uint8Array[]) => Promise<readonly Uint8Array[]>,
 ): Promise<readonly FileDescriptorProto[]> {
   const files = new Map<string, FileDescriptorProto>();
-  const asked = new Set<string>();
+  const requested = new Set<string>();
   let bytes = 0;
   let next = [new WireWriter().string(request.fileContainingSymbol, symbol).finish()];
   while (next.length > 0) {
-    for (const answer of await ask(next)) {
-      const { error, found } = parse(answer);
+    for (const response of await sendRequest(next)) {
+      const { error, found } = parse(response);
       // Tolerate an import that the server does not know: it may be unused.
       if (files.size === 0 && error !== '') throw new Problem(404, `the server does not know ${symbol}: ${error}`);
       for (const encoded of found) {
@@ -60,17 +60,17 @@ async function filesOf(
       throw new Problem(502, `${symbol} has too many proto files; call it over gRPC`);
     }
     const wanted = [...files.values()].flatMap((file) => file.dependency);
-    const missing = new Set(wanted.filter((name) => !files.has(name) && !asked.has(name)));
-    for (const name of missing) asked.add(name);
+    const missing = new Set(wanted.filter((name) => !files.has(name) && !requested.has(name)));
+    for (const name of missing) requested.add(name);
     next = [...missing].map((name) => new WireWriter().string(request.fileByFilename, name).finish());
   }
   return [...files.values()];
 }
 
-function parse(answer: Uint8Array): { readonly found: readonly Uint8Array[]; readonly error: string } {
+function parse(reply: Uint8Array): { readonly found: readonly Uint8Array[]; readonly error: string } {
   const found: Uint8Array[] = [];
   let error = '';
-  const reader = new WireReader(answer);
+  const reader = new WireReader(reply);
   while (reader.next()) {
     if (reader.field !== response.files && reader.field !== response.error) {
       reader.skip();

@@ -11,7 +11,7 @@ export const typeCacheLimits = {
 } as const;
 
 interface Known {
-  readonly askedMs: number;
+  readonly requestedMs: number;
   readonly types: Promise<FileRegistry>;
 }
 
@@ -37,7 +37,7 @@ export class ServiceTypes {
    */
   async around(
     symbol: string,
-    ask: ReflectionCall,
+    request: ReflectionCall,
     has: (types: FileRegistry) => boolean = () => true,
   ): Promise<FileRegistry> {
     if (this.#given !== undefined) return this.#given;
@@ -50,10 +50,10 @@ export class ServiceTypes {
     const nowMs = this.#clock.monotonicMs();
     if (known !== undefined) {
       const types = await known.types.catch(() => undefined);
-      if ((types !== undefined && has(types)) || nowMs - known.askedMs < againMs) return known.types;
+      if ((types !== undefined && has(types)) || nowMs - known.requestedMs < againMs) return known.types;
     }
-    const types = reflect(symbol, ask);
-    this.#known.set(symbol, { askedMs: nowMs, types });
+    const types = reflect(symbol, request);
+    this.#known.set(symbol, { requestedMs: nowMs, types });
     return types;
   }
 }

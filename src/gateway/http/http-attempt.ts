@@ -94,7 +94,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     const isLast = !response.shouldKeepAlive || /\bclose\b/i.test(String(headers.connection));
     if (isLast) endConnectionAfter({ request, response, clock });
     // HTTP/2 has no reason phrase.
-    response.writeHead(status, request.httpVersionMajor === 1 ? text : undefined, this.#answerHeaders(headers));
+    response.writeHead(status, request.httpVersionMajor === 1 ? text : undefined, this.#responseHeaders(headers));
     // Most bodies arrive with their headers, so save a write. But flush for a stream that starts idle.
     setImmediate(() => {
       if (!this.#hasBody && !response.writableEnded) response.flushHeaders();
@@ -107,7 +107,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     return server.protocol !== gatewayProtocol && isRepeatable(call.request);
   }
 
-  #answerHeaders(given: IncomingHttpHeaders): Headers {
+  #responseHeaders(given: IncomingHttpHeaders): Headers {
     const { call, sent } = this.#options;
     const headers = endToEnd(given);
     const { location, vary } = headers;

@@ -38,20 +38,20 @@ export function overHttp(call: SharedCall, clock: Clock): Prepare {
       const upstream = protocol === 'https' ? sendSecurely(options) : sendPlainly(options);
       whenConnected(upstream, clock, () => upstream.end(body));
       upstream.on('error', reject);
-      upstream.once('response', (answer) => {
+      upstream.once('response', (response) => {
         // The reader of the body gets this error as well.
-        answer.on('error', () => undefined);
-        const { headers: own, statusCode: status = 0 } = answer;
-        resolve({ status, type: own['content-type'] ?? '', body: bodyOf(answer) });
+        response.on('error', () => undefined);
+        const { headers: own, statusCode: status = 0 } = response;
+        resolve({ status, type: own['content-type'] ?? '', body: bodyOf(response) });
       });
     });
   };
   return (body, signal) => Promise.resolve((endpoint) => send(endpoint, body, signal));
 }
 
-async function* bodyOf(answer: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void, undefined> {
+async function* bodyOf(response: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void, undefined> {
   try {
-    yield* answer;
+    yield* response;
   } catch (error) {
     throw new Error(`its response was interrupted: ${(error as Error).message}`, { cause: error });
   }

@@ -12,23 +12,23 @@ export function readBody(request: IncomingMessage, clock: Clock): Promise<Buffer
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
     let bytes = 0;
-    const refuse = (status: number, problem: string): void => {
+    const deny = (status: number, problem: string): void => {
       timer.cancel();
       request.off('data', take).pause();
       reject(new Problem(status, problem));
     };
     const take = (chunk: Buffer): void => {
       bytes += chunk.length;
-      if (bytes > bytesMax) refuse(413, `the body has more than ${bytesMax} bytes; /SERVICE/path takes any length`);
+      if (bytes > bytesMax) deny(413, `the body has more than ${bytesMax} bytes; /SERVICE/path takes any length`);
       else chunks.push(chunk);
     };
-    const timer = clock.setTimer(msMax, () => refuse(408, `the body did not arrive within ${msMax} ms`));
+    const timer = clock.setTimer(msMax, () => deny(408, `the body did not arrive within ${msMax} ms`));
     request.on('data', take);
     request.once('end', () => {
       timer.cancel();
       resolve(Buffer.concat(chunks));
     });
-    request.once('error', () => refuse(400, 'the caller left before the end of the body'));
+    request.once('error', () => deny(400, 'the caller left before the end of the body'));
   });
 }
 

@@ -78,10 +78,10 @@ async function bodyOf({ head, request, socket }: UpgradeCall): Promise<Buffer> {
 /** Resolves with the response status when the connection has ended. */
 function attempt(call: UpgradeCall, server: PickedEndpoint, body: Buffer): Promise<number | Miss> {
   const { clock, path, request, service, socket } = call;
-  const { method, headers: asked } = request;
+  const { method, headers: onRequest } = request;
   const hop = service.findHop?.(server, service.name);
   const own = { ...headersFor(request, server, hop ? { ...call, host: '' } : call), ...hop?.headers };
-  const headers = { ...own, connection: 'Upgrade', upgrade: asked.upgrade ?? '' };
+  const headers = { ...own, connection: 'Upgrade', upgrade: onRequest.upgrade ?? '' };
   const { address: host, port, protocol } = server;
   const send = protocol === 'https' || hop ? sendSecurely : sendPlainly;
   return new Promise((resolve) => {
@@ -102,29 +102,29 @@ function attempt(call: UpgradeCall, server: PickedEndpoint, body: Buffer): Promi
       socket.off('close', left);
       resolve(socket.destroyed ? 499 : { error, isLate, wasSent });
     });
-    answerBack(upstream, socket, resolve);
+    relayResponse(upstream, socket, resolve);
   });
 }
 
-function answerBack(upstream: ClientRequest, socket: Duplex, ended: (status: number) => void): void {
-  upstream.once('upgrade', (answer, far, farHead) => {
+function relayResponse(upstream: ClientRequest, socket: Duplex, ended: (status: number) => void): void {
+  upstream.once('upgrade', (response, far, farHead) => {
     far.setTimeout(0);
-    socket.write(statusAndHeaders(answer, { connection: 'Upgrade', upgrade: answer.headers.upgrade }), 'latin1');
+    socket.write(statusAndHeaders(response, { connection: 'Upgrade', upgrade: response.headers.upgrade }), 'latin1');
     socket.write(farHead);
     connect(socket, far, () => ended(101));
   });
   // The instance declined the upgrade; forward its response.
-  upstream.once('response', (answer) => {
+  upstream.once('response', (response) => {
     upstream.setTimeout(0);
-    socket.write(statusAndHeaders(answer, { connection: 'close' }), 'latin1');
-    answer.pipe(socket);
-    socket.once('close', () => ended(answer.statusCode ?? 502));
+    socket.write(statusAndHeaders(response, { connection: 'close' }), 'latin1');
+    response.pipe(socket);
+    socket.once('close', () => ended(response.statusCode ?? 502));
   });
 }
 
-function statusAndHeaders(answer: IncomingMessage, own: OutgoingHttpHeaders): string {
-  const { statusCode = 502, statusMessage = '' } = answer;
-  const lines = Object.entries({ ...endToEnd(answer.headers), ...own }).flatMap(([name, value]) =>
+function statusAndHeaders(response: IncomingMessage, own: OutgoingHttpHeaders): string {
+  const { statusCode = 502, statusMessage = '' } = response;
+  const lines = Object.entries({ ...endToEnd(response.headers), ...own }).flatMap(([name, value]) =>
     [value ?? []].flat().map((each) => `${name}: ${each}`),
   );
   return [`HTTP/1.1 ${statusCode} ${statusMessage}`, ...lines, '', ''].join('\r\n');

@@ -63,9 +63,9 @@ export interface GatewayServerOptions extends CallRecordOptions {
   readonly services: ReadonlyMap<string, ServedService>;
   readonly callers: KnownCallers;
   /** Handles the gateway's built-in routes. Rejects with Problem or ClientError. */
-  readonly answerPlain: (call: PlainCall) => Promise<PlainResponse | PlainForward>;
-  /** Transcodes a request for a gRPC-only service. Rejects like `answerPlain`. */
-  readonly forwardJson: (call: HttpCall, answer: (json: Buffer) => void) => Promise<void>;
+  readonly respondPlain: (call: PlainCall) => Promise<PlainResponse | PlainForward>;
+  /** Transcodes a request for a gRPC-only service. Rejects like `respondPlain`. */
+  readonly forwardJson: (call: HttpCall, respond: (json: Buffer) => void) => Promise<void>;
   /** Name of this gateway in `Via`. */
   readonly pseudonym: string;
   readonly isSecure: boolean;
@@ -90,10 +90,10 @@ export const gatewayLimits = {
 
 /** Other versions of HTTP itself. Java's standard client offers one with each call. */
 const versionsOfHttp = /^(?:h2c|http\/[\d.]+|tls\/[\d.]+)$/i;
-const ofOffer: ReadonlySet<string> = new Set(['upgrade', 'http2-settings']);
+const upgradeHeaders: ReadonlySet<string> = new Set(['upgrade', 'http2-settings']);
 
 /** How long browsers cache a preflight response, s. */
-const rememberedSeconds = 600;
+const corsMaxAgeSeconds = 600;
 
 /** Handles HTTP/1.1 requests. */
 export class GatewayServer {
@@ -121,7 +121,7 @@ export class GatewayServer {
     });
     this.server.maxConnections = connectionsMax;
     this.#serve = must(this.server.listeners('connection')[0], 'an HTTP server that accepts connections');
-    this.server.on('request', (request, response) => void this.#answer(request, response));
+    this.server.on('request', (request, response) => void this.#respond(request, response));
     this.server.on('upgrade', (request, socket, head) => void this.#upgrade(request, socket, head));
   }
 
@@ -129,7 +129,7 @@ export class GatewayServer {
     this.#forwarder.close();
   }
 
-  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const report = this.recordOf(request);
     const { allowedOrigins, clock } = this.#options;
     try {
@@ -137,13 +137,13 @@ export class GatewayServer {
       const target = targetOf(request.url ?? '', request.headers[fromGatewayHeader]);
       report.admit(this.callerOf(request));
       if ('route' in target) {
-        await this.#answerPlain({ ...target, request, response }, report);
+        await this.#respondPlain({ ...target, request, response }, report);
       } else {
         const service = this.serviceOf(target.service, report);
         await this.#forward({ ...this.#forwarded(target), service, request, response, span: report.span });
       }
     } catch (error) {
-      const problem = report.refuse(this.problemOf(error));
+      const problem = report.reject(this.problemOf(error));
       endConnectionAfter({ request, response, clock });
       sendProblem(response, problem);
     }
@@ -151,7 +151,7 @@ export class GatewayServer {
     report.end(response.headersSent ? response.statusCode : httpStatuses.CANCELLED);
   }
 
-  async #answerPlain(
+  async #respondPlain(
     call: Omit<PlainCall, 'describeFailure' | 'enter' | 'forwarded'>,
     report: CallRecord,
   ): Promise<void> {
@@ -160,14 +160,14 @@ export class GatewayServer {
     const forwarded = (service: string) => this.#forwarded({ service, path: '', prefix: `/service/${service}` });
     const enter = (service: string): void => void this.serviceOf(service, report);
     const describeFailure = (id: string, error: Error): string => report.describeFailure(id, error);
-    const answer = await this.#options.answerPlain({ ...call, describeFailure, enter, forwarded });
-    if ('json' in answer) {
-      this.#send(response, answer.status, jsonBody(answer.json));
+    const reply = await this.#options.respondPlain({ ...call, describeFailure, enter, forwarded });
+    if ('json' in reply) {
+      this.#send(response, reply.status, jsonBody(reply.json));
       return;
     }
-    const { path, resolver } = answer;
-    const service = { ...must(this.#options.services.get(answer.service), answer.service), resolver };
-    await this.#forward({ ...forwarded(answer.service), path, service, request, response, span: report.span });
+    const { path, resolver } = reply;
+    const service = { ...must(this.#options.services.get(reply.service), reply.service), resolver };
+    await this.#forward({ ...forwarded(reply.service), path, service, request, response, span: report.span });
   }
 
   #forward(call: HttpCall): Promise<void> {
@@ -197,7 +197,7 @@ export class GatewayServer {
       const { clock } = this.#options;
       report.end(await forwardUpgrade({ ...this.#forwarded(target), service, request, socket, head, clock }));
     } catch (error) {
-      const { headers, message, status } = report.refuse(this.problemOf(error));
+      const { headers, message, status } = report.reject(this.problemOf(error));
       const all = { ...headers, 'content-type': 'text/plain; charset=utf-8', connection: 'close' };
       const lines = Object.entries(all).map(([name, value]) => `${name}: ${value}\r\n`);
       socket.write(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${lines.join('')}\r\n${message}\n`);
@@ -266,7 +266,7 @@ function headWithoutUpgrade({ httpVersion, method, rawHeaders, url }: IncomingMe
   const lines = [`${method} ${url} HTTP/${httpVersion}`];
   for (let i = 0; i < rawHeaders.length; i += 2) {
     const [name = '', value = ''] = [rawHeaders[i], rawHeaders[i + 1]];
-    if (ofOffer.has(name.toLowerCase())) continue;
+    if (upgradeHeaders.has(name.toLowerCase())) continue;
     lines.push(`${name}: ${name.toLowerCase() === 'connection' ? otherOptions(value) : value}`);
   }
   return Buffer.from([...lines, '', ''].join('\r\n'), 'latin1');
@@ -274,7 +274,7 @@ function headWithoutUpgrade({ httpVersion, method, rawHeaders, url }: IncomingMe
 
 function otherOptions(connection: string): string {
   const options = connection.split(',').map((each) => each.trim());
-  return options.filter((each) => !ofOffer.has(each.toLowerCase())).join(', ');
+  return options.filter((each) => !upgradeHeaders.has(each.toLowerCase())).join(', ');
 }
 
 /**
@@ -291,7 +291,7 @@ function handleCors(request: IncomingMessage, response: ServerResponse, origins:
   if (request.method !== 'OPTIONS' || method === undefined) return false;
   response.setHeader('access-control-allow-methods', method);
   response.setHeader('access-control-allow-headers', request.headers['access-control-request-headers'] ?? '');
-  response.setHeader('access-control-max-age', rememberedSeconds);
+  response.setHeader('access-control-max-age', corsMaxAgeSeconds);
   response.writeHead(204).end();
   return true;
 }

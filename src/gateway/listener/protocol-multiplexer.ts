@@ -20,7 +20,7 @@ export interface MultiplexerOptions {
 const preface = 'PRI';
 
 const plainText = 'This port speaks TLS; use https://\n';
-const plainAnswer = [
+const plainResponse = [
   'HTTP/1.1 400 Bad Request',
   'Content-Type: text/plain; charset=utf-8',
   `Content-Length: ${plainText.length}`,
@@ -48,7 +48,7 @@ export function multiplexProtocols({ certificate, clock, http1, http2 }: Multipl
     firstBytes(socket, { clock, count: preface.length, withinMs: gatewayLimits.headersMsMax }, (bytes) => {
       if (tls === undefined) hand(socket, bytes.toString('latin1') === preface);
       else if (bytes[0] === tlsHandshake) tls.emit('connection', socket);
-      else socket.end(plainAnswer, () => socket.destroy());
+      else socket.end(plainResponse, () => socket.destroy());
     });
   });
 }

@@ -29,18 +29,18 @@ export interface Aggregate {
 }
 
 /** Merges the objects in all responses: those with the same value of the field `key` become one. */
-export function aggregate(answers: readonly DispatchResult[], key: string): Aggregate {
+export function aggregate(responses: readonly DispatchResult[], key: string): Aggregate {
   const merged = new Map<unknown, Map<string, unknown>>();
   const failures: Failure[] = [];
   const conflicts: Conflict[] = [];
   let conflictsFound = 0;
-  for (const answer of answers) {
-    if ('error' in answer) {
-      failures.push(answer);
+  for (const response of responses) {
+    if ('error' in response) {
+      failures.push(response);
       continue;
     }
-    const { id } = answer;
-    const items = itemsOf(answer, key);
+    const { id } = response;
+    const items = itemsOf(response, key);
     if (typeof items === 'string') {
       failures.push({ id, error: items });
       continue;

@@ -79,7 +79,7 @@ export class JsonCall {
   async prepare({ method: name, service }: MethodPath, body: Buffer): Promise<JsonMessage> {
     const find = (types: FileRegistry): DescMethod | undefined =>
       types.getService(service)?.methods.find((each) => each.name === name);
-    const types = await this.#service.types.around(service, this.#ask, (known) => find(known) !== undefined);
+    const types = await this.#service.types.around(service, this.#request, (known) => find(known) !== undefined);
     const method = find(types);
     if (method === undefined) throw new Problem(404, `${service} has no method ${name}`);
     if (method.methodKind === 'client_streaming' || method.methodKind === 'bidi_streaming') {
@@ -95,35 +95,35 @@ export class JsonCall {
    */
   async send(message: JsonMessage, endpoint?: ResolvedEndpoint): Promise<StreamingResponse> {
     const resolver = endpoint === undefined ? this.#call.service.resolver : only(endpoint);
-    const answer = await this.#begin(message.path, [message.bytes], resolver, this.#call.span);
+    const response = await this.#begin(message.path, [message.bytes], resolver, this.#call.span);
     const type = message.method.methodKind === 'server_streaming' ? linesType : 'application/json';
-    const bytesMax = endpoint === undefined ? messageBytesMax : dispatchLimits.answerBytesMax;
-    return { status: 200, type, body: this.#messages(answer, message, bytesMax) };
+    const bytesMax = endpoint === undefined ? messageBytesMax : dispatchLimits.responseBytesMax;
+    return { status: 200, type, body: this.#messages(response, message, bytesMax) };
   }
 
   async *#messages(
-    answer: GrpcResponse,
+    response: GrpcResponse,
     { method, types }: JsonMessage,
     bytesMax: number,
   ): AsyncGenerator<Buffer, void, undefined> {
     let isEmpty = true;
-    for await (const message of messagesOf(answer, bytesMax)) {
+    for await (const message of messagesOf(response, bytesMax)) {
       isEmpty = false;
       yield Buffer.from(`${decoded(method, message, types)}\n`);
     }
-    await this.#expectOk(answer);
+    await this.#expectOk(response);
     if (isEmpty && method.methodKind === 'unary') {
       throw new Problem(502, `${method.name} responded without a message`);
     }
   }
 
-  readonly #ask: ReflectionCall = async (path, messages) => {
+  readonly #request: ReflectionCall = async (path, messages) => {
     // Use any instance, so that one dead instance cannot block reflection for all.
-    const answer = await this.#begin(path, messages, this.#call.service.resolver);
-    const answers = await all(messagesOf(answer));
-    const { code, message } = await statusOf(answer);
+    const response = await this.#begin(path, messages, this.#call.service.resolver);
+    const responses = await all(messagesOf(response));
+    const { code, message } = await statusOf(response);
     if (code !== 'OK') throw new Problem(httpStatuses[code], message);
-    return answers;
+    return responses;
   };
 
   #begin(
@@ -143,8 +143,8 @@ export class JsonCall {
   }
 
   /** Rejects with Problem unless the status is OK. */
-  async #expectOk(answer: GrpcResponse): Promise<void> {
-    const status = await statusOf(answer);
+  async #expectOk(response: GrpcResponse): Promise<void> {
+    const status = await statusOf(response);
     const { code, message } = status;
     if (code === 'OK') return;
     const details = await this.#details(status);
@@ -158,7 +158,9 @@ export class JsonCall {
       detailsIn(details).map(async ({ type, value }) => {
         const name = type.slice(type.lastIndexOf('/') + 1);
         const isKnown = errorDetails.getMessage(name) !== undefined;
-        const types = isKnown ? errorDetails : await this.#service.types.around(name, this.#ask).catch(() => undefined);
+        const types = isKnown
+          ? errorDetails
+          : await this.#service.types.around(name, this.#request).catch(() => undefined);
         const message = types?.getMessage(name);
         if (message === undefined) return { '@type': type, value: value.toString('base64') };
         const json = toJson(message, fromBinary(message, value), { registry: must(types, 'types') });
@@ -189,9 +191,9 @@ async function* messagesOf({ stream }: GrpcResponse, bytesMax?: number): AsyncGe
   }
 }
 
-async function statusOf(answer: GrpcResponse): Promise<GrpcStatus> {
-  await answer.ended;
-  const status = statusIn(answer.trailers ?? {});
+async function statusOf(response: GrpcResponse): Promise<GrpcStatus> {
+  await response.ended;
+  const status = statusIn(response.trailers ?? {});
   if (status === undefined) throw new Problem(502, 'the instance aborted its response');
   return status;
 }
@@ -231,13 +233,13 @@ function framed(message: Uint8Array): Buffer {
 
 /** Yields a response's messages as they arrive. Throws Problem if one exceeds `bytesMax`. */
 async function* messagesIn(
-  answer: Readable,
+  response: Readable,
   bytesMax: number = messageBytesMax,
 ): AsyncGenerator<Buffer, void, undefined> {
   let parts: Buffer[] = [];
   let bytes = 0;
   let wanted = headBytes;
-  for await (const part of answer as AsyncIterable<Buffer>) {
+  for await (const part of response as AsyncIterable<Buffer>) {
     parts.push(part);
     bytes += part.length;
     while (bytes >= wanted) {

@@ -40,10 +40,10 @@ export class PlainRoutes {
   }
 
   /** Rejects with Problem or ClientError. */
-  async answer(call: PlainCall): Promise<PlainResponse | PlainForward> {
+  async respond(call: PlainCall): Promise<PlainResponse | PlainForward> {
     switch (call.route) {
       case 'register':
-        return this.#registration.answer(call, this.#options.resolvers);
+        return this.#registration.respond(call, this.#options.resolvers);
       case 'query':
         return this.#query(call);
       case 'invoke':
@@ -80,7 +80,7 @@ export class PlainRoutes {
     }
     const json = listed.toSorted(byId).map(({ address, id, instance, port, protocol, version, zone }) => {
       const { metadata = {}, tags = [] } = instance ?? {};
-      const reason = instance ? hindrance(instance) : 'its registration is unknown';
+      const reason = instance ? whyNotCallable(instance) : 'its registration is unknown';
       return {
         id,
         address,
@@ -152,7 +152,7 @@ function pathOf(fields: FormFields): string {
 }
 
 /** Returns why an instance is not callable; '' if it is. */
-function hindrance({ condition, status }: Instance): string {
+function whyNotCallable({ condition, status }: Instance): string {
   const { drain, failure } = condition ?? {};
   return [
     ...(status === 'up' ? [] : [`it reports the status ${status}`]),
@@ -161,8 +161,8 @@ function hindrance({ condition, status }: Instance): string {
   ].join('; ');
 }
 
-function shownAnswer(answer: DispatchResult): unknown {
-  if ('error' in answer) return answer;
-  const { body, id, status, type } = answer;
+function shownAnswer(response: DispatchResult): unknown {
+  if ('error' in response) return response;
+  const { body, id, status, type } = response;
   return { id, status, ...embeddedBody(body, type) };
 }

@@ -40,7 +40,7 @@ export class Registration {
   }
 
   /** Rejects with Problem or ClientError. */
-  async answer(call: PlainCall, resolvers: ReadonlyMap<string, ServiceResolver>): Promise<PlainResponse> {
+  async respond(call: PlainCall, resolvers: ReadonlyMap<string, ServiceResolver>): Promise<PlainResponse> {
     const { method } = call.request;
     if (method !== 'POST' && method !== 'DELETE') {
       const next = 'POST to /register to register an instance, DELETE to remove it';
@@ -52,10 +52,10 @@ export class Registration {
     call.enter(service);
     const act =
       method === 'DELETE' ? this.#remove(service, fields, call.request) : this.#register(service, fields, call.request);
-    const { revision, ...answer } = await act;
+    const { revision, ...response } = await act;
     const resolver = resolvers.get(service);
     if (revision !== undefined && resolver !== undefined) await this.#noticed(resolver, revision);
-    return answer;
+    return response;
   }
 
   async #register(service: string, fields: FormFields, request: IncomingMessage): Promise<Change> {
@@ -167,16 +167,16 @@ function hostPortOf(fields: FormFields, request: IncomingMessage): { readonly ho
   const found = parseHostPort(
     portAlone === undefined ? text : formatHostPort({ host: caller ?? '', port: +portAlone }),
   );
-  const refuse = (problem: string): never => {
+  const reject = (problem: string): never => {
     throw new Problem(400, `address: is ${shown(text)}; ${problem}`);
   };
   if (found === undefined || found.port === 0)
-    return refuse('write host:port, such as 10.0.0.7:8080, or the port alone');
+    return reject('write host:port, such as 10.0.0.7:8080, or the port alone');
   // Only callers on the gateway's own machine may register loopback addresses.
   const allowsLoopback = caller !== undefined && isLoopback(caller);
   const problem = targetProblem(found.host, found.port, { listening: [], allowsLoopback, networks: [] });
-  if (problem === 'not an IP address') return refuse('write the IP address: a name could lead anywhere later');
-  if (problem !== undefined) return refuse(`the gateway does not call it: ${problem}`);
+  if (problem === 'not an IP address') return reject('write the IP address: a name could lead anywhere later');
+  if (problem !== undefined) return reject(`the gateway does not call it: ${problem}`);
   return found;
 }
 

@@ -70,7 +70,7 @@ export class CallRecord {
   }
 
   /** Returns the problem to send. For anonymous callers, instance details go only to the log, under the trace id. */
-  refuse(problem: Problem): Problem {
+  reject(problem: Problem): Problem {
     this.problem = problem;
     if (!(problem instanceof InstanceProblem)) return problem;
     const traceId = this.#ensureTraceId();
@@ -79,7 +79,7 @@ export class CallRecord {
     return new Problem(problem.status, message, {}, { traceId });
   }
 
-  /** Like `refuse`, for one instance in a dispatch. Connection errors contain the instance's address. */
+  /** Like `reject`, for one instance in a dispatch. Connection errors contain the instance's address. */
   describeFailure(id: string, error: Error): string {
     if (this.#caller?.hasToken) return error.message;
     const { code } = callFailure(error);

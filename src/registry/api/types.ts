@@ -285,14 +285,14 @@ export interface SessionResult extends SessionOutcome {
 
 /** Receives a session's responses. */
 export interface SessionSink {
-  send(answer: SessionResponse): void;
+  send(response: SessionResponse): void;
   /** The stream is over: with an error, or undefined after the client's half-close was carried out. Called once. */
   end(error: RollcallError | undefined): void;
 }
 
 /**
  * One stream of a session. Handles writes one after the other, and pings in parallel. While `full` is true, the front
- * end must not read more until `onRoom` calls its listener.
+ * end must not read more until `onCapacity` calls its listener.
  */
 export interface SessionCall {
   receive(message: SessionMessage): void;
@@ -301,7 +301,7 @@ export interface SessionCall {
   /** The stream broke. Sends nothing more, but finishes writes in progress, and the session stays alive. */
   close(): void;
   readonly full: boolean;
-  onRoom(listener: () => void): void;
+  onCapacity(listener: () => void): void;
 }
 
 /**

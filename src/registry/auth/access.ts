@@ -64,7 +64,7 @@ export interface AccessOptions {
   readonly isRemoved?: (memberId: string) => boolean;
   /** Unix ms. */
   readonly wallMs: () => number;
-  readonly onRefused: (refusal: AccessDenial) => void;
+  readonly onRejected: (rejection: AccessDenial) => void;
   readonly onChanged: (change: AccessChange) => void;
   readonly onSecretRead?: ((read: SecretRead) => void) | undefined;
 }
@@ -168,16 +168,16 @@ export class Access {
       return allowedAt;
     }
     const used = targets();
-    const refused = this.#firstRefused(method, identity, used);
-    if (refused === undefined) {
+    const rejected = this.#firstDenied(method, identity, used);
+    if (rejected === undefined) {
       for (const target of used.length === 0 ? [''] : used) identity.uses?.add(method, target);
       return allowedAt;
     }
     const isEnforced = enforcement === 'on' || isAlways;
     if (isEnforced) this.#assertCaughtUp();
     const { actor, origin = '' } = identity;
-    this.#options.onRefused({ method, actor, origin, ...refused, isEnforced });
-    if (isEnforced) throw refused.error;
+    this.#options.onRejected({ method, actor, origin, ...rejected, isEnforced });
+    if (isEnforced) throw rejected.error;
     identity.uses?.leaveUnchecked();
     return allowedAt;
   }
@@ -222,7 +222,7 @@ export class Access {
     }
     const isEnforced = enforcement === 'on';
     const error = notOwned(leaseId);
-    this.#options.onRefused({ method, actor, origin, target: '', error, isEnforced });
+    this.#options.onRejected({ method, actor, origin, target: '', error, isEnforced });
     uses?.leaveUnchecked();
     return !isEnforced;
   }
@@ -282,7 +282,7 @@ export class Access {
       uses.isUnchecked ||
       (uses.hasForeignLease && !this.may(actor, 'operate', everything)) ||
       [...uses].some(([method, target]) => {
-        return this.#firstRefused(method as MethodName, identity, target === '' ? [] : [target]) !== undefined;
+        return this.#firstDenied(method as MethodName, identity, target === '' ? [] : [target]) !== undefined;
       });
     return isLost ? changed(`the permissions of ${actor} have changed: ${again}`) : undefined;
   }
@@ -349,7 +349,7 @@ export class Access {
     return this.#rules;
   }
 
-  #firstRefused(
+  #firstDenied(
     method: MethodName,
     identity: Identity,
     targets: readonly string[],
@@ -360,7 +360,7 @@ export class Access {
     if (problem !== undefined) return { target: targets[0] ?? '', error: problem };
     // Lease ownership is checked by `owns`.
     const verb = 'verb' in permission ? permission.verb : undefined;
-    const target = this.#refusedTarget(permission, actor, targets);
+    const target = this.#deniedTarget(permission, actor, targets);
     if (target === undefined) return undefined;
     const kind = 'kind' in permission ? permission.kind : 'service';
     const what = [verb ?? 'use', target === everything ? 'everything' : target || `any ${kind}`].join(' ');
@@ -369,7 +369,7 @@ export class Access {
     return { target, error: unauthenticated(`a credential is required to ${what}: ${hint}`) };
   }
 
-  #refusedTarget(permission: Permission, actor: string, targets: readonly string[]): string | undefined {
+  #deniedTarget(permission: Permission, actor: string, targets: readonly string[]): string | undefined {
     const kind = 'kind' in permission ? permission.kind : 'service';
     switch (permission.on) {
       case 'anybody':

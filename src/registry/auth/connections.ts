@@ -6,7 +6,7 @@ import type { Clock } from '../../base/clock.ts';
 import { isWithinValidity, type ClientTlsOptions, mayBePlaintext } from '../../daemon/net/tls.ts';
 import { anonymous, type Identity } from './identity.ts';
 
-type Judged = Identity | { readonly refusal: string };
+type Judged = Identity | { readonly rejection: string };
 
 /** A property of the socket itself: HTTP/2 shows it through the proxy object that it gives out for a socket. */
 const connectionId = Symbol('connection id');
@@ -43,10 +43,10 @@ export class ClientIdentities {
   }
 
   /** Why the connection does not authenticate its calls; undefined if it does. */
-  refusalOf(id: string): string | undefined {
+  rejectionOf(id: string): string | undefined {
     const judged = this.#identities.get(id);
     if (judged === undefined) return 'the client connection is closed';
-    if ('refusal' in judged) return judged.refusal;
+    if ('rejection' in judged) return judged.rejection;
     const { expiresMs = Infinity } = judged;
     return expiresMs > this.#clock.wallMs() ? undefined : expired(expiresMs);
   }
@@ -55,13 +55,13 @@ export class ClientIdentities {
     const { allowsAnonymous, allowsPlaintext } = this.#tls;
     if (!(socket instanceof TLSSocket)) {
       if (mayBePlaintext(this.#tls, socket)) return { actor: anonymous };
-      return { refusal: 'this member requires TLS; give the client its ca.crt' };
+      return { rejection: 'this member requires TLS; give the client its ca.crt' };
     }
     const certificate = socket.getPeerX509Certificate();
     if (certificate === undefined) {
       if (allowsAnonymous || allowsPlaintext) return { actor: anonymous };
       return {
-        refusal:
+        rejection:
           'this member needs a client certificate or a token; an operator can create one: rollcall certs client NAME',
       };
     }
@@ -70,16 +70,16 @@ export class ClientIdentities {
 
   #judgeCertificate(certificate: X509Certificate, isAuthorised: boolean, problem: string): Judged {
     const expiresMs = Date.parse(certificate.validTo);
-    if (!isWithinValidity(certificate, this.#clock.wallMs())) return { refusal: expired(expiresMs) };
+    if (!isWithinValidity(certificate, this.#clock.wallMs())) return { rejection: expired(expiresMs) };
     const { memberAuthorities } = this.#tls.source.material;
     const member = memberIn(certificate.subjectAltName);
     // Members call the client port to join the cluster.
     const isOfMember = memberAuthorities.some((pem) => certificate.verify(new X509Certificate(pem).publicKey));
     if (member !== undefined && isOfMember) return { actor: `member:${member}`, expiresMs };
-    if (!isAuthorised) return { refusal: `the client certificate is not accepted: ${problem}` };
+    if (!isAuthorised) return { rejection: `the client certificate is not accepted: ${problem}` };
     const name = clientIn(certificate.subjectAltName);
     if (name !== undefined) return { actor: `cert:${name}`, expiresMs };
-    return { refusal: 'the client certificate has no URI rollcall://client/NAME' };
+    return { rejection: 'the client certificate has no URI rollcall://client/NAME' };
   }
 }
 

@@ -33,10 +33,10 @@ export class Credentials {
   }
 
   /** Why a call without a token is rejected; undefined: it is not. */
-  refusalOf(connectionId: string): string | undefined {
+  rejectionOf(connectionId: string): string | undefined {
     const { access, connections } = this.#options;
     const identity = connections?.identityOf(connectionId);
-    return connections?.refusalOf(connectionId) ?? (identity && access.removalOf(identity));
+    return connections?.rejectionOf(connectionId) ?? (identity && access.removalOf(identity));
   }
 
   /** Verifies an external token. Returns undefined for other tokens, which `identityOf` checks synchronously. */
@@ -59,17 +59,17 @@ export class Credentials {
    * @param verified The result of `verify` for the token.
    */
   identityOf(connectionId: string, token: string | undefined, verified: TokenResult | undefined): Identity {
-    const refusal = this.refusalOf(connectionId);
+    const rejection = this.rejectionOf(connectionId);
     const connected = this.#options.connections?.identityOf(connectionId) ?? { actor: anonymous };
     // A member that joins may have the token of some client in its environment.
-    if (refusal === undefined && connected.actor.startsWith('member:')) return connected;
+    if (rejection === undefined && connected.actor.startsWith('member:')) return connected;
     const named = verified ?? this.#ofToken(token);
     if (named === undefined) {
-      if (refusal !== undefined) throw unauthenticated(refusal);
+      if (rejection !== undefined) throw unauthenticated(rejection);
       return connected;
     }
     if (!(named instanceof RollcallError)) return named;
-    if (refusal !== undefined) throw named;
+    if (rejection !== undefined) throw named;
     // As long as permissions are not enforced, a bad token does no harm.
     return { ...connected, problem: named };
   }

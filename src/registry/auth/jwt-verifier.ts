@@ -14,12 +14,12 @@ export interface JwtLimits {
   /** Verified tokens that are cached. */
   readonly verifiedMax: number;
   /** Different tokens that are being verified or wait for it. */
-  readonly underWayMax: number;
+  readonly inFlightMax: number;
   /** Concurrent signature checks: each occupies a pool thread that disk syncs need. */
   readonly atOnceMax: number;
 }
 
-export const jwtLimits: JwtLimits = { tokenUnitsMax: 8_192, verifiedMax: 10_000, underWayMax: 1_024, atOnceMax: 4 };
+export const jwtLimits: JwtLimits = { tokenUnitsMax: 8_192, verifiedMax: 10_000, inFlightMax: 1_024, atOnceMax: 4 };
 
 /** Tolerated clock skew, in seconds, of an issuer whose clock is ahead. */
 const aheadMax = 30;
@@ -72,16 +72,16 @@ export class JwtVerifier {
   readonly #waiting: (() => void)[] = [];
   #atOnce = 0;
 
-  private constructor(jose: typeof Jose, issuers: readonly JwtIssuer[], clock: Clock, bounds: JwtLimits) {
+  private constructor(jose: typeof Jose, issuers: readonly JwtIssuer[], clock: Clock, limits: JwtLimits) {
     this.#jose = jose;
     this.#clock = clock;
-    this.#limits = bounds;
+    this.#limits = limits;
     this.#issuers = new Map(issuers.map((each) => [each.issuer, each]));
   }
 
   /** Loads jose, which a member without issuers need not wait for. */
-  static async open(issuers: readonly JwtIssuer[], clock: Clock, bounds = jwtLimits): Promise<JwtVerifier> {
-    return new JwtVerifier(await import('jose'), issuers, clock, bounds);
+  static async open(issuers: readonly JwtIssuer[], clock: Clock, limits = jwtLimits): Promise<JwtVerifier> {
+    return new JwtVerifier(await import('jose'), issuers, clock, limits);
   }
 
   /**
@@ -89,8 +89,8 @@ export class JwtVerifier {
    * this member has never loaded the issuer's keys: another member may have them.
    */
   async verify(token: string): Promise<VerifiedJwt> {
-    const { tokenUnitsMax, underWayMax } = this.#limits;
-    if (token.length > tokenUnitsMax) throw refused(`has more than ${tokenUnitsMax} characters`);
+    const { tokenUnitsMax, inFlightMax } = this.#limits;
+    if (token.length > tokenUnitsMax) throw rejected(`has more than ${tokenUnitsMax} characters`);
     const id = hash('sha256', token, 'base64');
     const known = this.#verified.get(id);
     if (known !== undefined) {
@@ -99,8 +99,8 @@ export class JwtVerifier {
     }
     const begun = this.#inFlight.get(id);
     if (begun !== undefined) return begun;
-    if (this.#inFlight.size >= underWayMax) {
-      throw new RollcallError('OVERLOADED', `${underWayMax} other tokens are being verified`, { retryAfterMs });
+    if (this.#inFlight.size >= inFlightMax) {
+      throw new RollcallError('OVERLOADED', `${inFlightMax} other tokens are being verified`, { retryAfterMs });
     }
     const verification = this.#verifyNew(token, id).finally(() => this.#inFlight.delete(id));
     this.#inFlight.set(id, verification);
@@ -121,7 +121,7 @@ export class JwtVerifier {
       }
       if (renewed !== current) remembered = await this.#verifyWith(renewed, issuer, token);
     }
-    if (remembered === undefined) throw refused('is signed with a key that its issuer does not publish');
+    if (remembered === undefined) throw rejected('is signed with a key that its issuer does not publish');
     if (remembered instanceof RollcallError) throw remembered;
     const [oldest] = this.#verified.keys();
     if (oldest !== undefined && this.#verified.size >= this.#limits.verifiedMax) this.#verified.delete(oldest);
@@ -135,12 +135,12 @@ export class JwtVerifier {
     try {
       claims = this.#jose.decodeJwt(token);
     } catch {
-      throw refused('is not a JWT');
+      throw rejected('is not a JWT');
     }
     const issuer = this.#issuers.get(String(claims.iss));
-    if (issuer === undefined) throw refused('is from an issuer that is not configured');
+    if (issuer === undefined) throw rejected('is from an issuer that is not configured');
     // jose would apply the clock tolerance to expiry too.
-    if (Number(claims.exp) * 1_000 <= this.#clock.wallMs()) throw refused('has expired');
+    if (Number(claims.exp) * 1_000 <= this.#clock.wallMs()) throw rejected('has expired');
     return issuer;
   }
 
@@ -154,7 +154,7 @@ export class JwtVerifier {
     const finder = this.#finders.get(keys) ?? this.#jose.createLocalJWKSet(keys);
     this.#finders.set(keys, finder);
     if (this.#atOnce < this.#limits.atOnceMax) this.#atOnce += 1;
-    else await new Promise<void>((go) => this.#waiting.push(go));
+    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
     try {
       const { payload } = await this.#jose.jwtVerify(token, finder, {
         issuer: issuer.issuer,
@@ -165,13 +165,13 @@ export class JwtVerifier {
         currentDate: new Date(this.#clock.wallMs()),
       });
       const { exp = 0, sub: subject } = payload;
-      if (typeof subject !== 'string' || subject === '') throw refused('has an empty or non-string subject (sub)');
+      if (typeof subject !== 'string' || subject === '') throw rejected('has an empty or non-string subject (sub)');
       const expiresMs = Math.min(exp * 1_000, dateMsMax);
       return { jwt: { issuer: issuer.issuer, subject, expiresMs }, source, keys };
     } catch (error) {
       if (error instanceof this.#jose.errors.JWKSNoMatchingKey) return undefined;
       if (error instanceof RollcallError) throw error;
-      const problem = refused(this.#problemOf(error, issuer));
+      const problem = rejected(this.#problemOf(error, issuer));
       if (error instanceof this.#jose.errors.JWSSignatureVerificationFailed) return problem;
       throw problem;
     } finally {
@@ -198,6 +198,6 @@ export class JwtVerifier {
   }
 }
 
-function refused(problem: string): RollcallError {
+function rejected(problem: string): RollcallError {
   return new RollcallError('UNAUTHENTICATED', `the token ${problem}`);
 }

@@ -34,7 +34,7 @@ export interface ChecksRequest {
   readonly checks: boolean;
   /** Where this member listens: no member checks these addresses. */
   readonly listeners: readonly Listener[];
-  readonly opinions: readonly KeyDelta<ReportedStatus>[];
+  readonly localStatuses: readonly KeyDelta<ReportedStatus>[];
 }
 
 export interface ChecksResponse {
@@ -49,7 +49,7 @@ export interface ChecksResponse {
   readonly doubts: readonly KeyDelta<true>[];
 }
 
-const opinion = fields<ReportedStatus>({ incarnation: varint, specRevision: varint, failure: varint });
+const localStatus = fields<ReportedStatus>({ incarnation: varint, specRevision: varint, failure: varint });
 const listener = fields<Listener>({ host: text, port: varint });
 const doubt: Shape<true> = { write: () => undefined, read: () => true };
 
@@ -59,7 +59,7 @@ export const checksRequest = peerMessage(
     mark: varint,
     checks: flag,
     listeners: listOf(listener, listenersMax),
-    opinions: said(opinion),
+    localStatuses: said(localStatus),
   }),
 );
 

@@ -19,7 +19,7 @@ export interface CheckerOptions {
   readonly memberId: () => MemberId;
   readonly probe: Probe;
   /** The local or replicated status may have changed. `failure` is undefined if this member does not check it. */
-  readonly onOpinion: (instance: CheckedInstance, failure: number | undefined) => void;
+  readonly onLocalStatus: (instance: CheckedInstance, failure: number | undefined) => void;
 }
 
 export const checkerLimits = {
@@ -39,11 +39,11 @@ interface Checking extends DueEntry {
   readonly probes: Probes;
   readonly addedMs: number;
   dueMs: number;
-  opinion: LocalStatus | undefined;
+  localStatus: LocalStatus | undefined;
   last: (Omit<CheckReport, 'ageMs' | 'id'> & { readonly atMs: number }) | undefined;
   running: AbortController | undefined;
   /** The host has responded to this member at least once. Always true without a HOST check. */
-  hasAnswered: boolean;
+  hasResponded: boolean;
 }
 
 /**
@@ -61,7 +61,7 @@ export class Checker implements ChecksReport {
   readonly #runningByNamespace = new Map<string, number>();
   #running = 0;
   #isStarting = false;
-  #order = new CheckAssignment([]);
+  #assignment = new CheckAssignment([]);
 
   constructor(options: CheckerOptions) {
     this.#options = options;
@@ -80,7 +80,7 @@ export class Checker implements ChecksReport {
 
   /** Sets the members that run checks. */
   setMembers(members: readonly MemberId[]): void {
-    if (members.join() !== this.#order.members.join()) this.#order = new CheckAssignment(members);
+    if (members.join() !== this.#assignment.members.join()) this.#assignment = new CheckAssignment(members);
   }
 
   /** Records whether another member finds the instance failing. */
@@ -132,10 +132,10 @@ export class Checker implements ChecksReport {
       addedMs: isNews ? nowMs : Number.NEGATIVE_INFINITY,
       dueMs: 0,
       slot: undefined,
-      opinion: undefined,
+      localStatus: undefined,
       last: undefined,
       running: undefined,
-      hasAnswered: probes.targets.every(({ kind }) => kind !== 'host'),
+      hasResponded: probes.targets.every(({ kind }) => kind !== 'host'),
     };
     this.#checkings.set(instance, checking);
     this.#schedule(checking, this.#drawn(isNews ? checkerLimits.confirmMs : probes.intervalMs));
@@ -148,20 +148,20 @@ export class Checker implements ChecksReport {
     this.#wheel.remove(checking);
     this.#dequeue(checking);
     checking.running?.abort();
-    this.#options.onOpinion(instance, undefined);
+    this.#options.onLocalStatus(instance, undefined);
   }
 
   #notify(instance: CheckedInstance): void {
     const checking = this.#checkings.get(instance);
-    if (checking !== undefined) this.#options.onOpinion(instance, checking.opinion?.failure);
+    if (checking !== undefined) this.#options.onLocalStatus(instance, checking.localStatus?.failure);
   }
 
   /**
    * The primary member always checks. The secondary checks while the instance is failing or suspected, and until the
    * host has responded to it once, which it needs in order to take over.
    */
-  #isOwn({ hasAnswered: isKnown, instance: { failure, hash, key } }: Checking): boolean {
-    const [first, second] = this.#order.firstTwo(hash);
+  #isOwn({ hasResponded: isKnown, instance: { failure, hash, key } }: Checking): boolean {
+    const [first, second] = this.#assignment.firstTwo(hash);
     const own = this.#options.memberId();
     return first === own || (second === own && (failure > 0 || !isKnown || this.#doubted.has(key)));
   }
@@ -173,13 +173,13 @@ export class Checker implements ChecksReport {
       this.#startSoon();
       return false;
     }
-    if (checking.opinion !== undefined) {
-      checking.opinion = checking.last = undefined;
+    if (checking.localStatus !== undefined) {
+      checking.localStatus = checking.last = undefined;
       this.#notify(checking.instance);
     }
     const nowMs = this.#options.clock.monotonicMs();
     // The first check of a cluster is due before the leader has assigned it.
-    const isUnassigned = this.#order.members.length === 0 && nowMs - checking.addedMs <= checkerLimits.newMs;
+    const isUnassigned = this.#assignment.members.length === 0 && nowMs - checking.addedMs <= checkerLimits.newMs;
     checking.dueMs = nowMs + this.#varied(isUnassigned ? checkerLimits.confirmMs : checking.probes.intervalMs);
     return true;
   }
@@ -235,9 +235,9 @@ export class Checker implements ChecksReport {
     const found = await probeAll(this.#options, targets, running.signal);
     this.#countRunning(checking, -targets.length);
     checking.running = undefined;
-    checking.hasAnswered ||= hasHostResponded(found);
+    checking.hasResponded ||= hasHostResponded(found);
     // If another member reports a failure, the host has responded to that member before.
-    const isHostKnown = checking.hasAnswered || this.#doubted.has(checking.instance.key);
+    const isHostKnown = checking.hasResponded || this.#doubted.has(checking.instance.key);
     if (!running.signal.aborted) this.#judge(checking, combineProbeResults(found, isHostKnown));
     this.#startSoon();
   }
@@ -255,11 +255,11 @@ export class Checker implements ChecksReport {
     const status = 'httpStatus' in probed && { httpStatus: probed.httpStatus };
     checking.last = { atMs, failure: isRemark(failure) ? 0 : failure, refused, ...status };
     const isNew = atMs - checking.addedMs <= newMs;
-    const before = checking.opinion ?? (isNew ? undefined : { failure: instance.failure, against: 0 });
-    checking.opinion = nextLocalStatus(before, failure, probes);
+    const before = checking.localStatus ?? (isNew ? undefined : { failure: instance.failure, against: 0 });
+    checking.localStatus = nextLocalStatus(before, failure, probes);
     this.#notify(instance);
     const mayHurry = !probes.keepsInterval || this.#doubted.has(instance.key);
-    if (checking.opinion.against > 0 && mayHurry)
+    if (checking.localStatus.against > 0 && mayHurry)
       this.#schedule(checking, this.#varied(Math.min(intervalMs, confirmMs) * 0.9));
     // Spread out first checks, which come in bursts after a start or a bulk registration.
     else this.#schedule(checking, isFirst ? this.#drawn(intervalMs) : this.#varied(intervalMs));

@@ -30,7 +30,7 @@ export interface CheckingMembersOptions {
   /** A member that is silent for longer gets no checks assigned. */
   readonly silentTicksMax: number;
   /** Called when a reported status of the instance changes. */
-  readonly onOpinion: (key: string) => void;
+  readonly onLocalStatus: (key: string) => void;
 }
 
 /** The leader's side of the exchange with the members that run checks. It lasts for one term. */
@@ -38,10 +38,10 @@ export class CheckingMembers {
   readonly #options: CheckingMembersOptions;
   readonly #members = new Map<MemberId, HeardMember>();
   /** By the key of the instance. */
-  readonly #opinions = new Map<string, Map<MemberId, ReportedStatus>>();
+  readonly #localStatuses = new Map<string, Map<MemberId, ReportedStatus>>();
   #nextMark: number;
   #firstHeardTick: number | undefined;
-  #order = new CheckAssignment([]);
+  #assignment = new CheckAssignment([]);
   #listeners: readonly Listener[] = [];
 
   constructor(options: CheckingMembersOptions) {
@@ -49,13 +49,13 @@ export class CheckingMembers {
     this.#nextMark = options.firstMark;
   }
 
-  get order(): CheckAssignment {
-    return this.#order;
+  get assignment(): CheckAssignment {
+    return this.#assignment;
   }
 
   /** Whether some member's local status differs from the replicated one. */
   isDisputed(key: string): boolean {
-    return this.#opinions.has(key);
+    return this.#localStatuses.has(key);
   }
 
   hasHeard(member: MemberId): boolean {
@@ -71,31 +71,31 @@ export class CheckingMembers {
     });
   }
 
-  opinionOf(member: MemberId | undefined, key: string): ReportedStatus | undefined {
-    return member === undefined ? undefined : this.#opinions.get(key)?.get(member);
+  localStatusOf(member: MemberId | undefined, key: string): ReportedStatus | undefined {
+    return member === undefined ? undefined : this.#localStatuses.get(key)?.get(member);
   }
 
   /** Asks one member to confirm a suspected failure at once; undefined clears the request. */
-  setDoubted(key: string, asked: MemberId | undefined): void {
-    for (const [id, { doubts }] of this.#members) doubts.say(key, id === asked ? true : undefined);
+  setDoubted(key: string, requested: MemberId | undefined): void {
+    for (const [id, { doubts }] of this.#members) doubts.say(key, id === requested ? true : undefined);
   }
 
   /** Recomputes which members run checks. Returns true if they changed. */
   count(nowTick: number): boolean {
     const isHeard = ({ heardTick }: HeardMember): boolean => nowTick - heardTick <= this.#options.silentTicksMax;
     const members = [...this.#members].filter(([, member]) => member.checks && isHeard(member)).map(([id]) => id);
-    const order = new CheckAssignment(members);
-    if (order.members.join() === this.#order.members.join()) return false;
-    this.#order = order;
+    const assignment = new CheckAssignment(members);
+    if (assignment.members.join() === this.#assignment.members.join()) return false;
+    this.#assignment = assignment;
     return true;
   }
 
-  hear(from: MemberId, { checks, listeners, mark, opinions }: ChecksRequest, nowTick: number): void {
+  hear(from: MemberId, { checks, listeners, mark, localStatuses }: ChecksRequest, nowTick: number): void {
     const known = this.#members.get(from);
     const isNew = known === undefined || (mark !== known.sentMark && mark !== known.heardMark);
     const member = isNew ? this.#meet(from) : known;
     // In a new exchange, the member resends everything anyway.
-    for (const { key, value } of isNew ? [] : opinions) this.#hear(from, key, value);
+    for (const { key, value } of isNew ? [] : localStatuses) this.#hear(from, key, value);
     if (mark === member.sentMark) member.doubts.heard();
     member.heardMark = mark;
     member.isNew = isNew;
@@ -112,7 +112,7 @@ export class CheckingMembers {
    *
    * @param isReady Enough members have reported to assign the checks.
    */
-  answer(to: MemberId, isReady: boolean): ChecksResponse {
+  respond(to: MemberId, isReady: boolean): ChecksResponse {
     const member = must(this.#members.get(to), 'member that was heard');
     const { doubts, isNew } = member;
     member.sentMark = this.#nextMark;
@@ -120,7 +120,7 @@ export class CheckingMembers {
     return {
       mark: member.sentMark,
       isNew,
-      members: isReady ? this.#order.members : [],
+      members: isReady ? this.#assignment.members : [],
       listeners: isReady ? this.#listeners : [],
       doubts: doubts.next(deltasMax),
     };
@@ -128,7 +128,7 @@ export class CheckingMembers {
 
   /** Starts a new exchange, in which both sides resend everything. */
   #meet(id: MemberId): HeardMember {
-    for (const key of this.#opinions.keys()) this.#hear(id, key, undefined);
+    for (const key of this.#localStatuses.keys()) this.#hear(id, key, undefined);
     const member: HeardMember = {
       heardTick: 0,
       checks: false,
@@ -142,14 +142,14 @@ export class CheckingMembers {
     return member;
   }
 
-  #hear(from: MemberId, key: string, opinion: ReportedStatus | undefined): void {
-    let opinions = this.#opinions.get(key);
-    if (opinion !== undefined) {
-      if (opinions === undefined) this.#opinions.set(key, (opinions = new Map()));
-      opinions.set(from, opinion);
-    } else if (opinions?.delete(from) === true && opinions.size === 0) {
-      this.#opinions.delete(key);
+  #hear(from: MemberId, key: string, localStatus: ReportedStatus | undefined): void {
+    let localStatuses = this.#localStatuses.get(key);
+    if (localStatus !== undefined) {
+      if (localStatuses === undefined) this.#localStatuses.set(key, (localStatuses = new Map()));
+      localStatuses.set(from, localStatus);
+    } else if (localStatuses?.delete(from) === true && localStatuses.size === 0) {
+      this.#localStatuses.delete(key);
     }
-    this.#options.onOpinion(key);
+    this.#options.onLocalStatus(key);
   }
 }

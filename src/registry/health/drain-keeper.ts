@@ -30,7 +30,7 @@ export interface DrainKeeperOptions extends LeaderTaskContext {
 const hostsKey = serviceKey(everyService);
 const lookEveryMs = 1_000;
 /** Grace period for the member that changed a drain to mark its instances. */
-const patienceMs = 5_000;
+const timeoutMs = 5_000;
 /**
  * A drain lasts from its commit, whose time the log does not have, so a leader counts from when it first sees it. Each
  * new leader would restart that count. A drain therefore also ends when, by the log's time, it is this late.
@@ -130,7 +130,7 @@ export class DrainKeeper implements LeaderTask {
       const kept = this.#services.get(key);
       if (kept?.drains === drains) continue;
       // A series of changes must not postpone the marking.
-      this.#services.set(key, { name, drains, dueTick: kept?.dueTick ?? this.#nowTick + this.#ticks(patienceMs) });
+      this.#services.set(key, { name, drains, dueTick: kept?.dueTick ?? this.#nowTick + this.#ticks(timeoutMs) });
     }
     return ended;
   }

@@ -16,14 +16,14 @@ import { DeltaBuffer } from './delta-buffer.ts';
 
 export interface LeaderContactOptions {
   readonly clock: Clock;
-  readonly replica: Pick<Replica, 'ask' | 'state' | 'status'>;
+  readonly replica: Pick<Replica, 'request' | 'state' | 'status'>;
   /** Where this member listens. */
   readonly listeners: () => readonly Listener[];
   /** Whether this member checks instances. */
   readonly checks: boolean;
   /** No requests are sent while this returns false. */
   readonly isNeeded: () => boolean;
-  readonly onAnswer: (answer: ChecksResponse) => void;
+  readonly onResponse: (response: ChecksResponse) => void;
 }
 
 const everyMs = 1_000;
@@ -36,7 +36,7 @@ const newsEveryMs = 200;
  */
 export class LeaderContact {
   readonly #options: LeaderContactOptions;
-  readonly #opinions = new DeltaBuffer<ReportedStatus>(
+  readonly #localStatuses = new DeltaBuffer<ReportedStatus>(
     (a, b) => a.failure === b.failure && a.incarnation === b.incarnation && a.specRevision === b.specRevision,
   );
   #mark = 0;
@@ -51,7 +51,7 @@ export class LeaderContact {
 
   /** Starts polling, if needed. */
   start(): void {
-    if (this.#timer === undefined && !this.#isStopped && this.#options.isNeeded()) this.#askIn(0);
+    if (this.#timer === undefined && !this.#isStopped && this.#options.isNeeded()) this.#scheduleRequest(0);
   }
 
   stop(): void {
@@ -67,46 +67,46 @@ export class LeaderContact {
     // The reason for a failure is the output of a separate check, so it must stay current.
     const isKnown =
       failure === undefined || (checkId === undefined ? failure > 0 === recorded > 0 : failure === recorded);
-    this.#opinions.say(key, isKnown ? undefined : { incarnation, specRevision, failure });
-    if (this.#isSoon || this.#timer === undefined || !this.#opinions.hasMore) return;
+    this.#localStatuses.say(key, isKnown ? undefined : { incarnation, specRevision, failure });
+    if (this.#isSoon || this.#timer === undefined || !this.#localStatuses.hasMore) return;
     this.#timer.cancel();
-    this.#askIn(newsEveryMs);
+    this.#scheduleRequest(newsEveryMs);
   }
 
-  #askIn(ms: number): void {
+  #scheduleRequest(ms: number): void {
     this.#isSoon = ms < everyMs;
-    this.#timer = this.#options.clock.setTimer(ms, () => void this.#ask(), { unref: true });
+    this.#timer = this.#options.clock.setTimer(ms, () => void this.#request(), { unref: true });
   }
 
-  async #ask(): Promise<void> {
+  async #request(): Promise<void> {
     this.#isSoon = true;
     if (!this.#options.isNeeded()) {
       this.#timer = undefined;
       return;
     }
-    const answer = await this.#answer();
+    const response = await this.#respond();
     if (this.#isStopped) return;
-    if (answer !== undefined) this.#hear(answer);
-    this.#askIn(answer !== undefined && this.#opinions.hasMore ? newsEveryMs : everyMs);
+    if (response !== undefined) this.#hear(response);
+    this.#scheduleRequest(response !== undefined && this.#localStatuses.hasMore ? newsEveryMs : everyMs);
   }
 
-  async #answer(): Promise<ChecksResponse | undefined> {
+  async #respond(): Promise<ChecksResponse | undefined> {
     const { checks, listeners, replica } = this.#options;
     const leader: MemberId = levelAllows(replica.state.featureLevel, 'callable') ? replica.status().leader : '';
     if (leader === '') return undefined;
-    const question = checksRequest.encode({
+    const query = checksRequest.encode({
       mark: this.#mark,
       checks,
       listeners: listeners().slice(0, listenersMax),
-      opinions: this.#opinions.next(deltasMax),
+      localStatuses: this.#localStatuses.next(deltasMax),
     });
-    return checksResponse.answerIn(await replica.ask(leader, 'checks', question));
+    return checksResponse.responseIn(await replica.request(leader, 'checks', query));
   }
 
-  #hear(answer: ChecksResponse): void {
-    this.#mark = answer.mark;
-    if (answer.isNew) this.#opinions.startAnew();
-    else this.#opinions.heard();
-    this.#options.onAnswer(answer);
+  #hear(response: ChecksResponse): void {
+    this.#mark = response.mark;
+    if (response.isNew) this.#localStatuses.startAnew();
+    else this.#localStatuses.heard();
+    this.#options.onResponse(response);
   }
 }

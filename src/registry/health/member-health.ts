@@ -48,7 +48,7 @@ export class MemberHealth implements ChecksReport, HealthReports {
   readonly #missing: MissingProbes;
   /** The members that run checks; empty until a leader has named them. */
   #checking: readonly string[] = [];
-  #verdicts: StatusAggregator | undefined;
+  #aggregator: StatusAggregator | undefined;
   #listeners: readonly Listener[] = [];
 
   constructor(options: MemberHealthOptions) {
@@ -61,7 +61,7 @@ export class MemberHealth implements ChecksReport, HealthReports {
       instances: this.#instances,
       memberId: () => replica.memberId,
       probe: probe ?? (() => Promise.resolve({ unknown: 'this member checks no instance' })),
-      onOpinion: (instance, failure) => this.#contact.say(instance, failure),
+      onLocalStatus: (instance, failure) => this.#contact.say(instance, failure),
     });
     this.#contact = new LeaderContact({
       clock,
@@ -70,7 +70,7 @@ export class MemberHealth implements ChecksReport, HealthReports {
       checks: probe !== undefined,
       // Under a fail-open policy, any instance may need a check at once.
       isNeeded: () => this.#checker.size > 0 || replica.state.table(policyTableName).count('fail-open') > 0,
-      onAnswer: (answer) => this.#hear(answer),
+      onResponse: (response) => this.#hear(response),
     });
     this.#instances.listen({ added: () => this.#contact.start() });
     replica.onApplied(() => this.#contact.start());
@@ -80,7 +80,7 @@ export class MemberHealth implements ChecksReport, HealthReports {
       state: () => replica.state,
       isReady: () => this.#checking.length > 0,
     });
-    replica.onQuestion('missing', async (_from, request) =>
+    replica.onQuery('missing', async (_from, request) =>
       missingResponse.encode(this.#missing.poll(missingRequest.decode(request))),
     );
     new StateFollower({
@@ -89,21 +89,21 @@ export class MemberHealth implements ChecksReport, HealthReports {
       readers: [this.#instances, this.#drained, this.failing, ...(options.tasks ?? [])],
       isOfInterest: (view) => mayHaveCheck(view) || separate?.mayHave(view) === true,
     });
-    replica.onQuestion('checks', async (from, question) =>
-      checksResponse.encode(this.#leader().answer(from, checksRequest.decode(question))),
+    replica.onQuery('checks', async (from, query) =>
+      checksResponse.encode(this.#leader().respond(from, checksRequest.decode(query))),
     );
-    replica.onQuestion('health', async (_from, question) =>
-      reportResponse.encode(await this.#leader().report(reportRequest.decode(question))),
+    replica.onQuery('health', async (_from, query) =>
+      reportResponse.encode(await this.#leader().report(reportRequest.decode(query))),
     );
   }
 
   /** The leader tasks. */
-  duties(parts: LeaderTaskContext): readonly LeaderTask[] {
+  leaderTasks(parts: LeaderTaskContext): readonly LeaderTask[] {
     const { random, replica, separate, sessionTask } = this.#options;
     const members = (): string[] => [replica.memberId, ...replica.status().peers.map(({ memberId }) => memberId)];
-    this.#verdicts = new StatusAggregator({ ...parts, random, instances: this.#instances, members, separate });
+    this.#aggregator = new StatusAggregator({ ...parts, random, instances: this.#instances, members, separate });
     return [
-      this.#verdicts,
+      this.#aggregator,
       new Removals({ ...parts, instances: this.#instances }),
       new MissingKeeper({
         ...parts,
@@ -146,19 +146,19 @@ export class MemberHealth implements ChecksReport, HealthReports {
   }
 
   #leader(): StatusAggregator {
-    if (this.#verdicts === undefined) throw new RollcallError('NOT_SERVING', 'this member is starting');
-    return this.#verdicts;
+    if (this.#aggregator === undefined) throw new RollcallError('NOT_SERVING', 'this member is starting');
+    return this.#aggregator;
   }
 }
 
 /** Forwards a TTL report to the leader. See HealthReports.report. */
 async function forwardReport(
-  replica: Pick<Replica, 'ask' | 'electionTimeoutMs' | 'status'>,
+  replica: Pick<Replica, 'request' | 'electionTimeoutMs' | 'status'>,
   report: HealthReport,
 ): Promise<{ readonly ttlMs: number }> {
   const { leader } = replica.status();
-  const answer = leader === '' ? undefined : await replica.ask(leader, 'health', reportRequest.encode(report));
-  const decoded = reportResponse.answerIn(answer);
+  const response = leader === '' ? undefined : await replica.request(leader, 'health', reportRequest.encode(report));
+  const decoded = reportResponse.responseIn(response);
   const name = instanceKey(report.name);
   switch (decoded?.kind) {
     case 'taken':

@@ -17,16 +17,16 @@ export function resultCommands(
   results: readonly CheckResult[],
   term: number,
 ): readonly CommandBody[] {
-  const verdicts: InstanceCheckResult[] = [];
+  const batch: InstanceCheckResult[] = [];
   const groups = new Map<string, { readonly name: InstanceName; readonly byId: Map<string, number> }>();
   for (const { failure, instance, specRevision } of results) {
     const { checkId, incarnation, key, name } = instance;
-    if (checkId === undefined) verdicts.push({ name, incarnation, specRevision, failure });
+    if (checkId === undefined) batch.push({ name, incarnation, specRevision, failure });
     else if (instances.get(key) === instance) {
       const byId = groups.get(instanceKey(name))?.byId ?? new Map<string, number>();
       groups.set(instanceKey(name), { name, byId: byId.set(checkId, failure) });
     }
   }
   const commands = [...groups.values()].flatMap(({ byId, name }) => separate?.commandFor(name, byId, term) ?? []);
-  return verdicts.length === 0 ? commands : [{ kind: 'judge-instances', term, verdicts }, ...commands];
+  return batch.length === 0 ? commands : [{ kind: 'judge-instances', term, verdicts: batch }, ...commands];
 }

@@ -21,7 +21,7 @@ export interface StatusAggregatorOptions extends LeaderTaskContext, ResultSource
 }
 
 /** How long a new leader waits for all members to report. Until then, the old check assignment applies. */
-const patienceMs = 3_000;
+const timeoutMs = 3_000;
 /** A member that is silent for longer gets no checks assigned. Members report every second. */
 const silentMsMax = 5_000;
 const lookEveryMs = 1_000;
@@ -82,7 +82,7 @@ export class StatusAggregator implements LeaderTask {
       members: new CheckingMembers({
         firstMark: 1 + random.below('checks-mark', 2 ** 48),
         silentTicksMax: Math.ceil(silentMsMax / tickMs),
-        onOpinion: (key) => open.add(key),
+        onLocalStatus: (key) => open.add(key),
       }),
       writer: new StatusWriter({ commit, onLost: (key) => open.add(key) }),
       reports: new TtlReports(tickMs),
@@ -125,11 +125,11 @@ export class StatusAggregator implements LeaderTask {
   }
 
   /** Handles a member's periodic `checks` request. Throws RollcallError if this member does not lead. */
-  answer(from: MemberId, question: ChecksRequest): ChecksResponse {
+  respond(from: MemberId, query: ChecksRequest): ChecksResponse {
     const leadership = this.#leading();
-    leadership.members.hear(from, question, this.#nowTick);
+    leadership.members.hear(from, query, this.#nowTick);
     this.#count(leadership);
-    return leadership.members.answer(from, leadership.isReady);
+    return leadership.members.respond(from, leadership.isReady);
   }
 
   /** Resolves once the state reflects the report. Rejects with RollcallError if this member is not the leader. */
@@ -161,7 +161,7 @@ export class StatusAggregator implements LeaderTask {
       const isRecorded = failing ? instance.failure > 0 : instance.failure === 0 || !awaitsTtlReport(instance);
       if ((isRecorded && !leadership.writer.has(key)) || attempt > attemptsMax) return { kind: 'taken', ttlMs };
       // A no-op if the spec changes concurrently.
-      await leadership.writer.write(key, verdictOn(instance, failing ? reportedFailure : 0));
+      await leadership.writer.write(key, aggregateStatusOf(instance, failing ? reportedFailure : 0));
       // The report may have overwritten a probe result.
       leadership.open.add(key);
     }
@@ -180,11 +180,11 @@ export class StatusAggregator implements LeaderTask {
     const { members, sinceTick } = leadership;
     const hasOtherMembers = members.count(this.#nowTick);
     const areChecksDisabled =
-      members.order.members.length === 0 && members.areAllDisabled(this.#options.members(), this.#nowTick);
+      members.assignment.members.length === 0 && members.areAllDisabled(this.#options.members(), this.#nowTick);
     const hasChanged = hasOtherMembers || areChecksDisabled !== leadership.areChecksDisabled;
     leadership.areChecksDisabled = areChecksDisabled;
     leadership.isReady ||=
-      (this.#nowTick - sinceTick) * this.#options.tickMs >= patienceMs ||
+      (this.#nowTick - sinceTick) * this.#options.tickMs >= timeoutMs ||
       this.#options.members().every((member) => members.hasHeard(member));
     if (hasChanged) for (const instance of this.#options.instances.all()) this.#reopen(instance);
   }
@@ -211,7 +211,7 @@ export class StatusAggregator implements LeaderTask {
   #judge(leadership: Leadership, key: string): void {
     const { members } = leadership;
     const instance = this.#options.instances.get(key);
-    const [first, second] = instance === undefined ? [] : members.order.firstTwo(instance.hash);
+    const [first, second] = instance === undefined ? [] : members.assignment.firstTwo(instance.hash);
     const { asked, verdict } = instance === undefined ? {} : this.#conclude(leadership, instance, first, second);
     if (verdict === 0 && instance?.failure === awaitedPass && instance.checkId === undefined)
       this.#start(leadership, instance);
@@ -229,17 +229,17 @@ export class StatusAggregator implements LeaderTask {
     // The check was removed, and nothing else would clear its failure.
     if (check === undefined) return { verdict: 0 };
     if (awaitsTtlReport(instance)) return {};
-    const opinionOf = (member: MemberId | undefined): number | undefined => {
-      const opinion = members.opinionOf(member, key);
-      const isOfThis = opinion?.incarnation === incarnation && opinion.specRevision === specRevision;
-      return isOfThis ? opinion.failure : undefined;
+    const localStatusOf = (member: MemberId | undefined): number | undefined => {
+      const localStatus = members.localStatusOf(member, key);
+      const isOfThis = localStatus?.incarnation === incarnation && localStatus.specRevision === specRevision;
+      return isOfThis ? localStatus.failure : undefined;
     };
     // Members report only while some instance has a check. That none has reported yet is not a pass.
     if ((failure === awaitedPass || checkId !== undefined) && first === undefined && !areChecksDisabled) return {};
     return (checkId === undefined ? conclude : concludeSeparate)(failure, {
-      first: opinionOf(first),
-      second: opinionOf(second),
-      members: members.order.members.length,
+      first: localStatusOf(first),
+      second: localStatusOf(second),
+      members: members.assignment.members.length,
     });
   }
 
@@ -259,11 +259,11 @@ export class StatusAggregator implements LeaderTask {
   }
 
   #add({ writer }: Leadership, instance: CheckedInstance, failure: number): void {
-    if (!writer.has(instance.key)) writer.add(instance.key, verdictOn(instance, failure));
+    if (!writer.has(instance.key)) writer.add(instance.key, aggregateStatusOf(instance, failure));
   }
 }
 
-function verdictOn(instance: CheckedInstance, failure: number): CheckResult {
+function aggregateStatusOf(instance: CheckedInstance, failure: number): CheckResult {
   return { instance, specRevision: instance.specRevision, failure };
 }
 

@@ -34,14 +34,14 @@ export class StatusWriter {
   }
 
   /** Queues a status, replacing any queued one, without waiting for the outcome. */
-  add(key: string, verdict: CheckResult): void {
-    this.#waiting.set(key, { verdict, waiters: this.#waiting.get(key)?.waiters ?? [] });
+  add(key: string, result: CheckResult): void {
+    this.#waiting.set(key, { verdict: result, waiters: this.#waiting.get(key)?.waiters ?? [] });
   }
 
   /** Like `add`, but resolves once it was applied. Rejects with RollcallError. */
-  write(key: string, verdict: CheckResult): Promise<void> {
+  write(key: string, result: CheckResult): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.add(key, verdict);
+      this.add(key, result);
       this.#waiting.get(key)?.waiters.push((error) => (error === undefined ? resolve() : reject(error)));
       this.flush();
     });
@@ -57,8 +57,8 @@ export class StatusWriter {
       this.#inFlight.set(key, waiting);
       this.#waiting.delete(key);
     }
-    const verdicts = Array.from(this.#inFlight.values(), ({ verdict }) => verdict);
-    this.#options.commit(verdicts).then(
+    const results = Array.from(this.#inFlight.values(), ({ verdict }) => verdict);
+    this.#options.commit(results).then(
       () => {
         this.#end(this.#inFlight, undefined);
         this.flush();
@@ -72,9 +72,9 @@ export class StatusWriter {
     this.#end(this.#waiting, error);
   }
 
-  #end(verdicts: Map<string, Waiting>, error: RollcallError | undefined): void {
-    const ended = [...verdicts];
-    verdicts.clear();
+  #end(results: Map<string, Waiting>, error: RollcallError | undefined): void {
+    const ended = [...results];
+    results.clear();
     for (const [key, { verdict, waiters }] of ended) {
       if (error !== undefined || verdict.instance.checkId !== undefined) this.#options.onLost(key);
       for (const done of waiters) done(error);

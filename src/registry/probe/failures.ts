@@ -31,7 +31,7 @@ export function dialFailure(error: Error): ProbeResult {
 }
 
 /** Whether the host responded by refusing or resetting the connection. */
-export function isRefusal(result: ProbeResult): boolean {
+export function isRejection(result: ProbeResult): boolean {
   return 'failure' in result && (result.failure === failures.refused || result.failure === failures.protocol);
 }
 

@@ -33,14 +33,14 @@ const nothing = Buffer.alloc(0);
 export function checkGrpc(connection: Duplex, target: ProbeTarget, end: (failure: number) => void): void {
   let bytes = 0;
   let unread = Buffer.alloc(0);
-  let answer = Buffer.alloc(0);
+  let response = Buffer.alloc(0);
   let replies: Buffer[] = [];
   const take = ({ type, flags, payload }: Frame): number | undefined => {
     const isLast = (flags & frameFlags.endStream) !== 0;
     switch (type) {
       case frameTypes.data:
-        answer = Buffer.concat([answer, payload]);
-        return judge(answer) ?? (isLast ? failures.protocol : undefined);
+        response = Buffer.concat([response, payload]);
+        return judge(response) ?? (isLast ? failures.protocol : undefined);
       case frameTypes.headers:
         // An error comes without a message.
         return isLast ? failures.status : undefined;
@@ -99,14 +99,14 @@ function requestFor(target: ProbeTarget): Buffer {
 }
 
 /** Returns undefined while the response is incomplete. */
-function judge(answer: Buffer): number | undefined {
-  if (answer.length < messageHeadBytes) return undefined;
+function judge(response: Buffer): number | undefined {
+  if (response.length < messageHeadBytes) return undefined;
   // Compression was not requested.
-  if (answer[0] !== 0) return failures.protocol;
-  const end = messageHeadBytes + answer.readUInt32BE(1);
-  if (answer.length < end) return undefined;
+  if (response[0] !== 0) return failures.protocol;
+  const end = messageHeadBytes + response.readUInt32BE(1);
+  if (response.length < end) return undefined;
   try {
-    const { status } = HealthCheckResponse.decode(answer.subarray(messageHeadBytes, end));
+    const { status } = HealthCheckResponse.decode(response.subarray(messageHeadBytes, end));
     return status === HealthCheckResponse.ServingStatus.SERVING ? failures.none : failures.status;
   } catch {
     return failures.protocol;

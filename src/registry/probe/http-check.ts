@@ -8,7 +8,7 @@ const bytesMax = 16 * 1024;
 const statusLine = /^HTTP\/1\.\d (\d{3})[ \r\n]/;
 const statusLineBytes = 13;
 /** Interim responses, such as 103 (Early Hints), precede the final one. */
-const interimAnswers = /^(?:HTTP\/1\.\d 1(?!01)\d\d[ \r\n][^]*?\r\n\r\n)+/;
+const interimResponses = /^(?:HTTP\/1\.\d 1(?!01)\d\d[ \r\n][^]*?\r\n\r\n)+/;
 
 /** Sends a check's request and reads only the response status. node:http would take nearly twice the CPU time. */
 export function checkHttp(
@@ -20,7 +20,7 @@ export function checkHttp(
   let bytes = 0;
   connection.on('data', (chunk: Buffer) => {
     bytes += chunk.length;
-    text = (text + chunk.toString('latin1', 0, bytesMax)).replace(interimAnswers, '');
+    text = (text + chunk.toString('latin1', 0, bytesMax)).replace(interimResponses, '');
     const [, status] = statusLine.exec(text) ?? [];
     const mayFollow = status === undefined ? mayBecomeStatus(text) : isInterim(status);
     if (mayFollow && bytes < bytesMax) return;

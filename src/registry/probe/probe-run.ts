@@ -2,7 +2,7 @@ import { isIP, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls';
 import type { ProbeResult, ProbeTarget, HttpDetails } from '../health/probe.ts';
-import { breakFailure, dialFailure, failures, isRefusal, mostInformative } from './failures.ts';
+import { breakFailure, dialFailure, failures, isRejection, mostInformative } from './failures.ts';
 import { checkGrpc } from './grpc-check.ts';
 import { checkHttp } from './http-check.ts';
 
@@ -68,7 +68,7 @@ export class ProbeRun {
     const tryNext = (): void => this.check(others, mostInformative(earlier, result));
     socket.on('error', (error) => {
       result = dialFailure(error);
-      if (this.#target.kind === 'host' && isRefusal(result)) this.#fail(failures.none);
+      if (this.#target.kind === 'host' && isRejection(result)) this.#fail(failures.none);
     });
     socket.on('close', tryNext);
     socket.once('connect', () => {

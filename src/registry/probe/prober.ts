@@ -25,7 +25,7 @@ const lookupsMax = 4;
 const dialTcp: Dial = (host, port) => connect({ host, port });
 
 /** As in Go's HTTP client, which Consul uses. */
-const requestsMax = 10;
+const redirectRequestsMax = 10;
 
 /** Probes instances the way their clients would call them. It connects only where `targetProblem` permits it. */
 export class Prober {
@@ -90,7 +90,7 @@ export class Prober {
 async function followRedirects(probe: Probe, first: ProbeTarget, signal?: AbortSignal): Promise<ProbeResult> {
   const endMs = performance.now() + first.timeoutMs;
   let target = first;
-  for (let count = 0; count < requestsMax; count++) {
+  for (let count = 0; count < redirectRequestsMax; count++) {
     const result = await probe(target, signal);
     if (!('redirect' in result)) return result;
     const next = redirected(target, result.redirect);

@@ -13,10 +13,10 @@ export const remoteLimits = {
   /** How long a service stays watched after the last query. */
   keptMs: 600_000,
   /** Ping intervals: while services are watched, and while idle. */
-  askEveryMs: 1_000,
-  idleAskEveryMs: 10_000,
+  pollEveryMs: 1_000,
+  idlePollEveryMs: 10_000,
   /** The ping timeout, and the longest that callers wait for a first response. */
-  answerMsMax: 2_000,
+  responseMsMax: 2_000,
   /** The interval of watch progress notifications. */
   progressMs: 10_000,
   /** The retry delay for a rejected watch. */

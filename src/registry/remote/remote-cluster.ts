@@ -32,7 +32,7 @@ interface Followed {
   readonly copy: RemoteCopy;
   readonly listeners: Set<() => void>;
   /** When it was last requested. */
-  askedMs: number;
+  requestedMs: number;
   /** The timeout for its first response. */
   pending: Timer | undefined;
   /** 0: it has no watch now. */
@@ -48,8 +48,8 @@ interface Followed {
 }
 
 /** Instances are stale after this long without contact. Failover to another remote member is faster. */
-const staleMs = remoteLimits.askEveryMs + remoteLimits.answerMsMax;
-const refusals: ReadonlySet<string> = new Set(['PERMISSION_DENIED', 'UNAUTHENTICATED']);
+const staleMs = remoteLimits.pollEveryMs + remoteLimits.responseMsMax;
+const rejections: ReadonlySet<string> = new Set(['PERMISSION_DENIED', 'UNAUTHENTICATED']);
 
 /** The services that this member watches in one remote cluster, over a single stream. */
 export class RemoteCluster implements RemoteConnectionListener {
@@ -98,7 +98,7 @@ export class RemoteCluster implements RemoteConnectionListener {
     followed.listeners.add(listener);
     return () => {
       followed.listeners.delete(listener);
-      followed.askedMs = this.#clock.monotonicMs();
+      followed.requestedMs = this.#clock.monotonicMs();
     };
   }
 
@@ -108,7 +108,7 @@ export class RemoteCluster implements RemoteConnectionListener {
     followed.isPinned = true;
     return () => {
       followed.isPinned = false;
-      followed.askedMs = this.#clock.monotonicMs();
+      followed.requestedMs = this.#clock.monotonicMs();
     };
   }
 
@@ -142,16 +142,16 @@ export class RemoteCluster implements RemoteConnectionListener {
     for (const followed of this.#followed.values()) this.#watch(followed);
   }
 
-  asked(): void {
+  requested(): void {
     const { againMs, keptMs, progressMs } = remoteLimits;
     const nowMs = this.#clock.monotonicMs();
     this.#reportContact(nowMs);
     for (const followed of this.#followed.values()) {
       if (!this.#line.isOpen) this.#unwatch(followed);
-      if (isIdle(followed) && nowMs - followed.askedMs > keptMs) {
+      if (isIdle(followed) && nowMs - followed.requestedMs > keptMs) {
         this.#drop(followed);
       } else if (followed.watchId !== 0 && nowMs - followed.eventMs > 2.5 * progressMs) {
-        this.#refuse(followed, 'its watch has hung');
+        this.#reject(followed, 'its watch has hung');
         return this.#line.fail('a watch has hung');
       } else if (followed.watchId === 0 && nowMs - followed.eventMs > againMs) this.#watch(followed);
       const isStale = followed.copy.instances !== undefined && this.#ageOf(followed) > staleMs;
@@ -169,24 +169,24 @@ export class RemoteCluster implements RemoteConnectionListener {
     }
     if (followed === undefined) return;
     if (hasEnded) {
-      if (refusals.has(errorReason)) this.#counted(followed, (copy) => copy.forget());
+      if (rejections.has(errorReason)) this.#counted(followed, (copy) => copy.forget());
       if (errorReason === 'NOT_SERVING') return this.#line.fail(errorMessage);
-      return this.#refuse(followed, textOf({ message: errorMessage || 'it has ended the watch' }));
+      return this.#reject(followed, textOf({ message: errorMessage || 'it has ended the watch' }));
     }
-    if (this.isOwn(header?.clusterId ?? '')) return this.#refuse(followed, ownClusterProblem);
+    if (this.isOwn(header?.clusterId ?? '')) return this.#reject(followed, ownClusterProblem);
     let hasChanged: boolean;
     try {
       hasChanged = this.#counted(followed, (copy) => copy.take(response));
       if (this.#bytes > remoteLimits.bytesMax && more)
         throw new Error(`more than ${remoteLimits.bytesMax} bytes in all`);
     } catch (error) {
-      return this.#refuse(followed, `it sends ${textOf(error)}`);
+      return this.#reject(followed, `it sends ${textOf(error)}`);
     }
     followed.eventMs = this.#clock.monotonicMs();
     if (more) return;
     if (this.#bytes > remoteLimits.bytesMax) {
       this.#counted(followed, (copy) => copy.forget());
-      return this.#refuse(followed, `it sends more than ${remoteLimits.bytesMax} bytes in all`);
+      return this.#reject(followed, `it sends more than ${remoteLimits.bytesMax} bytes in all`);
     }
     this.#clusterId = header?.clusterId ?? '';
     followed.problem = '';
@@ -202,11 +202,11 @@ export class RemoteCluster implements RemoteConnectionListener {
     const known = this.#followed.get(key);
     if (known !== undefined) {
       if (name.quotaKey === undefined || known.isPinned) return known;
-      known.askedMs = nowMs;
+      known.requestedMs = nowMs;
       this.#charge(known, name.quotaKey);
       return known;
     }
-    const times = { askedMs: nowMs, eventMs: nowMs, currentMs: Number.NEGATIVE_INFINITY };
+    const times = { requestedMs: nowMs, eventMs: nowMs, currentMs: Number.NEGATIVE_INFINITY };
     const copy = new RemoteCopy(name);
     const followed: Followed = {
       holding: undefined,
@@ -222,7 +222,9 @@ export class RemoteCluster implements RemoteConnectionListener {
     this.#admit(followed, name.quotaKey);
     // Callers do not wait for a cluster that is known to be unreachable.
     if (this.#line.problem === '')
-      followed.pending = this.#clock.setTimer(remoteLimits.answerMsMax, () => this.#notify(followed), { unref: true });
+      followed.pending = this.#clock.setTimer(remoteLimits.responseMsMax, () => this.#notify(followed), {
+        unref: true,
+      });
     this.#followed.set(key, followed);
     this.#watch(followed);
     this.#line.wake();
@@ -249,7 +251,7 @@ export class RemoteCluster implements RemoteConnectionListener {
     let oldest: Followed | undefined;
     for (const followed of this.#followed.values()) {
       const isEmpty = followed.copy.bytes === 0 && followed.pending === undefined;
-      if (isEmpty && isIdle(followed) && followed.askedMs < (oldest?.askedMs ?? Infinity)) oldest = followed;
+      if (isEmpty && isIdle(followed) && followed.requestedMs < (oldest?.requestedMs ?? Infinity)) oldest = followed;
     }
     if (oldest !== undefined) this.#drop(oldest);
   }
@@ -295,7 +297,7 @@ export class RemoteCluster implements RemoteConnectionListener {
     this.#counted(followed, (copy) => copy.dropBatch());
   }
 
-  #refuse(followed: Followed, problem: string): void {
+  #reject(followed: Followed, problem: string): void {
     this.#unwatch(followed);
     followed.problem = problem;
     followed.eventMs = this.#clock.monotonicMs();

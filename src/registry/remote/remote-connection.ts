@@ -15,7 +15,7 @@ export interface RemoteConnectionListener {
   opened(): void;
   received(response: rollcall.v1.WatchResponse): void;
   /** A ping has succeeded or failed; see `problem`. */
-  asked(): void;
+  requested(): void;
 }
 
 export interface RemoteConnectionOptions {
@@ -49,7 +49,7 @@ export class RemoteConnection {
   #channel: Channel | undefined;
   #stream: ByteStream | undefined;
   #timer: Timer | undefined;
-  #isAsking = false;
+  #isRequesting = false;
   #isClosed = false;
   #budget = { bytes: remoteLimits.bytesMax, atMs: 0 };
 
@@ -69,7 +69,7 @@ export class RemoteConnection {
 
   /** There is something to follow: opens the stream soon. */
   wake(): void {
-    if (!this.#isAsking && this.#stream === undefined && this.problem === '') this.#later(0);
+    if (!this.#isRequesting && this.#stream === undefined && this.problem === '') this.#later(0);
   }
 
   /** Gives up this connection, and tries the next member. */
@@ -79,7 +79,7 @@ export class RemoteConnection {
     this.#at = (this.#at + 1) % servers.length;
     this.#drop();
     this.#later(listener.isFollowing() ? waitMs : Math.max(waitMs, remoteLimits.againMs));
-    listener.asked();
+    listener.requested();
   }
 
   close(): void {
@@ -97,13 +97,13 @@ export class RemoteConnection {
 
   #later(ms: number): void {
     this.#timer?.cancel();
-    if (!this.#isClosed) this.#timer = this.#options.clock.setTimer(ms, () => void this.#ask(), { unref: true });
+    if (!this.#isClosed) this.#timer = this.#options.clock.setTimer(ms, () => void this.#request(), { unref: true });
   }
 
-  async #ask(): Promise<void> {
+  async #request(): Promise<void> {
     const { clock, connect, listener, servers } = this.#options;
-    if (this.#isAsking) return this.#later(pauseMs);
-    this.#isAsking = true;
+    if (this.#isRequesting) return this.#later(pauseMs);
+    this.#isRequesting = true;
     const startMs = clock.monotonicMs();
     let channel = this.#channel;
     try {
@@ -122,27 +122,27 @@ export class RemoteConnection {
       if (channel === this.#channel) this.fail(connectFailure(textOf(error)));
       return;
     } finally {
-      this.#isAsking = false;
+      this.#isRequesting = false;
     }
     this.heardMs = startMs;
     this.problem = '';
     if (this.#stream === undefined && listener.isFollowing()) this.#open(channel);
-    this.#later(listener.isFollowing() ? remoteLimits.askEveryMs : remoteLimits.idleAskEveryMs);
-    listener.asked();
+    this.#later(listener.isFollowing() ? remoteLimits.pollEveryMs : remoteLimits.idlePollEveryMs);
+    listener.requested();
   }
 
   /** Succeeds only if the remote cluster has a leader. */
   #whoAmI(channel: Channel): Promise<Buffer> {
-    const { answerMsMax } = remoteLimits;
+    const { responseMsMax } = remoteLimits;
     return new Promise((resolve, reject) => {
       const late = (): void => {
-        reject(new Error(`no response within ${answerMsMax} ms`));
+        reject(new Error(`no response within ${responseMsMax} ms`));
         call.cancel();
       };
-      const timer = this.#options.clock.setTimer(answerMsMax, late, { unref: true });
-      const call = channel.call(methods.whoAmI, Buffer.alloc(0), (error, answer = Buffer.alloc(0)) => {
+      const timer = this.#options.clock.setTimer(responseMsMax, late, { unref: true });
+      const call = channel.call(methods.whoAmI, Buffer.alloc(0), (error, response = Buffer.alloc(0)) => {
         timer.cancel();
-        if (error === null) resolve(answer);
+        if (error === null) resolve(response);
         else reject(error);
       });
     });

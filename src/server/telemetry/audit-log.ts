@@ -43,7 +43,7 @@ export const auditLimits = {
   /** Maximum characters queued for writing. */
   waitingUnitsMax: 4 * 1_024 * 1_024,
   /** Distinct rejections logged per minute. The rest are only counted, so that callers cannot flood the file. */
-  refusalsMax: 256,
+  denialsMax: 256,
   /** Distinct reads whose repeats are counted. Further reads get a line each. */
   readsMax: 1_024,
   /** Maximum characters of the lists in one line, so that it fits in one write even if all are escaped. */
@@ -74,7 +74,7 @@ export class AuditLog {
   readonly #options: AuditLogOptions;
   readonly #file: RotatingFile;
   /** Keyed by actor, method, target and outcome. */
-  readonly #refusals = new Map<string, Repeats>();
+  readonly #rejections = new Map<string, Repeats>();
   /** Keyed by a hash of actor, method and secrets. */
   readonly #reads = new Map<string, Repeats>();
   readonly #waiting: Line[] = [];
@@ -116,24 +116,24 @@ export class AuditLog {
 
   /** Also writes pending repeat counts. Has no timeout. */
   async close(): Promise<void> {
-    for (const all of [this.#refusals, this.#reads]) for (const key of all.keys()) this.#endMinute(all, key);
+    for (const all of [this.#rejections, this.#reads]) for (const key of all.keys()) this.#endMinute(all, key);
     await this.flush();
     await this.#file.close();
   }
 
   #isNew(event: AuditEvent): boolean {
     const own = JSON.stringify([event.actor, event.method, event.target, event.outcome]);
-    const isTold = this.#refusals.has(own) || this.#refusals.size < auditLimits.refusalsMax;
-    const key = isTold ? own : 'others';
-    const known = this.#refusals.get(key);
+    const isReported = this.#rejections.has(own) || this.#rejections.size < auditLimits.denialsMax;
+    const key = isReported ? own : 'others';
+    const known = this.#rejections.get(key);
     if (known !== undefined) {
       known.count += 1;
       return false;
     }
-    const message = `other refusals, after ${auditLimits.refusalsMax} different ones within a minute`;
-    const repeats = isTold ? { event, count: 0 } : { event: { outcome: 'REFUSED', message }, count: 1 };
-    this.#beginMinute(this.#refusals, key, repeats);
-    return isTold;
+    const message = `other refusals, after ${auditLimits.denialsMax} different ones within a minute`;
+    const repeats = isReported ? { event, count: 0 } : { event: { outcome: 'REFUSED', message }, count: 1 };
+    this.#beginMinute(this.#rejections, key, repeats);
+    return isReported;
   }
 
   #isNewRead(event: AuditEvent): boolean {
@@ -178,7 +178,7 @@ export class AuditLog {
       this.#waitingUnits -= text.length;
       if (failure === undefined) {
         this.#hasFailed = false;
-        this.#tellDropped();
+        this.#reportDropped();
         continue;
       }
       this.#dropped += lines.reduce((sum, { events }) => sum + events, 0);
@@ -195,7 +195,7 @@ export class AuditLog {
     return this.#waiting.splice(0, end < 0 ? this.#waiting.length : end);
   }
 
-  #tellDropped(): void {
+  #reportDropped(): void {
     const count = this.#dropped;
     this.#dropped = 0;
     if (count > 0) this.#add({ outcome: 'DROPPED', message: 'the disk was too slow, or could not be written' }, count);

@@ -47,8 +47,8 @@ export class GrpcTelemetry implements GrpcObserver {
     this.#options.metrics.connections.set(open);
   }
 
-  connectionRefused(cause: RejectionCause, address: string): void {
-    this.#options.metrics.connectionsRefused.inc({ cause });
+  connectionRejected(cause: RejectionCause, address: string): void {
+    this.#options.metrics.connectionsRejected.inc({ cause });
     // TCP health checks from load balancers connect without sending anything.
     const level = cause === 'connections' || cause === 'address' ? 'warn' : 'debug';
     this.#log(level, `refused ${cause}`, 'a connection was refused', { cause, address });

@@ -39,9 +39,9 @@ const lagBaseMs = 10;
 const roles: readonly Role[] = ['follower', 'pre-candidate', 'candidate', 'leader'];
 
 /** The largest batch. */
-const untoldMax = 512;
+const unreportedMax = 512;
 
-interface Untold {
+interface Unreported {
   /** By outcome. */
   readonly counts: Map<string, number>;
   readonly seconds: number[];
@@ -52,8 +52,8 @@ class CallTally {
   readonly #calls: Counter<'method' | 'code'>;
   readonly #seconds: Histogram<'method'>;
   /** By method. */
-  readonly #untold = new Map<string, Untold>();
-  #untoldCalls = 0;
+  readonly #unreported = new Map<string, Unreported>();
+  #unreportedCalls = 0;
 
   constructor(calls: Counter<'method' | 'code'>, seconds: Histogram<'method'>) {
     this.#calls = calls;
@@ -62,22 +62,22 @@ class CallTally {
 
   /** @param seconds Undefined: the call is only counted. */
   add(method: string, code: string, seconds: number | undefined): void {
-    let untold = this.#untold.get(method);
-    if (untold === undefined) this.#untold.set(method, (untold = { counts: new Map(), seconds: [] }));
-    untold.counts.set(code, (untold.counts.get(code) ?? 0) + 1);
-    if (seconds !== undefined) untold.seconds.push(seconds);
-    if (++this.#untoldCalls >= untoldMax) this.tell();
+    let unreported = this.#unreported.get(method);
+    if (unreported === undefined) this.#unreported.set(method, (unreported = { counts: new Map(), seconds: [] }));
+    unreported.counts.set(code, (unreported.counts.get(code) ?? 0) + 1);
+    if (seconds !== undefined) unreported.seconds.push(seconds);
+    if (++this.#unreportedCalls >= unreportedMax) this.log();
   }
 
   /** Call it before the metrics are read. */
-  tell(): void {
-    for (const [method, { counts, seconds }] of this.#untold) {
+  log(): void {
+    for (const [method, { counts, seconds }] of this.#unreported) {
       for (const [code, count] of counts) this.#calls.inc({ method, code }, count);
       const histogram = this.#seconds.labels({ method });
       for (const each of seconds) histogram.observe(each);
     }
-    this.#untold.clear();
-    this.#untoldCalls = 0;
+    this.#unreported.clear();
+    this.#unreportedCalls = 0;
   }
 }
 
@@ -135,7 +135,7 @@ export class MemberMetrics {
   );
   readonly openStreams = this.#gauge('rollcall_grpc_open_streams', 'Streams open now.', ['method']);
   readonly connections = this.#gauge('rollcall_grpc_connections', 'Open client connections.');
-  readonly connectionsRefused = this.#counter(
+  readonly connectionsRejected = this.#counter(
     'rollcall_grpc_connections_refused_total',
     'Connections closed before their first call.',
     ['cause'],
@@ -262,7 +262,7 @@ export class MemberMetrics {
     'rollcall_certificate_expires_timestamp_seconds',
     'When the certificate of this member expires; 0 without TLS.',
   );
-  readonly damages = this.#counter('rollcall_disk_damages_total', 'Corrupt parts found at startup.', ['part']);
+  readonly corruptions = this.#counter('rollcall_disk_damages_total', 'Corrupt parts found at startup.', ['part']);
   readonly hashMismatches = this.#counter('rollcall_state_hash_mismatches_total', 'State hash mismatches.', ['kind']);
 
   // Watches.
@@ -314,13 +314,13 @@ export class MemberMetrics {
 
   /** All metrics in the text format of Prometheus. */
   text(): Promise<string> {
-    if (this.#source !== undefined) this.#ask(this.#source);
-    this.calls.tell();
+    if (this.#source !== undefined) this.#request(this.#source);
+    this.calls.log();
     return this.registry.metrics();
   }
 
-  #ask(source: MetricsSource): void {
-    this.#askStatus(source.status());
+  #request(source: MetricsSource): void {
+    this.#requestStatus(source.status());
     const { services, instances, leases, sessions } = source.counts();
     this.stateBytes.set(source.stateBytes());
     const config = source.configSize();
@@ -356,7 +356,7 @@ export class MemberMetrics {
     }
   }
 
-  #askStatus(status: ReplicaStatus): void {
+  #requestStatus(status: ReplicaStatus): void {
     for (const role of roles) this.role.set({ role }, status.role === role ? 1 : 0);
     this.hasLeader.set(status.leader === '' ? 0 : 1);
     this.term.set(status.term);

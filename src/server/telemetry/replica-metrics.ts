@@ -69,12 +69,12 @@ export function countReplicaEvent(metrics: MemberMetrics, event: ReplicaEvent): 
     case 'fenced':
       return metrics.hashMismatches.inc({ kind: 'fenced' });
     case 'record-mended':
-      return metrics.damages.inc({ part: 'mark' });
+      return metrics.corruptions.inc({ part: 'mark' });
     case 'log-damaged':
     case 'log-unreadable':
-      return metrics.damages.inc({ part: 'log' });
+      return metrics.corruptions.inc({ part: 'log' });
     case 'state-lost':
-      return metrics.damages.inc({ part: 'state' });
+      return metrics.corruptions.inc({ part: 'state' });
     case 'hash-split':
       return metrics.hashMismatches.inc({ kind: 'split' });
     case 'malformed-forward':

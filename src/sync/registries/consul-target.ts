@@ -23,7 +23,7 @@ type Service = Omit<z.output<typeof consulService>, 'Kind'>;
 const nodeServices = z.object({ Services: maybeList(consulService) }).nullable();
 
 /** Consul's limits. */
-const metaBounds = { pairsMax: 64, keyUnitsMax: 128, valueBytesMax: 512 } as const;
+const metaLimits = { pairsMax: 64, keyUnitsMax: 128, valueBytesMax: 512 } as const;
 const weightMax = 65_535;
 /** Consul reads all services of a node on each change to it. Do not change this: it determines each copy's node. */
 const nodesMax = 128;
@@ -190,8 +190,8 @@ function copyOf({ Address, ID, Meta, Port, Service, TaggedAddresses, Tags, Weigh
 function metaOf(...groups: readonly Readonly<Record<string, string | undefined>>[]): Record<string, string> {
   const meta = new Map<string, string>();
   for (const [given, value = ''] of groups.flatMap((group) => Object.entries(group))) {
-    const key = given.replace(/[^\w-]/g, '-').slice(0, metaBounds.keyUnitsMax);
-    const fits = meta.size < metaBounds.pairsMax && Buffer.byteLength(value) <= metaBounds.valueBytesMax;
+    const key = given.replace(/[^\w-]/g, '-').slice(0, metaLimits.keyUnitsMax);
+    const fits = meta.size < metaLimits.pairsMax && Buffer.byteLength(value) <= metaLimits.valueBytesMax;
     if (fits && !meta.has(key) && !key.startsWith('consul-')) meta.set(key, value);
   }
   return Object.fromEntries(meta);

@@ -196,12 +196,12 @@ function addressOf({ content }: Copy): NacosAddress {
 /** Drops the entries that do not fit, but never the marker keys or `own`. */
 function withinLimit(entries: readonly (readonly [string, string])[], own: Metadata): Metadata {
   const rankOf = (key: string): number => (key === syncKey || key === clusterKey || Object.hasOwn(own, key) ? 0 : 1);
-  let room = metadataUnitsMax;
+  let capacity = metadataUnitsMax;
   const fitting = entries
     .toSorted(([a], [b]) => rankOf(a) - rankOf(b))
     .filter(([key, value]) => {
-      const fits = rankOf(key) === 0 || key.length + value.length <= room;
-      if (fits) room -= key.length + value.length;
+      const fits = rankOf(key) === 0 || key.length + value.length <= capacity;
+      if (fits) capacity -= key.length + value.length;
       return fits;
     });
   return Object.fromEntries(fitting);

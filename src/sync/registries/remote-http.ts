@@ -72,7 +72,7 @@ export function unlessStatus(...statuses: readonly number[]): (error: unknown) =
 
 export const remoteHttpLimits = {
   /** The size limit per response, or per line of a stream. */
-  answerBytesMax: 256 * 1024 * 1024,
+  responseBytesMax: 256 * 1024 * 1024,
   connectMs: 3_000,
   /** For one request under a rate limit. */
   attemptsMax: 8,
@@ -301,9 +301,9 @@ async function bodyOf({ chunks, what }: OpenResponse): Promise<Buffer> {
 }
 
 function checkSize(what: string, bytes: number): void {
-  if (bytes <= remoteHttpLimits.answerBytesMax) return;
+  if (bytes <= remoteHttpLimits.responseBytesMax) return;
   throw new SyncError(
-    `${what} was answered with more than ${remoteHttpLimits.answerBytesMax} bytes; copy fewer services`,
+    `${what} was answered with more than ${remoteHttpLimits.responseBytesMax} bytes; copy fewer services`,
   );
 }
 

@@ -105,13 +105,13 @@ function fitting(text: string | undefined, bytesMax: number): string {
 /** Merges metadata up to Rollcall's limits. Earlier entries take precedence. */
 function metadataOf(...groups: readonly Readonly<Record<string, string>>[]): Readonly<Record<string, string>> {
   const metadata = new Map<string, string>();
-  let room: number = apiLimits.metadataBytesMax;
+  let capacity: number = apiLimits.metadataBytesMax;
   for (const [given, value] of groups.flatMap((group) => Object.entries(group))) {
     const key = fitting(given, apiLimits.metadataKeyBytesMax);
     const bytes = Buffer.byteLength(key) + Buffer.byteLength(value);
-    if (key === '' || metadata.has(key) || bytes > room || metadata.size === apiLimits.metadataPairsMax) continue;
+    if (key === '' || metadata.has(key) || bytes > capacity || metadata.size === apiLimits.metadataPairsMax) continue;
     metadata.set(key, wellFormed(value));
-    room -= bytes;
+    capacity -= bytes;
   }
   return Object.fromEntries(metadata);
 }

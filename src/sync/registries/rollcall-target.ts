@@ -75,9 +75,9 @@ export class RollcallTarget implements Target {
     // An update keeps the incarnation, so that callers do not mistake the instance for a new one.
     const isChange = (copy: Copy): boolean => this.#registered.get(keyOf(copy))?.leaseId === this.#leaseId;
     const changes = copies.filter(isChange);
-    const refusals: RejectedCopy[] = [];
+    const rejections: RejectedCopy[] = [];
     for (const batch of batchesOf(copies.filter((copy) => !isChange(copy))))
-      await this.#register(batch, refusals, signal);
+      await this.#register(batch, rejections, signal);
     const update = async (copy: Copy): Promise<void> => {
       const incarnation = this.#registered.get(keyOf(copy))?.incarnation ?? 0;
       try {
@@ -85,10 +85,10 @@ export class RollcallTarget implements Target {
       } catch (error) {
         if (!(error instanceof ClientError) || error.reason !== 'UNKNOWN_INSTANCE') throw error;
         this.#registered.delete(keyOf(copy));
-        await this.#register([copy], refusals, signal);
+        await this.#register([copy], rejections, signal);
       }
     };
-    return [...(await changeEach(changes, update, reasonOf)), ...refusals];
+    return [...(await changeEach(changes, update, reasonOf)), ...rejections];
   }
 
   remove(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
@@ -142,7 +142,7 @@ export class RollcallTarget implements Target {
   }
 
   /** Registers a batch. A batch is rejected as a whole, so bisect it to find the offending instances. */
-  async #register(batch: readonly Copy[], refusals: RejectedCopy[], signal: AbortSignal): Promise<void> {
+  async #register(batch: readonly Copy[], rejections: RejectedCopy[], signal: AbortSignal): Promise<void> {
     const lifetime: Lifetime = this.#isPersistent ? { persistent: true } : { leaseId: this.#leaseId };
     const instances = batch.map((copy) => {
       const ifIncarnation = this.#registered.get(keyOf(copy))?.incarnation;
@@ -156,9 +156,9 @@ export class RollcallTarget implements Target {
     } catch (error) {
       const reason = reasonOf(error);
       if (reason === undefined) throw error;
-      if (batch.length === 1) return void refusals.push({ copy: batch[0] as Copy, reason });
+      if (batch.length === 1) return void rejections.push({ copy: batch[0] as Copy, reason });
       const middle = Math.floor(batch.length / 2);
-      for (const half of [batch.slice(0, middle), batch.slice(middle)]) await this.#register(half, refusals, signal);
+      for (const half of [batch.slice(0, middle), batch.slice(middle)]) await this.#register(half, rejections, signal);
     }
   }
 

@@ -28,7 +28,7 @@ export class NoResponseError extends Error {}
 
 /** Relative to `/ui/`, since a proxy may serve the member below a path. */
 const root = '../api/v1/';
-const answerMsMax = 10_000;
+const responseMsMax = 10_000;
 const againMs = 1_000;
 
 /** Kept in memory only, so closing the page discards it. */
@@ -49,14 +49,14 @@ export function signIn(text: string): void {
   window.dispatchEvent(new Event(signedIn));
 }
 
-export async function call<Answer>(method: string, message: object = {}): Promise<Answer> {
-  const signal = AbortSignal.timeout(answerMsMax);
+export async function call<Reply>(method: string, message: object = {}): Promise<Reply> {
+  const signal = AbortSignal.timeout(responseMsMax);
   const headers = { 'content-type': 'application/json' };
-  const response = await answered(method, { method: 'POST', headers, body: JSON.stringify(message), signal });
-  return (await response.json()) as Answer;
+  const response = await checkedFetch(method, { method: 'POST', headers, body: JSON.stringify(message), signal });
+  return (await response.json()) as Reply;
 }
 
-async function answered(path: string, init: RequestInit): Promise<Response> {
+async function checkedFetch(path: string, init: RequestInit): Promise<Response> {
   const headers = new Headers(init.headers);
   if (token !== '') headers.set('authorization', `Bearer ${token}`);
   let response: Response;
@@ -111,7 +111,7 @@ async function followOnce<Event>(path: string, follower: Follower<Event>, stoppe
       follower.onStart();
       follower.onEvent(begun.first);
     }
-    const response = await answered(begun?.path ?? path, { signal });
+    const response = await checkedFetch(begun?.path ?? path, { signal });
     if (begun === undefined) follower.onStart();
     for await (const { data, name } of eventsOf(response)) {
       if (signal.aborted) return true;

@@ -29,12 +29,12 @@ interface SwitchProps {
 /** Switches between this cluster and the others. */
 export function ClusterSwitch({ cluster, known, names }: SwitchProps) {
   if (known === undefined || known.remotes.length === 0) return null;
-  const go = (chosen: string): void => {
+  const navigate = (chosen: string): void => {
     const own = names === undefined ? '#/' : linkTo(names.namespace, names.service);
     location.hash = chosen === '' ? own : linkToCluster(chosen, names);
   };
   return (
-    <select aria-label="Cluster" value={cluster} onChange={(event) => go(event.currentTarget.value)}>
+    <select aria-label="Cluster" value={cluster} onChange={(event) => navigate(event.currentTarget.value)}>
       <option value="">{known.clusterName} (here)</option>
       {known.remotes.map(({ name }) => (
         <option key={name} value={name}>

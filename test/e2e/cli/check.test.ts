@@ -17,9 +17,9 @@ afterEach(() => {
   for (const close of closing.splice(0)) close();
 });
 
-async function http(answer: (path: string) => number | undefined): Promise<string> {
+async function http(respond: (path: string) => number | undefined): Promise<string> {
   const server = createServer(({ url = '' }, response) => {
-    const code = answer(url);
+    const code = respond(url);
     if (code !== undefined) response.writeHead(code).end('well');
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));

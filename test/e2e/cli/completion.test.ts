@@ -99,15 +99,17 @@ describe('completion', () => {
     child.stderr.on('data', (chunk: Buffer) => (err += chunk.toString('utf8')));
     await once(child, 'close');
     if (err !== '') throw new Error(`${shell} says: ${err}`);
-    const answers = out.split('<end>\n').slice(0, -1);
-    expect(answers).toHaveLength(lines.length);
+    const responses = out.split('<end>\n').slice(0, -1);
+    expect(responses).toHaveLength(lines.length);
     // fish appends the description after a tab.
-    return answers.map((answer) => answer.split('\n').flatMap((each) => (each === '' ? [] : [each.split('\t')[0]])));
+    return responses.map((response) =>
+      response.split('\n').flatMap((each) => (each === '' ? [] : [each.split('\t')[0]])),
+    );
   }
 
   async function complete(shell: Shell, line: string, extra: NodeJS.ProcessEnv = {}): Promise<unknown> {
-    const [answer] = await completeAll(shell, [line], extra);
-    return answer;
+    const [response] = await completeAll(shell, [line], extra);
+    return response;
   }
 
   /** A completion gives the registry one second. On a busy machine, the user presses Tab again. */

@@ -16,10 +16,10 @@ it('a user without a home directory is told which variable to set, and can then 
     scratch.remove();
   });
   const login = { servers: ['127.0.0.1:7400'] };
-  const refusal = expect.objectContaining({ hint: 'set HOME or XDG_CONFIG_HOME' });
+  const rejection = expect.objectContaining({ hint: 'set HOME or XDG_CONFIG_HOME' });
   expect(readLogin({})).toBeUndefined();
-  expect(() => storeLogin({}, 'token', login)).toThrow(refusal);
-  expect(() => removeLogin({})).toThrow(refusal);
+  expect(() => storeLogin({}, 'token', login)).toThrow(rejection);
+  expect(() => removeLogin({})).toThrow(rejection);
 
   const environment = { XDG_CONFIG_HOME: scratch.path };
   storeLogin(environment, 'token', login);

@@ -10,7 +10,7 @@ import { Link, linkTimes } from '../../../src/sync/link.ts';
 import { deadAddress } from '../../kit/doubles/fake-member.ts';
 import { freePorts } from '../../kit/processes/free-ports.ts';
 import { readText } from '../../kit/project/project.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { consulOnlyFields } from '../../kit/support/sync/consul-fields.ts';
 import { registry } from '../../kit/support/sync/helpers.ts';
 import { devDocument, RollcallProcess, Scratch, startDev } from '../../kit/support/cli/rollcall-process.ts';

@@ -83,9 +83,9 @@ describe('a member', () => {
     expect(breaches).toEqual([]);
     expect(run.lostConnections).toBe(0);
     // The run covered accepted requests, rejected requests and protocol violations.
-    const answers = new Set(run.byMethod.rows().flatMap(({ columns }) => columns.map(([name]) => name)));
-    for (const answer of ['OK', 'INVALID_ARGUMENT INVALID_FIELD', 'INVALID_ARGUMENT MALFORMED_MESSAGE']) {
-      expect(answers).toContain(answer);
+    const responses = new Set(run.byMethod.rows().flatMap(({ columns }) => columns.map(([name]) => name)));
+    for (const response of ['OK', 'INVALID_ARGUMENT INVALID_FIELD', 'INVALID_ARGUMENT MALFORMED_MESSAGE']) {
+      expect(responses).toContain(response);
     }
   });
 

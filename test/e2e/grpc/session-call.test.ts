@@ -41,7 +41,7 @@ async function firstSession(): Promise<EdgeSession> {
 }
 
 /** Reason and field of the error that ends a stream. */
-async function refusalOf(stream: Stream): Promise<readonly string[]> {
+async function rejectionOf(stream: Stream): Promise<readonly string[]> {
   const { errorInfo, badRequest } = detailsOf(must((await drainedStream(stream)).error, 'error'));
   return [errorInfo?.reason ?? '', badRequest?.fieldViolations[0]?.field ?? ''];
 }
@@ -91,16 +91,16 @@ describe('a Session stream', () => {
     harness = await Harness.start();
     const first = harness.client().bidi('Session');
     first.write(Buffer.from(ping(1)));
-    expect(await refusalOf(first)).toEqual(['INVALID_FIELD', 'request']);
+    expect(await rejectionOf(first)).toEqual(['INVALID_FIELD', 'request']);
     const twice = harness.client().bidi('Session');
     ask(twice, { open: { ttlMs: 10_000 } });
     ask(twice, { open: { ttlMs: 10_000 } });
-    expect(await refusalOf(twice)).toEqual(['INVALID_FIELD', 'open']);
+    expect(await rejectionOf(twice)).toEqual(['INVALID_FIELD', 'open']);
     await until(() => must(harness.registry.sessions[0], 'session').closed, 'the session is left to its time');
     expect(harness.registry.sessions[0]?.halfClosed).toBe(false);
     const empty = harness.client().bidi('Session');
     empty.end();
-    expect(await refusalOf(empty)).toEqual(['INVALID_FIELD', 'request']);
+    expect(await rejectionOf(empty)).toEqual(['INVALID_FIELD', 'request']);
   });
 
   it('ends with the error of its session', async () => {
@@ -109,7 +109,7 @@ describe('a Session stream', () => {
     ask(stream, { open: { sessionId: 4, attachment: 2 } });
     const session = await firstSession();
     session.sink.end(new RollcallError('UNKNOWN_SESSION', 'session 4 has ended'));
-    expect(await refusalOf(stream)).toEqual(['UNKNOWN_SESSION', '']);
+    expect(await rejectionOf(stream)).toEqual(['UNKNOWN_SESSION', '']);
   });
 
   it('keeps the session if the client cancels, although its library half-closes first', async () => {

@@ -150,7 +150,7 @@ async function gatewayOf(place: Place, settings: object): Promise<number> {
     random: new SystemRandom(),
     onCall: () => undefined,
     onFault: fail,
-    onRefused: fail,
+    onRejected: fail,
   });
   onTestFinished(() => gateway.stop(0));
   return (await gateway.start()).port;

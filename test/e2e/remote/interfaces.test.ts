@@ -184,16 +184,16 @@ it.for(states)('all interfaces agree on $service', async (state) => {
   for (const tags of [[], ['primary']]) {
     const query = { service: state.service, tags };
     const label = (name: string): string => `${name} with tags [${tags.join()}] of ${JSON.stringify(state)}`;
-    const [answer, local] = [await byFollow(query), await byFollow({ ...query, cluster: 'home' })];
+    const [response, local] = [await byFollow(query), await byFollow({ ...query, cluster: 'home' })];
     expectRules(local, state, query);
     for (const read of [byResolve, byXds, bySrv, byConsul]) {
-      const [found, expected] = [await read(query), read === byConsul ? local : answer];
+      const [found, expected] = [await read(query), read === byConsul ? local : response];
       expect(portsOf(found), `ports of ${label(read.name)}`).toEqual(portsOf(expected));
       expectShares(found, expected, label(read.name));
     }
     const addresses = await dns.resolve4(nameOf(query)).catch(noRecords);
     expect(new Set(addresses), `addresses of ${label('DNS')}`).toEqual(
-      new Set(answer.map(([port]) => `127.0.1.${port}`)),
+      new Set(response.map(([port]) => `127.0.1.${port}`)),
     );
     const inZone = { ...query, zone: 'a' };
     for (const read of [byResolve, byLibrary])

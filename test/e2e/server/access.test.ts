@@ -272,9 +272,9 @@ it('a token of a trusted issuer identifies its service account, unless it is for
 it('metrics of services show each caller what it may read', async () => {
   const scrape = async (token?: string): Promise<string> => {
     const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
-    const answer = await fetch(`http://127.0.0.1:${cluster.members[0]?.web}/metrics/services`, { headers });
-    const text = await answer.text();
-    if (!answer.ok) return `${answer.status} ${text}`;
+    const response = await fetch(`http://127.0.0.1:${cluster.members[0]?.web}/metrics/services`, { headers });
+    const text = await response.text();
+    if (!response.ok) return `${response.status} ${text}`;
     const lines = text.matchAll(/^rollcall_service_callable_instances\{namespace="(.+)",service="(.+)"\} 1$/gm);
     return [...lines].map(([, namespace, service]) => `${namespace}/${service}`).join(' ');
   };

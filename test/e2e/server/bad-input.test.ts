@@ -51,7 +51,7 @@ function connect(): RawClient {
 }
 
 /** Returns the error for one request, or undefined for OK or a stream message. */
-function answer(client: RawClient, method: Method, bytes: Uint8Array): Promise<ServiceError | undefined> {
+function respond(client: RawClient, method: Method, bytes: Uint8Array): Promise<ServiceError | undefined> {
   if (!method.streams) {
     return client.unary(method.path, bytes, { deadline: Date.now() + 10_000 }).then(
       () => undefined,
@@ -111,7 +111,7 @@ describe('a request with one bad field', () => {
       const client = connect();
       const wrong: string[] = [];
       await each(own, async ({ bytes, field, what }) => {
-        const error = await answer(client, method, bytes);
+        const error = await respond(client, method, bytes);
         const named = error === undefined ? undefined : detailsOf(error).badRequest?.fieldViolations[0]?.field;
         if (error?.code === status.INVALID_ARGUMENT && named === field && error.details.startsWith(`${field}: `))
           return;
@@ -162,7 +162,7 @@ describe('a request with one bad field', () => {
         methods.find((one) => one.name === name),
         name,
       );
-      const error = await answer(client, method, bytes);
+      const error = await respond(client, method, bytes);
       expect([name, error?.code, error?.details]).toEqual([
         name,
         status.INVALID_ARGUMENT,
@@ -183,7 +183,7 @@ describe('garbage in place of a request', () => {
       return { method, bytes: i % 2 === 0 ? noise(random) : damaged(method.valid, random) };
     });
     await each(list, async ({ method, bytes }) => {
-      const error = await answer(client, method, bytes);
+      const error = await respond(client, method, bytes);
       counts.set(error?.code, (counts.get(error?.code) ?? 0) + 1);
       if (error === undefined || sound.has(error.code)) {
         // A typed rejection carries one of the documented reasons.
@@ -337,7 +337,7 @@ async function flood(totalBytes: number): Promise<void> {
   const list = Array.from({ length: Math.ceil(totalBytes / mib) }, (_, i) => must(kinds[i % kinds.length], 'a kind'));
   const [method] = methods;
   await each(list, async (bytes) => {
-    const error = await answer(client, must(method, 'Register'), bytes);
+    const error = await respond(client, must(method, 'Register'), bytes);
     if (error?.code === status.INVALID_ARGUMENT) return;
     throw new Error(
       `1 MiB of ${Buffer.from(bytes.subarray(0, 8)).toString('hex')}...: ${error?.code} ${error?.details}`,

@@ -22,10 +22,10 @@ afterAll(() => dev.kill());
 
 it.each(readdirSync(directory))('responds like Consul: %s', async (file) => {
   const calls = JSON.parse(readFileSync(new URL(file, directory), 'utf8')) as readonly RecordedCall[];
-  const answers = await play(url, calls);
+  const responses = await play(url, calls);
   const comparison = new Comparison(wanted);
   comparisons.push(comparison);
-  expect(calls.flatMap((call, i) => comparison.differences(call, answers[i] ?? { status: 0 }))).toEqual([]);
+  expect(calls.flatMap((call, i) => comparison.differences(call, responses[i] ?? { status: 0 }))).toEqual([]);
 });
 
 it('has no unused entry in the list of intended differences', () => {

@@ -88,10 +88,10 @@ describe('the Consul API', () => {
     await register('web', 'ccc');
     expect(await other).toMatchObject({ status: 200, index, body: [] });
     await register('db', 'dddd');
-    const answer = await db;
-    expect(answer.body).toHaveLength(2);
-    expect(Number(answer.index)).toBeGreaterThan(Number(index));
-    const all = get(`catalog/services?index=${answer.index}&wait=60s`);
+    const response = await db;
+    expect(response.body).toHaveLength(2);
+    expect(Number(response.index)).toBeGreaterThan(Number(index));
+    const all = get(`catalog/services?index=${response.index}&wait=60s`);
     await register('mail', 'e');
     expect((await all).body).toMatchObject({ mail: [] });
   });

@@ -87,8 +87,8 @@ it(
       await cluster.kill(member.id, 'SIGTERM');
       const file = flip(member.id);
       cluster.start(member.id);
-      const answer = await waitFor(`an answer after a flip in ${file}`, 60_000, () => answerOf(member));
-      if (answer === 'ended') {
+      const response = await waitFor(`an answer after a flip in ${file}`, 60_000, () => answerOf(member));
+      if (response === 'ended') {
         expect(file).toBe('identity.json');
         expect(cluster.logTail(member.id, 3)).toContain(file);
         const lost = member.id;
@@ -103,7 +103,7 @@ it(
             () => undefined,
           ),
         );
-      } else expect([file, answer]).toEqual([file, instances]);
+      } else expect([file, response]).toEqual([file, instances]);
       await cluster.converged(60_000);
     }
   },

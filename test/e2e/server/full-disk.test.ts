@@ -116,6 +116,8 @@ async function registerUntilCount(count: number): Promise<string[]> {
 
 async function foundIds(): Promise<string[]> {
   // The connection of before may not be back yet.
-  const answer = await waitFor('an answer', 50_000, () => caller.discover({ service: 'full' }).catch(() => undefined));
-  return answer.instances.map(({ spec }) => spec?.id ?? '');
+  const response = await waitFor('an answer', 50_000, () =>
+    caller.discover({ service: 'full' }).catch(() => undefined),
+  );
+  return response.instances.map(({ spec }) => spec?.id ?? '');
 }

@@ -60,8 +60,8 @@ async function stop(id: string): Promise<string> {
 async function loseRecord(path: string): Promise<void> {
   const store = await LevelStateStore.open(path, new SystemClock());
   const state = await loadRegistry(store, () => new RegistryState());
-  await store.flush([{ key: 'c/default/web/web-7', value: undefined }], store.mark);
-  await store.closeWithFlat(state.heldRanges(), () => false);
+  await store.flush([{ key: 'c/default/web/web-7', value: undefined }], store.checkpoint);
+  await store.closeWithStartupCache(state.heldRanges(), () => false);
 }
 
 function logOf(id: string): string {

@@ -74,13 +74,13 @@ it('a caller cannot spoof its connection, and thus its identity, with a header',
   for (let id = 1; id <= 10; id++) {
     const metadata = new Metadata();
     metadata.set('rollcall-connection', String(id));
-    const answer = await new Promise<Buffer>((resolve, reject) => {
+    const response = await new Promise<Buffer>((resolve, reject) => {
       grpc.makeUnaryRequest('/rollcall.v1.Access/WhoAmI', same, same, Buffer.alloc(0), metadata, (error, bytes) => {
         if (bytes === undefined) reject(error ?? new Error('no answer'));
         else resolve(bytes);
       });
     });
-    identities.add(rollcall.v1.WhoAmIResponse.decode(answer).identity);
+    identities.add(rollcall.v1.WhoAmIResponse.decode(response).identity);
   }
   grpc.close();
   expect([...identities]).toEqual(['anonymous']);

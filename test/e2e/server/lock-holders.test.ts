@@ -43,13 +43,13 @@ beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'rollcall-lock-holders-'));
   cluster = new ProcessCluster({ directory, members: await planMembers(3) });
   cluster.startAll();
-  resource = createServer((request, answer) => {
+  resource = createServer((request, response) => {
     const [pid = 0, fence = 0] = (request.url ?? '').slice(1).split('/').map(Number);
     const last = accepted.at(-1);
     // This is all that a resource has to do.
     if (fence < (last?.fence ?? 0)) refused += 1;
     else if (fence !== last?.fence) accepted.push({ pid, fence });
-    answer.end();
+    response.end();
   });
   await once(resource.listen(0, '127.0.0.1'), 'listening');
   await cluster.leader(patienceMs);

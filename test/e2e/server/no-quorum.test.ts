@@ -29,8 +29,8 @@ beforeAll(async () => {
   );
   left = plan.id;
   caller = new RegistryCaller(`127.0.0.1:${plan.client}`);
-  const answer = await caller.register({ instance: instanceOf('left', 'before'), ttlMs: 3_600_000 });
-  leaseId = answer.leaseId;
+  const response = await caller.register({ instance: instanceOf('left', 'before'), ttlMs: 3_600_000 });
+  leaseId = response.leaseId;
   await Promise.all(cluster.members.filter(({ id }) => id !== left).map(({ id }) => cluster.kill(id, 'SIGKILL')));
   await waitFor('a member that knows no leader', 50_000, async () => {
     const status = await cluster.statusOf(left);

@@ -24,7 +24,7 @@ import { NodeDisk } from '../../../src/core/storage/disk/node-disk.ts';
 import { runCommand } from '../../kit/processes/command.ts';
 import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
 import { readText } from '../../kit/project/project.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 const clusterId = '0123456789abcdef'.repeat(2);
 const dayMs = 86_400_000;
@@ -170,7 +170,7 @@ describe('the schedule', () => {
       everyMs: dayMs,
       clock,
       read: () => partsOf(good),
-      tell: (line) => lines.push(line),
+      log: (line) => lines.push(line),
       onNewest: (timeMs) => newest.push(timeMs),
     });
     const pass = async (ms: number): Promise<void> => {

@@ -8,8 +8,8 @@ import { must } from '../../../src/base/assert.ts';
 import { awaitStartupSpace } from '../../../src/server/startup-space.ts';
 import { turns } from '../../kit/doubles/log-fixture.ts';
 import { killOnExit, launcher, planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
-import { MemoryDisk } from '../../kit/twins/memory-disk.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
+import { MemoryDisk } from '../../kit/fakes/memory-disk.ts';
 
 const mib = 1_024 * 1_024;
 const settled = 200;
@@ -66,8 +66,8 @@ it('keeps a member alive until there is disk space', async (context) => {
   const child = spawn('unshare', ['-Urm', 'sh', '-c', onFullDisk, 'sh', room, data, ...serve], { stdio: 'ignore' });
   killOnExit(child);
   const ask = async (path: string): Promise<readonly [number, string] | undefined> => {
-    const answer = await fetch(`http://127.0.0.1:${http}${path}`).catch(() => undefined);
-    return answer && [answer.status, await answer.text()];
+    const response = await fetch(`http://127.0.0.1:${http}${path}`).catch(() => undefined);
+    return response && [response.status, await response.text()];
   };
   try {
     const [status, body] = await waitFor('an answer', 50_000, () => ask('/healthz'));

@@ -153,11 +153,11 @@ describe('a cluster with TLS', () => {
     const own = new RollcallClient({ servers, tls: filesOf('operator') });
     await own.cluster.removeMember({ memberId: gone.id });
     // A member that did not take part in the decision hears of it a moment later.
-    const refusal = await waitFor('a refusal', 30_000, async () => {
+    const rejection = await waitFor('a refusal', 30_000, async () => {
       const reason = await reasonOf(client.access.whoAmI());
       return reason === 'no refusal' ? undefined : reason;
     });
-    expect(refusal).toContain(`belongs to member ${gone.id}, which was removed from the cluster`);
+    expect(rejection).toContain(`belongs to member ${gone.id}, which was removed from the cluster`);
     for (const each of [client, own]) each.close();
   });
 });

@@ -39,23 +39,23 @@ function firstOf(message: Buffer, inner?: number): number | bigint {
 }
 
 it.each(ids)('a session echoes ping_id %s exactly', async (id) => {
-  const answers = open('Session');
+  const responses = open('Session');
   writer.beginMessage(1).uint(2, 5_000).endMessage();
   send();
-  await answers.next();
+  await responses.next();
   writer.beginMessage(3).uint64(1, id).endMessage();
   send();
-  expect(firstOf((await answers.next()).value as Buffer, 3)).toBe(id);
+  expect(firstOf((await responses.next()).value as Buffer, 3)).toBe(id);
 });
 
 it.each(ids)('a watch echoes watch_id %s, and can be cancelled by it', async (id) => {
-  const answers = open('Watch');
+  const responses = open('Watch');
   writer.beginMessage(1).uint64(1, id).string(3, 'wide-ids').endMessage();
   send();
-  expect(firstOf((await answers.next()).value as Buffer)).toBe(id);
+  expect(firstOf((await responses.next()).value as Buffer)).toBe(id);
   writer.beginMessage(2).uint64(1, id).endMessage();
   send();
   stream?.end();
-  expect(firstOf((await answers.next()).value as Buffer)).toBe(id);
-  expect((await answers.next()).done).toBe(true);
+  expect(firstOf((await responses.next()).value as Buffer)).toBe(id);
+  expect((await responses.next()).done).toBe(true);
 });

@@ -188,10 +188,10 @@ describe('the command line', () => {
     const silent = await deadAddress();
     const isTold = (): boolean => told.stderr().includes('no answer yet');
     let asked = 0;
-    const answer = v1.DiscoverResponse.encode({ header, known: true });
-    const refusal = { reason: 'NOT_SERVING', retryAfterMs: 100 } as const;
+    const response = v1.DiscoverResponse.encode({ header, known: true });
+    const rejection = { reason: 'NOT_SERVING', retryAfterMs: 100 } as const;
     // Both keep running for a while after the message.
-    const { address } = await member({ unary: () => (isTold() && asked++ > 6 ? answer : refusal) });
+    const { address } = await member({ unary: () => (isTold() && asked++ > 6 ? response : rejection) });
     const quiet = startCli('discover', 'web', '--timeout', '1m', '--output', 'json');
     const told = startCli('discover', 'web', '--timeout', '1m', '--server', `${silent},${address}`);
     expect([await quiet.exitCode, await told.exitCode]).toEqual([exitCodes.ok, exitCodes.ok]);

@@ -153,9 +153,9 @@ describe.each([{}, { policy: 'least-loaded' } as const])('rollcall:/// with %o',
     const server = new grpc.Server();
     const codecs = { requestSerialize: same, requestDeserialize: same, responseSerialize: same };
     const method = { path, requestStream: false, responseStream: false, ...codecs, responseDeserialize: same };
-    const answer: grpc.handleUnaryCall<Buffer, Buffer> = ({ metadata }, done) =>
+    const respond: grpc.handleUnaryCall<Buffer, Buffer> = ({ metadata }, done) =>
       done(null, Buffer.from(metadata.get('traceparent').join()));
-    server.addService({ method }, { method: answer });
+    server.addService({ method }, { method: respond });
     const at = await new Promise<number>((resolve) =>
       server.bindAsync('127.0.0.1:0', grpc.ServerCredentials.createInsecure(), (_error, bound) => resolve(bound)),
     );

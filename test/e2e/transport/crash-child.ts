@@ -2,7 +2,7 @@
 import { InvariantError } from '../../../src/base/assert.ts';
 import { heartbeat } from '../../kit/support/transport/messages.ts';
 import { formOf, identityOf, Member, peerOf } from '../../kit/support/transport/member.ts';
-import { grpcTwin } from '../../kit/support/transport/twins.ts';
+import { grpcRig } from '../../kit/support/transport/rigs.ts';
 
 const where = process.argv[2];
 
@@ -36,17 +36,17 @@ class Broken extends Member {
   }
 }
 
-const twin = grpcTwin();
-const a = await new Member(twin, 'a').start();
-const b = await new Broken(twin, 'b').start();
+const rig = grpcRig();
+const a = await new Member(rig, 'a').start();
+const b = await new Broken(rig, 'b').start();
 a.transport.setIdentity(identityOf(a), [peerOf(b)]);
 b.transport.setIdentity(identityOf(b), [peerOf(a)]);
-await twin.until('connected', () => a.isConnected(b) && b.isConnected(a));
+await rig.until('connected', () => a.isConnected(b) && b.isConnected(a));
 await a.transport.form(b.address, formOf('a'), 1_000).catch(() => {});
 a.transport.send('b', [heartbeat('a', 'b', 1, 1)], []);
 const base = { index: 1, term: 1, hash: '0123456789abcdef' };
 await a.transport.sendSnapshot('b', 1, base, (async function* () {})()).catch(() => {});
-await twin.pass(100);
+await rig.pass(100);
 await a.transport.stop(0);
-await twin.pass(50);
+await rig.pass(50);
 await b.transport.stop(0);

@@ -7,10 +7,10 @@ import { SystemClock } from '../../../src/base/system-clock.ts';
 import { transportDefaults } from '../../../src/core/transport/transport-limits.ts';
 import { PeerProber } from '../../../src/core/transport/peer-prober.ts';
 import { Member } from '../../kit/support/transport/member.ts';
-import { grpcTwin } from '../../kit/support/transport/twins.ts';
+import { grpcRig } from '../../kit/support/transport/rigs.ts';
 
 const clock = new SystemClock();
-const twin = grpcTwin();
+const rig = grpcRig();
 const withinMs = transportDefaults.probeMsMax;
 /** A generous timeout for busy machines. */
 const patientMs = 5_000;
@@ -55,7 +55,7 @@ async function closedPort(): Promise<number> {
 
 describe('a probe', () => {
   it('of a transport that listens is open, before and after it has an identity', async () => {
-    const member = await new Member(twin, 'a').start();
+    const member = await new Member(rig, 'a').start();
     try {
       expect(await prober.probe(member.address, patientMs)).toBe('open');
       member.join([]);
@@ -87,17 +87,17 @@ describe('a probe', () => {
     const { port, open } = await listening((socket) => socket.resume());
     const startMs = clock.monotonicMs();
     const probing = prober.probe(`127.0.0.1:${port}`, withinMs);
-    await twin.until('taken', () => open.size === 1);
+    await rig.until('taken', () => open.size === 1);
     expect(await probing).toBe('silent');
     const ms = clock.monotonicMs() - startMs;
     expect(ms).toBeGreaterThanOrEqual(withinMs - 1);
-    await twin.until('closed', () => open.size === 0);
+    await rig.until('closed', () => open.size === 0);
   });
 
   it('is open after a single byte, and closes its socket', async () => {
     const { port, open } = await listening((socket) => socket.write('x'));
     expect(await prober.probe(`127.0.0.1:${port}`, patientMs)).toBe('open');
-    await twin.until('closed', () => open.size === 0);
+    await rig.until('closed', () => open.size === 0);
   });
 
   it('is silent for an unresolvable name or an invalid address', async () => {
@@ -111,11 +111,11 @@ describe('a probe', () => {
   it('ends when the prober is closed, and none begins afterwards', async () => {
     const { port, open } = await listening((socket) => socket.resume());
     const probing = [1, 2].map(() => prober.probe(`127.0.0.1:${port}`, patientMs));
-    await twin.until('taken', () => open.size === 2);
+    await rig.until('taken', () => open.size === 2);
     prober.close();
     expect(await Promise.all(probing)).toEqual(['silent', 'silent']);
     expect(await prober.probe(`127.0.0.1:${port}`, patientMs)).toBe('silent');
-    await twin.until('closed', () => open.size === 0);
+    await rig.until('closed', () => open.size === 0);
   });
 });
 

@@ -257,9 +257,9 @@ describe('the page', () => {
     const integer = '{ "properties": { "retries": { "type": "integer" } } }';
     await setKey('checked/.schema', integer);
     const client = new RollcallClient({ servers: cluster.clientAddresses });
-    const refusal: unknown = await client.config.put('checked/retries', 'many').catch((error: unknown) => error);
+    const rejection: unknown = await client.config.put('checked/retries', 'many').catch((error: unknown) => error);
     client.close();
-    const told = must(/^value: (.*)$/.exec((refusal as Error).message)?.[1], 'what the client library says');
+    const told = must(/^value: (.*)$/.exec((rejection as Error).message)?.[1], 'what the client library says');
     await page.goto(`${url(0)}/ui/#/configuration`);
     await page.getByText('New key…').click();
     const value = page.getByRole('textbox', { name: 'Value' });
@@ -437,8 +437,8 @@ it('works behind a proxy that serves the member below a path', async () => {
     const [, path] = /^\/rollcall(\/.*)$/.exec(request.url ?? '') ?? [];
     if (path === undefined) return void response.writeHead(404).end();
     const { headers, method } = request;
-    const upstream = send(url(0) + path, { headers, method }, (answer) =>
-      answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers)),
+    const upstream = send(url(0) + path, { headers, method }, (reply) =>
+      reply.pipe(response.writeHead(reply.statusCode ?? 502, reply.headers)),
     );
     response.once('close', () => upstream.destroy());
     request.pipe(upstream.on('error', () => response.destroy()));

@@ -154,7 +154,7 @@ function setUp() {
     state: () => replica.state,
     administrators: [caller.actor],
     wallMs: () => clock.wallMs(),
-    onRefused: () => undefined,
+    onRejected: () => undefined,
     onChanged: () => undefined,
   });
   const admission = new Admission();

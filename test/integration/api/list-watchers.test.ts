@@ -20,7 +20,7 @@ import type { WatchSpec, WatchStream } from '../../../src/core/watch/types.ts';
 import { WatchHub } from '../../../src/core/watch/watch-hub.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 import { caller, TrafficDouble } from '../../kit/doubles/traffic-double.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
 import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 

@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { checkSpec } from '../../../src/registry/api/registry/parse-spec.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { plainEndpoint, refusalOf, specBytes } from '../../kit/support/api/requests.ts';
+import { plainEndpoint, rejectionOf, specBytes } from '../../kit/support/api/requests.ts';
 
 const { CHECK_KIND_TCP, CHECK_KIND_HTTP, CHECK_KIND_GRPC, CHECK_KIND_TTL, CHECK_KIND_HOST } = rollcall.v1.CheckKind;
 type Check = rollcall.v1.HealthCheck.$Properties;
 
-function refusal(check: Check, address = '10.0.0.1'): string {
+function rejection(check: Check, address = '10.0.0.1'): string {
   const admin = { ...plainEndpoint, name: 'admin', address: '10.0.0.2' };
-  return refusalOf(() => checkSpec(specBytes({ check, endpoints: [{ ...plainEndpoint, address }, admin] })));
+  return rejectionOf(() => checkSpec(specBytes({ check, endpoints: [{ ...plainEndpoint, address }, admin] })));
 }
 
 describe('the health check of a spec', () => {
@@ -22,7 +22,7 @@ describe('the health check of a spec', () => {
     { kind: CHECK_KIND_HTTP, method: 'hEad', tls: true, tlsName: 'shop.example', port: 65_535, body: 'a\r\nb' },
     { kind: CHECK_KIND_HTTP, headers: [{ name: 'X-Token', value: 'a "b": c, ~' }, { name: 'x-token' }] },
   ])('is accepted: %j', (check) => {
-    expect(refusal(check)).toBe('');
+    expect(rejection(check)).toBe('');
   });
 
   it.each<[Check, string]>([
@@ -51,7 +51,7 @@ describe('the health check of a spec', () => {
     [{ kind: CHECK_KIND_HTTP, method: 'GET / HTTP/1.1' }, 'method: is "GET / HTTP/1.1", must consist of letters'],
     [{ kind: CHECK_KIND_TCP, timeoutMs: 2_000, intervalMs: 1_000 }, 'timeout_ms: is 2000, must be at most'],
   ])('is rejected: %j', (check, problem) => {
-    expect(refusal(check)).toContain(`instance.check.${problem}`);
+    expect(rejection(check)).toContain(`instance.check.${problem}`);
   });
 
   it.each([
@@ -70,13 +70,13 @@ describe('the health check of a spec', () => {
     [{ name: 'a', value: 'ä' }, 'value: '],
   ])('is rejected with the header %j', (header, problem) => {
     const headers = [{ name: 'fine' }, header];
-    expect(refusal({ kind: CHECK_KIND_HTTP, headers })).toContain(`instance.check.headers[1].${problem}`);
+    expect(rejection({ kind: CHECK_KIND_HTTP, headers })).toContain(`instance.check.headers[1].${problem}`);
   });
 
   it('needs a port of its own if the service has registered none, except for HOST', () => {
     const refused = (check: Check): string => {
       const spec = specBytes({ check, endpoints: [{ ...plainEndpoint, address: '10.0.0.1', port: 0 }] });
-      return refusalOf(() => checkSpec(spec, 'instance', { isPortless: true }));
+      return rejectionOf(() => checkSpec(spec, 'instance', { isPortless: true }));
     };
     for (const kind of [CHECK_KIND_TCP, CHECK_KIND_HTTP, CHECK_KIND_GRPC]) {
       expect(refused({ kind })).toMatch(/^instance\.check\.port: is 0, and the endpoint has no port; set/);
@@ -87,7 +87,7 @@ describe('the health check of a spec', () => {
 
   it('may be one of several, and errors give its index', () => {
     const check = { kind: CHECK_KIND_TTL };
-    const of = (spec: rollcall.v1.InstanceSpec.$Properties): string => refusalOf(() => checkSpec(specBytes(spec)));
+    const of = (spec: rollcall.v1.InstanceSpec.$Properties): string => rejectionOf(() => checkSpec(specBytes(spec)));
     expect(of({ check, moreChecks: [{ kind: CHECK_KIND_TCP }, { kind: CHECK_KIND_HOST, port: 1 }] })).toBe('');
     expect(of({ check, moreChecks: [check, { ...check, port: 1 }] })).toMatch(/^instance\.more_checks\[1\]\.port: /);
     expect(of({ moreChecks: [check] })).toBe('instance.check: is missing, but more_checks is set');
@@ -96,17 +96,17 @@ describe('the health check of a spec', () => {
   it.each(['169.254.169.254', '::ffff:169.254.1.1', 'fe80::1', '100.100.100.200'])(
     'is rejected for %s, which no member checks',
     (address) => {
-      expect(refusal({ kind: CHECK_KIND_TCP }, address)).toMatch(
+      expect(rejection({ kind: CHECK_KIND_TCP }, address)).toMatch(
         /^instance\.endpoints\[0\]\.address: is ".+" \(.+\), which members do not check; leave out the check$/,
       );
-      expect(refusal({ kind: CHECK_KIND_TCP, endpoint: 'admin' }, address)).toBe('');
-      expect(refusal({ kind: CHECK_KIND_TTL }, address)).toBe('');
+      expect(rejection({ kind: CHECK_KIND_TCP, endpoint: 'admin' }, address)).toBe('');
+      expect(rejection({ kind: CHECK_KIND_TTL }, address)).toBe('');
     },
   );
 
   it('is accepted for host names and loopback, which members validate when probing', () => {
     for (const address of ['web.example', '127.0.0.1', '::1']) {
-      expect(refusal({ kind: CHECK_KIND_TCP }, address)).toBe('');
+      expect(rejection({ kind: CHECK_KIND_TCP }, address)).toBe('');
     }
   });
 });

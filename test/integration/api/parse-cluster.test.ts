@@ -9,7 +9,7 @@ import {
 } from '../../../src/registry/api/cluster/parse-cluster.ts';
 import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { fieldOf, refusalOf } from '../../kit/support/api/requests.ts';
+import { fieldOf, rejectionOf } from '../../kit/support/api/requests.ts';
 
 const { v1 } = rollcall;
 
@@ -91,7 +91,7 @@ describe('cluster admin requests', () => {
   });
 
   it('reject replacing a member with itself', () => {
-    expect(refusalOf(() => replace('c', 'c'))).toBe('by_member_id: is the same as member_id, must be another member');
+    expect(rejectionOf(() => replace('c', 'c'))).toBe('by_member_id: is the same as member_id, must be another member');
   });
 
   it('reject malformed bytes', () => {
@@ -99,7 +99,7 @@ describe('cluster admin requests', () => {
     expect(fieldOf(() => parseRemoveMember(twice))).toBe('member_id');
     const torn = Uint8Array.of(0x0a, 0x05);
     expect(fieldOf(() => parseTransferLeadership(torn))).toBe('to_member_id');
-    expect(refusalOf(() => parseListMembers(Uint8Array.of(0xff)))).toBe('MALFORMED_MESSAGE');
+    expect(rejectionOf(() => parseListMembers(Uint8Array.of(0xff)))).toBe('MALFORMED_MESSAGE');
     expect(fieldOf(() => parseListMembers(new Uint8Array(1024 * 1024 + 1)))).toBe('request');
   });
 });

@@ -25,7 +25,7 @@ import {
   fieldOf,
   plainEndpoint,
   plainSpec,
-  refusalOf,
+  rejectionOf,
   registerBytes,
   specBytes,
 } from '../../kit/support/api/requests.ts';
@@ -198,7 +198,7 @@ describe('an address', () => {
     'ff02::1',
   ]);
   for (const address of taken) {
-    it(`accepts ${address}`, () => expect(refusalOf(() => checkSpec(specBytes(endpoint({ address }))))).toBe(''));
+    it(`accepts ${address}`, () => expect(rejectionOf(() => checkSpec(specBytes(endpoint({ address }))))).toBe(''));
   }
   for (const address of refused) {
     it(`rejects ${JSON.stringify(address)}`, () => {
@@ -207,7 +207,7 @@ describe('an address', () => {
   }
   for (const address of notCallable) {
     it(`rejects ${address}, which nobody can call`, () => {
-      expect(refusalOf(() => checkSpec(specBytes(endpoint({ address }))))).toBe(
+      expect(rejectionOf(() => checkSpec(specBytes(endpoint({ address }))))).toBe(
         `instance.endpoints[0].address: is "${address}", which nobody can connect to, ` +
           'must be the address of one machine',
       );
@@ -330,16 +330,16 @@ describe('requests', () => {
     // Exactly 1 MiB: one unknown field.
     const head = [0xa2, 0x06, 0xfb, 0xff, 0x3f];
     const filled = Buffer.concat([Buffer.from(head), Buffer.alloc(apiLimits.requestBytesMax - head.length)]);
-    expect(refusalOf(() => parseStatus(filled))).toBe('');
+    expect(rejectionOf(() => parseStatus(filled))).toBe('');
   });
 
   it('get errors that state the actual and the allowed value', () => {
-    expect(refusalOf(() => checkSpec(specBytes(endpoint({ port: 70_000 }))))).toBe(
+    expect(rejectionOf(() => checkSpec(specBytes(endpoint({ port: 70_000 }))))).toBe(
       'instance.endpoints[0].port: is 70000, must be 1 to 65535',
     );
-    expect(refusalOf(() => checkSpec(specBytes({ status: status(9) })))).toMatch(
+    expect(rejectionOf(() => checkSpec(specBytes({ status: status(9) })))).toMatch(
       /is 9, must be 0 \(INSTANCE_STATUS_UNSPECIFIED\), 1 /,
     );
-    expect(refusalOf(register({}))).toBe('lifetime: is missing, set one of ttl_ms, lease_id or persistent');
+    expect(rejectionOf(register({}))).toBe('lifetime: is missing, set one of ttl_ms, lease_id or persistent');
   });
 });

@@ -25,7 +25,7 @@ let driver: Driver;
 let state: Driver['state'];
 let nowMs: number;
 let turns: number;
-let refusal: RollcallError | undefined;
+let rejection: RollcallError | undefined;
 let replaced: () => void;
 
 class TestClock extends SystemClock {
@@ -40,13 +40,13 @@ class TestClock extends SystemClock {
 }
 
 /** The counts of a member that has just started with this state. */
-function started(bounds = serviceCountLimits): ServiceCounts {
+function started(limits = serviceCountLimits): ServiceCounts {
   const replica = {
     get state() {
       return state;
     },
     assertServing: () => {
-      if (refusal !== undefined) throw refusal;
+      if (rejection !== undefined) throw rejection;
     },
     onApplied: () => undefined,
     onReplaced: (listener: () => void) => {
@@ -59,10 +59,10 @@ function started(bounds = serviceCountLimits): ServiceCounts {
     state: () => state,
     administrators: [],
     wallMs: () => nowMs,
-    onRefused: nothing,
+    onRejected: nothing,
     onChanged: nothing,
   });
-  return new ServiceCounts({ replica, access, clock: new TestClock(), bounds });
+  return new ServiceCounts({ replica, access, clock: new TestClock(), limits });
 }
 
 function add(service: string, id: string, status = InstanceStatus.INSTANCE_STATUS_UNSPECIFIED): void {
@@ -103,7 +103,7 @@ beforeEach(() => {
   driver = new Driver();
   ({ state } = driver);
   driver.raiseLevel(6);
-  [nowMs, turns, refusal] = [startMs, 0, undefined];
+  [nowMs, turns, rejection] = [startMs, 0, undefined];
 });
 
 describe('the counts of a service', () => {
@@ -179,7 +179,7 @@ describe('the counts of a service', () => {
     await shown(counts);
     const other = new Driver({ historyRevisionsMax: 1 });
     for (const id of ['a', 'b']) other.apply(register(nameOf(id, 'web'), { spec: new Uint8Array(0) }));
-    ({ state } = reload(other.flush(), other.state.position, other.bounds));
+    ({ state } = reload(other.flush(), other.state.position, other.limits));
     replaced();
     expect(await shown(counts)).toEqual({ 'default/web': '2/2', 'default/db': '0/0' });
   });
@@ -249,7 +249,7 @@ describe('a caller', () => {
 
   it('gets nothing from a member that does not serve', async () => {
     const counts = started();
-    refusal = new RollcallError('MEMBER_FENCED', 'wrong state');
-    await expect(counts.of(caller)).rejects.toBe(refusal);
+    rejection = new RollcallError('MEMBER_FENCED', 'wrong state');
+    await expect(counts.of(caller)).rejects.toBe(rejection);
   });
 });

@@ -60,13 +60,13 @@ it('a connection keeps its identity when a former one from the same port closes 
   identities.add(former);
   identities.add(next);
   former.emit('close');
-  expect(identities.refusalOf(connectionIdOf(next))).toBeUndefined();
-  expect(identities.refusalOf(connectionIdOf(former))).toBe('the client connection is closed');
+  expect(identities.rejectionOf(connectionIdOf(next))).toBeUndefined();
+  expect(identities.rejectionOf(connectionIdOf(former))).toBe('the client connection is closed');
 });
 
 it('a connection in plaintext from this machine is rejected if it may come from a proxy', () => {
   const identities = new ClientIdentities({ ...tls, allowsLocalPlaintext: false }, new SystemClock());
   const socket = plainSocket();
   identities.add(socket);
-  expect(identities.refusalOf(connectionIdOf(socket))).toMatch(/^this member requires TLS/);
+  expect(identities.rejectionOf(connectionIdOf(socket))).toMatch(/^this member requires TLS/);
 });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { JwtKeys, type JwtKeysLocation, openJwtVerifier } from '../../../src/server/jwt-keys.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { type KeysServer, keysServer } from './keys-server.ts';
 import { issuerName, newKey, setOf, signed } from '../../kit/support/auth/tokens.ts';
 
@@ -153,16 +153,16 @@ describe('keys of a server', () => {
       },
       /longer than 5 s$/,
     ],
-  ])('are kept when it %s, which is reported once', async (_name, answer, problem) => {
+  ])('are kept when it %s, which is reported once', async (_name, respond, problem) => {
     const keys = await keysOf();
-    let answers = 0;
+    let responses = 0;
     server.answer = (request, response) => {
-      answers += 1;
-      answer(request, response);
+      responses += 1;
+      respond(request, response);
     };
     await later(keys, 30_000);
     await later(keys, 30_000);
-    expect([answers, idsIn(keys)]).toEqual([2, ['first']]);
+    expect([responses, idsIn(keys)]).toEqual([2, ['first']]);
     expect(problems).toEqual([expect.stringMatching(problem)]);
   });
 

@@ -13,7 +13,7 @@ export interface KeysServer {
   close(): Promise<void>;
 }
 
-export async function keysServer(answer: RequestListener): Promise<KeysServer> {
+export async function keysServer(respond: RequestListener): Promise<KeysServer> {
   const nowMs = Date.now();
   const authority = await createCa('keys', nowMs);
   const names = { name: 'keys', uri: 'https://issuer.example', hosts: ['127.0.0.1'], nowMs };
@@ -24,7 +24,7 @@ export async function keysServer(answer: RequestListener): Promise<KeysServer> {
   const started: KeysServer = {
     url: `https://127.0.0.1:${(server.address() as AddressInfo).port}/openid/v1/jwks`,
     authority: authority.certificate,
-    answer,
+    answer: respond,
     close: async () => {
       if (!server.listening) return;
       server.close();

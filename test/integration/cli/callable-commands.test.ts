@@ -115,10 +115,10 @@ describe('rollcall resolve', () => {
       reports(),
       /^error: no instance of web matches what you ask for\nnext: .+`rollcall discover web`\n$/,
     ],
-  ])('exits with 3 and the reason if the service %s', async (_, answer, instances, told) => {
+  ])('exits with 3 and the reason if the service %s', async (_, response, instances, told) => {
     await member((method) =>
       method === 'resolve'
-        ? v1.ResolveResponse.encode({ header, ...answer })
+        ? v1.ResolveResponse.encode({ header, ...response })
         : v1.ExplainResponse.encode({ header, known: true, instances }),
     );
     const { exitCode, stderr, stdout } = await cli('resolve', 'web');

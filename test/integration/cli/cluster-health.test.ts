@@ -23,7 +23,7 @@ function peer(memberId: string, more: Peer = {}): Peer {
   return { memberId, clientAddress: `${memberId}:1`, reachable: true, kind: MEMBER_KIND_VOTER, ...more };
 }
 
-function answer(memberId: string, status: Status): StatusResult {
+function respond(memberId: string, status: Status): StatusResult {
   const report = fromStatus(v1.StatusResponse.create({ ...usual, memberId, ...status }));
   return { address: `${memberId}:1`, expected: true, report, error: undefined };
 }
@@ -37,15 +37,15 @@ const three = [peer('a'), peer('b'), peer('c')];
 
 /** Member a, which leads; `peers` is what it knows of the members. */
 function leader(peers: readonly Peer[] = three, more: Status = {}): StatusResult {
-  return answer('a', { role: MEMBER_ROLE_LEADER, term: 3, members: [...peers], services: 4, instances: 30, ...more });
+  return respond('a', { role: MEMBER_ROLE_LEADER, term: 3, members: [...peers], services: 4, instances: 30, ...more });
 }
 
 function follower(memberId: string, more: Status = {}): StatusResult {
-  return answer(memberId, { role: MEMBER_ROLE_FOLLOWER, leaderId: 'a', members: three, ...more });
+  return respond(memberId, { role: MEMBER_ROLE_FOLLOWER, leaderId: 'a', members: three, ...more });
 }
 
-function found(...answers: readonly StatusResult[]): string[] {
-  return healthOf(viewOf(answers), ['x:1'], 0).problems.map(({ kind, memberId }) => `${kind} ${memberId}`);
+function found(...responses: readonly StatusResult[]): string[] {
+  return healthOf(viewOf(responses), ['x:1'], 0).problems.map(({ kind, memberId }) => `${kind} ${memberId}`);
 }
 
 describe('the health of a cluster', () => {
@@ -123,7 +123,7 @@ describe('the health of a cluster', () => {
   });
 
   it('is `down` without a leader that has a quorum', () => {
-    const forming = answer('a', { clusterId: '', role: MEMBER_ROLE_FORMING, waitingFor: 'b, c' });
+    const forming = respond('a', { clusterId: '', role: MEMBER_ROLE_FORMING, waitingFor: 'b, c' });
     expect(found(forming)).toEqual(['no-leader null', 'not-ready a']);
     const alone = [peer('a'), peer('b', { reachable: false }), peer('c', { reachable: false })];
     const health = healthOf(viewOf([leader(alone), silent('b'), silent('c')]), [], 0);

@@ -49,7 +49,7 @@ const taken = (): FakeResponse =>
 describe('a join request', () => {
   it('is sent to a member that responds', async () => {
     const { member, asker, troubles } = await setUp(taken);
-    expect(await asker.ask('d:7401')).toMatchObject({
+    expect(await asker.request('d:7401')).toMatchObject({
       clusterId: 'c1',
       members: [{ kind: 'voter' }, { memberId: 'd', kind: 'learner', autoPromote: true }, { kind: 'learner' }],
     });
@@ -61,7 +61,7 @@ describe('a join request', () => {
 
   it('can ask to stay a learner', async () => {
     const { member, asker } = await setUp(taken, { learner: true });
-    await asker.ask('d:7401');
+    await asker.request('d:7401');
     expect(v1.AddMemberRequest.decode(member.seen[0]?.request ?? Buffer.alloc(0)).learnerOnly).toBe(true);
   });
 
@@ -69,18 +69,18 @@ describe('a join request', () => {
     paceTime();
     // End each call at its first rejection. A retry could hit the deadline, which would be a different error.
     const retryAfterMs = 2_000;
-    let answer: FakeResponse = { reason: 'CHANGE_UNDER_WAY', retryAfterMs };
-    const { asker, troubles, member } = await setUp(() => answer, { callTimeoutMs: retryAfterMs });
-    const asked = asker.ask('d:7401');
+    let response: FakeResponse = { reason: 'CHANGE_UNDER_WAY', retryAfterMs };
+    const { asker, troubles, member } = await setUp(() => response, { callTimeoutMs: retryAfterMs });
+    const asked = asker.request('d:7401');
     await until(() => troubles.length > 0, 'the time of a call is over');
     const before = member.seen.length;
     await until(() => member.seen.length > before + 1, 'it goes on');
-    answer = { reason: 'NO_LEADER', retryAfterMs };
+    response = { reason: 'NO_LEADER', retryAfterMs };
     await until(() => troubles.length > 1, 'it is something else now');
     // The leader cannot yet reach a member that has just started listening.
-    answer = { reason: 'MEMBERSHIP_REFUSED', facts: { problem: 'unreachable' } };
+    response = { reason: 'MEMBERSHIP_REFUSED', facts: { problem: 'unreachable' } };
     await until(() => troubles.length > 2, 'it is yet another thing');
-    answer = taken();
+    response = taken();
     await asked;
     expect(troubles.map((text) => text.replace(/^.*: /, ''))).toEqual([
       'CHANGE_UNDER_WAY',
@@ -101,7 +101,7 @@ describe('a join request', () => {
     const client = { callTimeoutMs: 2_000 };
     const asker = new JoinRequester({ servers: [`127.0.0.1:${port}`], learner: false, onTrouble, client });
     askers.push(asker);
-    const asked = asker.ask('d:7401').catch(() => undefined);
+    const asked = asker.request('d:7401').catch(() => undefined);
     await until(() => troubles.length > 0, 'it is said');
     const before = connections;
     await until(() => connections > before + 2, 'it goes on');
@@ -117,7 +117,7 @@ describe('a join request', () => {
   it('fails with the reason of a permanent rejection', async () => {
     const facts = { problem: 'removed-before' };
     const { asker } = await setUp(() => ({ reason: 'MEMBERSHIP_REFUSED', facts }));
-    const error: unknown = await asker.ask('d:7401').catch((thrown: unknown) => thrown);
+    const error: unknown = await asker.request('d:7401').catch((thrown: unknown) => thrown);
     expect(error).toBeInstanceOf(RollcallError);
     expect(error).toMatchObject({ reason: 'MEMBERSHIP_REFUSED', facts, message: 'refused: MEMBERSHIP_REFUSED' });
   });
@@ -125,12 +125,12 @@ describe('a join request', () => {
   it('fails with a hint if the server is not a member', async () => {
     paceTime();
     const { asker } = await setUp(() => ({ reason: 'UNKNOWN_METHOD' }), { callTimeoutMs: 2_000 });
-    await expect(asker.ask('d:7401')).rejects.toThrow(/; name the client addresses of members/);
+    await expect(asker.request('d:7401')).rejects.toThrow(/; name the client addresses of members/);
   });
 
   it('is not retried after close', async () => {
     const { asker, troubles } = await setUp(() => ({ reason: 'NO_LEADER', retryAfterMs: 60_000 }));
-    const asked = asker.ask('d:7401').catch((thrown: unknown) => thrown);
+    const asked = asker.request('d:7401').catch((thrown: unknown) => thrown);
     await until(() => troubles.length > 0, 'it waits');
     asker.close();
     expect(await asked).toBeInstanceOf(RollcallError);

@@ -196,14 +196,14 @@ describe('cluster add, promote, remove', () => {
 
 describe('--force', () => {
   /** Runs a command, and answers its prompt. */
-  async function answering(answer: string, ...args: readonly string[]) {
+  async function answering(response: string, ...args: readonly string[]) {
     const questions: string[] = [];
     const stderr = new Captured();
-    const ask = async (question: string): Promise<string> => {
+    const prompt = async (question: string): Promise<string> => {
       questions.push(question);
-      return answer;
+      return response;
     };
-    const exitCode = await runCli(['cluster', ...args], testIo({ stderr, ask }));
+    const exitCode = await runCli(['cluster', ...args], testIo({ stderr, prompt }));
     return { exitCode, stderr: stderr.text, questions };
   }
 
@@ -214,8 +214,8 @@ describe('--force', () => {
     expect(admin.orders).toEqual([{ order: { kind: 'remove', memberId: 'c' }, force: true }]);
   });
 
-  it.each(['', 'n', 'no', 'yesterday', 'ja'])('does nothing if the answer is "%s"', async (answer) => {
-    const { exitCode, stderr } = await answering(answer, 'promote', 'c', '--force');
+  it.each(['', 'n', 'no', 'yesterday', 'ja'])('does nothing if the answer is "%s"', async (response) => {
+    const { exitCode, stderr } = await answering(response, 'promote', 'c', '--force');
     expect([exitCode, admin.orders]).toEqual([exitCodes.other, []]);
     expect(stderr).toMatch(/\nerror: nothing was changed: the answer was not yes\nnext: .*--yes does not ask\n$/);
   });

@@ -15,7 +15,7 @@ type Status = rollcall.v1.StatusResponse.$Properties;
 
 const { MEMBER_ROLE_FOLLOWER, MEMBER_ROLE_LEADER } = v1.MemberRole;
 
-function answer(status: Status): StatusResult {
+function respond(status: Status): StatusResult {
   const report = fromStatus(v1.StatusResponse.create({ clusterId: 'c1', ...status }));
   return { address: `${report.memberId}:1`, expected: true, report, error: undefined };
 }
@@ -24,8 +24,8 @@ function silentAt(address: string): StatusResult {
   return { address, expected: true, report: undefined, error: 'gone' };
 }
 
-function sample(atMs: number, ...answers: readonly StatusResult[]) {
-  return { atMs, view: viewOf(answers) };
+function sample(atMs: number, ...responses: readonly StatusResult[]) {
+  return { atMs, view: viewOf(responses) };
 }
 
 const leader = { memberId: 'a', directoryId: 'd1', boot: 1, role: MEMBER_ROLE_LEADER, term: 3 };
@@ -35,12 +35,12 @@ describe('top statistics', () => {
   it('are rates between samples, and sums over all members', () => {
     const before = sample(
       1_000,
-      answer({ ...leader, revision: 100, appliedIndex: 50, watches: 1 }),
-      answer({ ...follower, revision: 90, appliedIndex: 40 }),
+      respond({ ...leader, revision: 100, appliedIndex: 50, watches: 1 }),
+      respond({ ...follower, revision: 90, appliedIndex: 40 }),
     );
     const now = sample(
       3_000,
-      answer({
+      respond({
         ...leader,
         revision: 1_700,
         appliedIndex: 450,
@@ -49,7 +49,7 @@ describe('top statistics', () => {
         sessionStreams: 2,
         uptimeMs: 2_500,
       }),
-      answer({ ...follower, revision: 1_500, appliedIndex: 43, watches: 4, sessionStreams: 5, uptimeMs: 61_999 }),
+      respond({ ...follower, revision: 1_500, appliedIndex: 43, watches: 4, sessionStreams: 5, uptimeMs: 61_999 }),
     );
     const figures = topStats(before, now);
     expect(figures).toMatchObject({ intervalMs: 2_000, writesPerSecond: 800, watches: 7, sessionStreams: 7 });
@@ -59,10 +59,10 @@ describe('top statistics', () => {
   });
 
   it('have no rate for a restarted, new or unresponsive member', () => {
-    const before = sample(0, answer({ ...leader, appliedIndex: 9 }), answer({ ...follower, appliedIndex: 9 }));
-    const restarted = answer({ ...follower, boot: 2, appliedIndex: 20 });
+    const before = sample(0, respond({ ...leader, appliedIndex: 9 }), respond({ ...follower, appliedIndex: 9 }));
+    const restarted = respond({ ...follower, boot: 2, appliedIndex: 20 });
     const members = [{ memberId: 'c', clientAddress: 'c:1' }];
-    const other = answer({ ...leader, directoryId: 'other', appliedIndex: 20, members });
+    const other = respond({ ...leader, directoryId: 'other', appliedIndex: 20, members });
     const now = sample(1_000, other, restarted, silentAt('c:1'));
     const figures = topStats(before, now).members;
     expect(figures.map(({ appliedPerSecond }) => appliedPerSecond)).toEqual([undefined, undefined, undefined]);
@@ -73,10 +73,10 @@ describe('top statistics', () => {
     ]);
     // There is no rate for a zero interval, a lower revision, or a different cluster.
     expect(topStats(now, now).writesPerSecond).toBeUndefined();
-    const back = sample(2_000, answer({ ...leader, revision: 5 }));
-    expect(topStats(sample(1_000, answer({ ...leader, revision: 6 })), back).writesPerSecond).toBeUndefined();
-    const elsewhere = sample(2_000, answer({ ...leader, clusterId: 'c2', revision: 9 }));
-    expect(topStats(sample(1_000, answer({ ...leader, revision: 6 })), elsewhere).writesPerSecond).toBeUndefined();
+    const back = sample(2_000, respond({ ...leader, revision: 5 }));
+    expect(topStats(sample(1_000, respond({ ...leader, revision: 6 })), back).writesPerSecond).toBeUndefined();
+    const elsewhere = sample(2_000, respond({ ...leader, clusterId: 'c2', revision: 9 }));
+    expect(topStats(sample(1_000, respond({ ...leader, revision: 6 })), elsewhere).writesPerSecond).toBeUndefined();
   });
 });
 
@@ -85,24 +85,24 @@ describe('the first line of top', () => {
     { memberId: 'a', clientAddress: 'a:1', reachable: true },
     { memberId: 'b', clientAddress: 'b:1' },
   ];
-  const first = sample(0, answer({ ...leader }));
+  const first = sample(0, respond({ ...leader }));
 
-  function lineOf(...answers: readonly StatusResult[]): string | undefined {
-    return topLines(topStats(first, sample(1_000, ...answers)))[0];
+  function lineOf(...responses: readonly StatusResult[]): string | undefined {
+    return topLines(topStats(first, sample(1_000, ...responses)))[0];
   }
 
   it('counts members separately from unidentified addresses', () => {
-    const leads = answer({ ...leader, members: members.slice(0, 1) });
+    const leads = respond({ ...leader, members: members.slice(0, 1) });
     expect(lineOf(leads)).toBe('leader a in term 3; 1 of 1 members answer');
     expect(lineOf(leads, silentAt('x:1'))).toBe('leader a in term 3; 1 of 1 members answer, 1 other address does not');
-    expect(lineOf(answer({ ...leader, members }), silentAt('b:1'), silentAt('x:1'), silentAt('y:1'))).toBe(
+    expect(lineOf(respond({ ...leader, members }), silentAt('b:1'), silentAt('x:1'), silentAt('y:1'))).toBe(
       'no leader with a majority; 1 of 2 members answer, 2 other addresses do not',
     );
   });
 
   it('reports that the addresses belong to two clusters', () => {
-    const leads = answer({ ...leader, members: members.slice(0, 1) });
-    expect(lineOf(leads, answer({ ...follower, clusterId: 'c2' }))).toBe(
+    const leads = respond({ ...leader, members: members.slice(0, 1) });
+    expect(lineOf(leads, respond({ ...follower, clusterId: 'c2' }))).toBe(
       'leader a in term 3; 2 of 2 members answer; the members belong to 2 clusters',
     );
   });
@@ -111,13 +111,13 @@ describe('the first line of top', () => {
 describe('top', () => {
   let member: FakeMember;
   let revision = 0;
-  let answers = 0;
+  let responses = 0;
 
   beforeEach(async () => {
-    answers = 0;
+    responses = 0;
     member = await FakeMember.start({
       unary: () => {
-        answers++;
+        responses++;
         revision += 1_000;
         const members = [{ memberId: 'a', clientAddress: member.address, reachable: true }];
         return v1.StatusResponse.encode({ clusterId: 'c1', ...leader, revision, instances: 42, members });
@@ -154,9 +154,9 @@ describe('top', () => {
   }
 
   it('prints once, with rates, if the output is not a terminal', async () => {
-    vi.spyOn(performance, 'now').mockImplementation(() => 100 * answers);
+    vi.spyOn(performance, 'now').mockImplementation(() => 100 * responses);
     const { exitCode, stdout } = await cli('top', '--interval', '100ms');
-    expect([exitCode, answers]).toEqual([exitCodes.ok, 2]);
+    expect([exitCode, responses]).toEqual([exitCodes.ok, 2]);
     const [head, figures, more, empty, header, row, ...rest] = stdout.split('\n');
     expect([head, empty, rest]).toEqual(['leader a in term 3; 1 of 1 members answer', '', ['']]);
     const [, perSecond] = /^writes\/s (\d+) {2}revision \d+ {2}instances 42 /.exec(figures ?? '') ?? [];
@@ -176,7 +176,7 @@ describe('top', () => {
 
   it.each(['q', 'Q', '\u0003'])('redraws until %j is pressed, and restores the terminal', async (key) => {
     const run = onScreen(200, 50);
-    await until(() => answers > 3, 'it is drawn several times');
+    await until(() => responses > 3, 'it is drawn several times');
     run.press('x');
     run.press(key);
     expect([await run.exitCode, run.keys.size]).toEqual([exitCodes.ok, 0]);
@@ -206,7 +206,7 @@ describe('top', () => {
 
   it('clips its output to the screen', async () => {
     const run = onScreen(10, 4);
-    await until(() => answers > 2, 'it is drawn');
+    await until(() => responses > 2, 'it is drawn');
     run.press('q');
     await run.exitCode;
     const [, frame = ''] = run.stdout.text.split('\u001b[H').slice(1);

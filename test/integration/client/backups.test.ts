@@ -24,11 +24,11 @@ async function setUp(...behaviours: readonly ((stream: Stream) => void)[]): Prom
 const part = (data: string, expectedBytes = 0): Buffer =>
   Buffer.from(v1.BackupResponse.encode({ data: Buffer.from(data), expectedBytes }).finish());
 
-const refuse =
-  (refusal: FakeRejection, ...parts: readonly Buffer[]) =>
+const reject =
+  (rejection: FakeRejection, ...parts: readonly Buffer[]) =>
   (stream: Stream): void => {
     for (const each of parts) stream.write(each);
-    stream.emit('error', statusOf(refusal));
+    stream.emit('error', statusOf(rejection));
   };
 
 const serve =
@@ -60,15 +60,15 @@ it('reads all parts, including those that arrive after the status', async () => 
 
 it('tries the next member if one is busy or not serving, and fails if all are', async () => {
   const busy = { reason: 'OVERLOADED', retryAfterMs: 600_000 } as const;
-  const client = await setUp(refuse(busy), refuse({ reason: 'NOT_SERVING', retryAfterMs: 50 }), serve(part('a')));
+  const client = await setUp(reject(busy), reject({ reason: 'NOT_SERVING', retryAfterMs: 50 }), serve(part('a')));
   expect(await read(client.cluster.backup())).toEqual({ texts: ['0 a'], error: undefined });
-  const without = await setUp(refuse(busy), refuse(busy));
+  const without = await setUp(reject(busy), reject(busy));
   const { error } = await read(without.cluster.backup());
   expect(error).toMatchObject({ reason: 'OVERLOADED', code: 'RESOURCE_EXHAUSTED' });
 });
 
 it('reports an error after the first part without retrying', async () => {
-  const client = await setUp(refuse({ reason: 'MEMBER_FENCED' }, part('a', 5)), serve(part('b')));
+  const client = await setUp(reject({ reason: 'MEMBER_FENCED' }, part('a', 5)), serve(part('b')));
   const { error, texts } = await read(client.cluster.backup());
   expect(texts).toEqual(['5 a']);
   expect(error?.reason).toBe('MEMBER_FENCED');

@@ -9,7 +9,7 @@ import { clientLimits } from '../../../src/client/limits.ts';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
 import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
 import { until } from '../../kit/doubles/fake-member.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 let registry: TestRegistry;
 let directory: string;

@@ -46,7 +46,7 @@ function requestIds(seen: FakeMember): string[] {
 describe('client calls', () => {
   it('sends only the given fields when registering', async () => {
     const a = await member({ unary: () => registered });
-    const answer = await client([a.address]).register({
+    const response = await client([a.address]).register({
       instance: {
         ...instance,
         weight: 0,
@@ -58,8 +58,14 @@ describe('client calls', () => {
       lifetime,
       ifAbsent: true,
     });
-    expect(answer).toMatchObject({ incarnation: 7, leaseId: 3, ttlMs: 10_000, replaced: false });
-    expect(answer.header).toEqual({ revision: 7, member: 'a', clusterId: 'c1', consistency: 'linearizable', ageMs: 0 });
+    expect(response).toMatchObject({ incarnation: 7, leaseId: 3, ttlMs: 10_000, replaced: false });
+    expect(response.header).toEqual({
+      revision: 7,
+      member: 'a',
+      clusterId: 'c1',
+      consistency: 'linearizable',
+      ageMs: 0,
+    });
     const sent = v1.RegisterRequest.decode(a.seen[0]?.request ?? Buffer.alloc(0));
     expect(sent.instance).toMatchObject({ namespace: 'default', service: 'web', weight: 0, tags: ['x'], status: 4 });
     expect(sent.instance?.locality).toMatchObject({ zone: 'z' });
@@ -220,9 +226,14 @@ describe('client calls', () => {
       { header: { revision: 6, member: 'b' }, known: true, instances: [view('2')] },
     ];
     const a = await member({ unary: (_, __, n) => v1.DiscoverResponse.encode(pages[n] ?? {}) });
-    const answer = await client([a.address]).discover({ service: 'web' });
-    expect(answer).toMatchObject({ known: true, exact: false, firstRevision: 5, header: { revision: 6, member: 'b' } });
-    expect(answer.instances.map(({ id, weight, status }) => [id, weight, status])).toEqual([
+    const response = await client([a.address]).discover({ service: 'web' });
+    expect(response).toMatchObject({
+      known: true,
+      exact: false,
+      firstRevision: 5,
+      header: { revision: 6, member: 'b' },
+    });
+    expect(response.instances.map(({ id, weight, status }) => [id, weight, status])).toEqual([
       ['1', 100, 'up'],
       ['2', 100, 'up'],
     ]);
@@ -242,9 +253,9 @@ describe('client calls', () => {
       { status: BATCH_REGISTER_STATUS_KEPT, incarnation: 3 },
       { status: 9 as 1 },
     ];
-    const answer = v1.BatchRegisterResponse.encode({ header, results });
+    const response = v1.BatchRegisterResponse.encode({ header, results });
     const a = await member({
-      unary: (_, __, n) => (n === 0 ? { reason: 'OUTCOME_UNKNOWN', retryAfterMs: 1 } : answer),
+      unary: (_, __, n) => (n === 0 ? { reason: 'OUTCOME_UNKNOWN', retryAfterMs: 1 } : response),
     });
     const instances = ['1', '2', '3', '4'].map((id) => ({ ...instance, id }));
     const batch = await client([a.address]).batchRegister({

@@ -108,11 +108,11 @@ describe('cluster operations', () => {
   });
 
   it('find a reachable member, and report its rejection with the facts', async () => {
-    const refusal = { reason: 'MEMBERSHIP_REFUSED', facts: { problem: 'not-caught-up' } } as const;
-    const { member } = await setUp(() => refusal);
+    const rejection = { reason: 'MEMBERSHIP_REFUSED', facts: { problem: 'not-caught-up' } } as const;
+    const { member } = await setUp(() => rejection);
     const client = new RollcallClient({ servers: [await deadAddress(), member.address], spread: false });
     clients.push(client);
     const error = await failureOf(client.cluster.promoteMember({ memberId: 'b' }));
-    expect([error.reason, error.facts, error.mayHaveApplied]).toEqual([refusal.reason, refusal.facts, false]);
+    expect([error.reason, error.facts, error.mayHaveApplied]).toEqual([rejection.reason, rejection.facts, false]);
   });
 });

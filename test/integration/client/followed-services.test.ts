@@ -1,10 +1,14 @@
 import { afterEach, expect, it } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { type FollowedService, FollowedServices, type News } from '../../../src/client/grpc-js/followed-services.ts';
+import {
+  type FollowedService,
+  FollowedServices,
+  type ServiceUpdate,
+} from '../../../src/client/grpc-js/followed-services.ts';
 import { clientLimits } from '../../../src/client/limits.ts';
 import { deadAddress, until } from '../../kit/doubles/fake-member.ts';
 import { RegistryDouble } from '../../kit/doubles/registry-double.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 const closing: (() => void)[] = [];
 
@@ -22,7 +26,7 @@ it('reports an unreachable registry after the timeout', async () => {
   const clock = new ManualClock();
   const client = clientOf(await deadAddress());
   const service = new FollowedServices(client, {}, clock).get({ namespace: '', service: 'greeter' });
-  const heard: News[] = [];
+  const heard: ServiceUpdate[] = [];
   service.follow((news) => heard.push(news));
   let isInterrupted = false;
   client.watch({ onInterrupted: () => (isInterrupted = true) });
@@ -38,7 +42,7 @@ it('notifies channels only of changes that affect connections', async () => {
   closing.push(() => registry.kill());
   const services = new FollowedServices(clientOf(registry.address), {}, new ManualClock());
   const service = services.get({ namespace: '', service: 'greeter' });
-  const heard: News[] = [];
+  const heard: ServiceUpdate[] = [];
   service.follow((news) => heard.push(news));
   await until(() => heard.length === 1, 'the empty service');
   const spec = { service: 'greeter', id: 'a', weight: 1, endpoints: [{ address: '127.0.0.1', port: 1 }] };

@@ -70,8 +70,8 @@ export class GreeterClient extends grpc.Client {
     const { path } = definition.hello;
     const deadline = Date.now() + timeoutMs;
     return new Promise((resolve, reject) => {
-      this.makeUnaryRequest(path, same, same, Buffer.alloc(0), metadata, { deadline }, (error, answer) =>
-        error === null ? resolve(String(answer)) : reject(error),
+      this.makeUnaryRequest(path, same, same, Buffer.alloc(0), metadata, { deadline }, (error, response) =>
+        error === null ? resolve(String(response)) : reject(error),
       );
     });
   }

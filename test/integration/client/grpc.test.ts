@@ -45,7 +45,7 @@ function greeterClient(options: grpc.ClientOptions = {}, target: string = 'rollc
 }
 
 /** Makes `count` calls and counts the responses per server. */
-async function answers(client: GreeterClient, count: number): Promise<Record<string, number>> {
+async function responses(client: GreeterClient, count: number): Promise<Record<string, number>> {
   const counts: Record<string, number> = {};
   for (let i = 0; i < count; i++) {
     const id = await client.hello().catch(({ code }: grpc.ServiceError) => `code ${code}`);
@@ -150,11 +150,11 @@ describe.each(balancers)('a target rollcall:///SERVICE with %s', (_name, options
   it('fails immediately with advice if there is no instance, and recovers when one appears', async () => {
     const registry = await registered(options);
     const client = greeterClient();
-    const refusal = {
+    const rejection = {
       code: grpc.status.UNAVAILABLE,
       details: 'no instance of greeter can be called; `rollcall explain greeter` says why',
     };
-    await expect(client.hello()).rejects.toMatchObject(refusal);
+    await expect(client.hello()).rejects.toMatchObject(rejection);
     const patient = new grpc.Metadata({ waitForReady: true });
     const waiting = client.hello(patient);
     await greeter(registry, 'a');
@@ -164,7 +164,7 @@ describe.each(balancers)('a target rollcall:///SERVICE with %s', (_name, options
     const load = new Load(client);
     await until(() => load.errors.length > 0, 'the refusal');
     await load.stop();
-    await expect(client.hello()).rejects.toMatchObject(refusal);
+    await expect(client.hello()).rejects.toMatchObject(rejection);
     await greeter(registry, 'b');
     expect(await client.hello(patient)).toBe('b');
   });
@@ -173,12 +173,12 @@ describe.each(balancers)('a target rollcall:///SERVICE with %s', (_name, options
     const registry = await registered(options);
     const a = await greeter(registry, 'a');
     const client = greeterClient();
-    expect(await answers(client, 2)).toEqual({ a: 2 });
+    expect(await responses(client, 2)).toEqual({ a: 2 });
     registry.kill();
-    expect(await answers(client, 20)).toEqual({ a: 20 });
+    expect(await responses(client, 20)).toEqual({ a: 20 });
     registry.remove('greeter', 'a');
     await greeter(registry, 'b');
-    expect(await answers(client, 20)).toEqual({ a: 20 });
+    expect(await responses(client, 20)).toEqual({ a: 20 });
     await registry.start();
     const load = new Load(client);
     await load.movedTo('b');
@@ -206,13 +206,13 @@ describe.each(balancers)('a target rollcall:///SERVICE with %s', (_name, options
     const registry = await registered(options);
     const [a] = (await Promise.all(['a', 'b'].map((id) => greeter(registry, id)))) as [Greeter, Greeter];
     const client = greeterClient();
-    await expect.poll(() => answers(client, 2), { timeout: 20_000 }).toEqual({ a: 1, b: 1 });
+    await expect.poll(() => responses(client, 2), { timeout: 20_000 }).toEqual({ a: 1, b: 1 });
     // The avoidance must not end on a slow machine.
     const clock = vi.spyOn(SystemClock.prototype, 'monotonicMs').mockReturnValue(new SystemClock().monotonicMs());
     closing.push(() => clock.mockRestore());
     a.manners = { fail: grpc.status.DEADLINE_EXCEEDED };
-    await answers(client, 10);
-    expect(await answers(client, 10)).toEqual({ b: 10 });
+    await responses(client, 10);
+    expect(await responses(client, 10)).toEqual({ b: 10 });
   });
 });
 
@@ -230,7 +230,7 @@ describe('server load reporting', () => {
     await until(() => client.getChannel().getConnectivityState(true) === grpc.connectivityState.READY, 'a connection');
     let counts: Record<string, number> = {};
     const isShifted = (): boolean => (counts['idle'] ?? 0) > 2 * (counts['busy'] ?? 0);
-    for (let i = 0; i < 100 && !isShifted(); i++) counts = await answers(client, 200);
+    for (let i = 0; i < 100 && !isShifted(); i++) counts = await responses(client, 200);
     expect(isShifted()).toBe(true);
     expect(counts['silent']).toBeGreaterThan(40);
   });
@@ -261,12 +261,12 @@ describe('register', () => {
     const { experimental } = grpc;
     const { LeafLoadBalancer: _, ...older } = experimental;
     class Newer extends experimental.LeafLoadBalancer {}
-    const refuse = (module: unknown, text: RegExp): void =>
+    const reject = (module: unknown, text: RegExp): void =>
       expect(() => register(module as typeof grpc, client)).toThrow(text);
-    for (const wrong of [undefined, {}, { experimental }]) refuse(wrong, /grpc: is not the module @grpc\/grpc-js/);
+    for (const wrong of [undefined, {}, { experimental }]) reject(wrong, /grpc: is not the module @grpc\/grpc-js/);
     const tested = /was not tested with; install a version from 1\.10 to 1\.14/;
-    refuse({ ...grpc, experimental: older }, tested);
-    refuse({ ...grpc, experimental: { ...experimental, LeafLoadBalancer: Newer } }, tested);
+    reject({ ...grpc, experimental: older }, tested);
+    reject({ ...grpc, experimental: { ...experimental, LeafLoadBalancer: Newer } }, tested);
     expect(() => register(grpc, {} as RollcallClient)).toThrow(/client: must be a RollcallClient/);
     expect(() => register(grpc, client, { policy: 'best' as 'random' })).toThrow(/policy: must be one of/);
     expect(() => register(grpc, client, { keyFrom: 'user id' })).toThrow(/keyFrom: must be a metadata key/);
@@ -300,11 +300,11 @@ describe('register', () => {
       'grpc.service_config': JSON.stringify({ methodConfig: [{ name: [{}], timeout: '8.5s', retryPolicy }] }),
     });
     (a as Greeter).manners = { fail: grpc.status.ABORTED };
-    expect(Object.keys(await answers(retrying, 12)).sort()).toEqual(['b', 'c']);
+    expect(Object.keys(await responses(retrying, 12)).sort()).toEqual(['b', 'c']);
     const loyal = greeterClient({
       'grpc.service_config': JSON.stringify({ loadBalancingConfig: [{ pick_first: {} }] }),
     });
-    expect(Object.keys(await answers(loyal, 12))).toHaveLength(1);
+    expect(Object.keys(await responses(loyal, 12))).toHaveLength(1);
   });
 
   it('bypasses the proxy set in the environment', async () => {

@@ -113,9 +113,9 @@ it('rollcall:/// applies a new route without losing calls', async () => {
   });
   const expectShare = (count: number) =>
     vi.waitFor(async () => {
-      const answers = [];
-      for (let i = 0; i < 100; i++) answers.push({ version: await caller.hello().catch(() => String(failed++)) });
-      expect(Math.abs(canaries(answers) - count)).toBeLessThan(3);
+      const responses = [];
+      for (let i = 0; i < 100; i++) responses.push({ version: await caller.hello().catch(() => String(failed++)) });
+      expect(Math.abs(canaries(responses) - count)).toBeLessThan(3);
     }, 30_000);
   let failed = 0;
   await expectShare(50);

@@ -112,8 +112,8 @@ describe('an HTTP request to a service', () => {
     ['after an unasked 100 Continue', 'HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok'],
     ['with the same Content-Length twice', 'HTTP/1.1 200 OK\r\nContent-Length: 2\r\ncontent-length: 2\r\n\r\nok'],
     ['with 24 KiB of headers', `HTTP/1.1 200 OK\r\nX-Long: ${'x'.repeat(24_576)}\r\nContent-Length: 2\r\n\r\nok`],
-  ])('accepts a response %s', async (_what, answer) => {
-    const port = await serve((request) => request.socket.end(answer));
+  ])('accepts a response %s', async (_what, reply) => {
+    const port = await serve((request) => request.socket.end(reply));
     const response = await serviceAt(port).fetch.call('/', {});
     expect(await response.text()).toBe('ok');
   });

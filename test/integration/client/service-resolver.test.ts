@@ -5,7 +5,7 @@ import { RollcallClient } from '../../../src/client/client.ts';
 import { clientLimits } from '../../../src/client/limits.ts';
 import type { rollcall } from '../../../src/gen/rollcall.js';
 import { until } from '../../kit/doubles/fake-member.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import {
   clients,
   delta,

@@ -21,7 +21,7 @@ let member: FakeMember;
 let sent: (string | undefined)[];
 /** The tokens that the member accepts. */
 let accepted: string[];
-let refusal: BareStatus;
+let rejection: BareStatus;
 /** Called before the member authenticates a caller. */
 let onCaller: () => void;
 const clients: RollcallClient[] = [];
@@ -32,13 +32,13 @@ beforeEach(async () => {
   writeFileSync(tokenFile, `${old}\n`);
   sent = [];
   accepted = [old];
-  refusal = { code: status.UNAUTHENTICATED, details: 'the token is not accepted' };
+  rejection = { code: status.UNAUTHENTICATED, details: 'the token is not accepted' };
   onCaller = () => undefined;
   member = await FakeMember.start({
     admit: (authorization) => {
       sent.push(authorization);
       onCaller();
-      return accepted.some((token) => authorization === `Bearer ${token}`) ? undefined : refusal;
+      return accepted.some((token) => authorization === `Bearer ${token}`) ? undefined : rejection;
     },
     unary: () => v1.ListServicesResponse.encode({ header }),
     watch: (stream) => {
@@ -179,7 +179,7 @@ describe('a rotated token file', () => {
   it.each(['UNAUTHENTICATED', 'PERMISSION_DENIED'] as const)(
     'causes one retry of a call that failed with %s',
     async (code) => {
-      refusal = { code: status[code], details: 'no' };
+      rejection = { code: status[code], details: 'no' };
       accepted = [fresh];
       const client = clientWith({ tokenFile });
       const denied = { reason: code, code, message: `${member.address}: no` };

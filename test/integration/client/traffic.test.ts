@@ -34,8 +34,8 @@ describe('traffic methods', () => {
       v1.ResolveResponse.encode({ header, endpoints: [found], degraded: true, known: true, registered: 3 }),
     );
     const question = { namespace: 'shop', endpoint: 'main', protocol: 'http', zone: 'z', limit: 2, caller: 'me' };
-    const answer = await client.resolve('web', { ...question, minRevision: 5, filter: { tags: ['blue'] } });
-    expect(answer).toEqual({
+    const response = await client.resolve('web', { ...question, minRevision: 5, filter: { tags: ['blue'] } });
+    expect(response).toEqual({
       header: { ...header, consistency: 'linearizable', ageMs: 0 },
       endpoints: [{ ...found, zone: '', version: '', priority: 0, share: 0 }],
       degraded: true,
@@ -113,8 +113,8 @@ describe('traffic methods', () => {
     const { client, member } = await clientOf(() =>
       v1.ListWatchersResponse.encode({ header, watchers: [watcher], silentMembers: ['c'] }),
     );
-    const answer = await client.listWatchers('web', { behindRevision: 7 });
-    expect(answer).toMatchObject({ watchers: [watcher], silentMembers: ['c'] });
+    const response = await client.listWatchers('web', { behindRevision: 7 });
+    expect(response).toMatchObject({ watchers: [watcher], silentMembers: ['c'] });
     const request = v1.ListWatchersRequest.decode(member.seen[0]?.request ?? Buffer.alloc(0));
     expect(request).toMatchObject({ namespace: 'default', service: 'web', behindRevision: 7 });
   });

@@ -133,9 +133,9 @@ describe('a watch', () => {
   });
 
   it('retries on the only member without affecting other watches', async () => {
-    let refusals = 0;
+    let rejections = 0;
     const a = await member((create, send) => {
-      if (create.service === 'late' && refusals++ === 0) {
+      if (create.service === 'late' && rejections++ === 0) {
         send({ kind: K.WATCH_BATCH_KIND_ENDED, errorReason: 'NO_LEADER', errorMessage: 'none' });
       } else send(snapshot(5, '1'));
     });
@@ -143,7 +143,7 @@ describe('a watch', () => {
     const calm = c.watch({ service: 'calm' });
     const late = c.watch({ service: 'late' });
     expect(steps([...(await take(calm, 1)), ...(await take(late, 1))])).toEqual(['snapshot 0-5', 'snapshot 0-5']);
-    expect([a.streams, refusals]).toEqual([1, 2]);
+    expect([a.streams, rejections]).toEqual([1, 2]);
   });
 
   it('fails on a non-retryable error while other watches continue', async () => {

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { applyBatch } from '../../../src/client/watch/batch-queue.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { Instance, SetChange, WatchBatch, WatchedSetOptions, WatchEvent } from '../../../src/client/types.ts';

@@ -9,7 +9,7 @@ import { ClientError } from '../../../src/client/client-error.ts';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
 import { deadAddress, FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
 import { Member } from '../../kit/support/transport/member.ts';
-import { grpcTwin } from '../../kit/support/transport/twins.ts';
+import { grpcRig } from '../../kit/support/transport/rigs.ts';
 
 const ends: (() => unknown)[] = [];
 const header = { revision: 7, member: 'a' };
@@ -37,7 +37,7 @@ afterEach(async () => {
 
 /** Where members listen for each other. */
 async function peerPort(): Promise<string> {
-  const a = await new Member(grpcTwin(), 'a').start();
+  const a = await new Member(grpcRig(), 'a').start();
   a.join([], { clientAddress: '127.0.0.1:7410' });
   ends.push(() => a.transport.stop(0));
   return a.address;

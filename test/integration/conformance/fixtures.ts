@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { MemoryDisk } from '../../kit/twins/memory-disk.ts';
+import { MemoryDisk } from '../../kit/fakes/memory-disk.ts';
 import { NodeDisk } from '../../../src/core/storage/disk/node-disk.ts';
 import type { DiskFixture } from './disk-suite.ts';
 

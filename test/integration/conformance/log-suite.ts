@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { assert, InvariantError } from '../../../src/base/assert.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { votersOnly } from '../../../src/core/raft/membership.ts';
 import type { RecoveredLog } from '../../../src/core/storage/log/entry-log.ts';
 import { entryDataBytesMax } from '../../../src/core/storage/log/frame.ts';

@@ -42,7 +42,7 @@ export function stateStoreSuite(name: string, make: (clock: CountingClock) => Pr
     contents(context);
     manners(context);
     snapshots(context);
-    bounds(context);
+    limits(context);
     failures(context);
   });
 }
@@ -55,7 +55,7 @@ interface SuiteContext {
 
 function contents({ store, reopen }: SuiteContext): void {
   it('is empty at index 0 when it is new', async () => {
-    expect(store().mark).toEqual(emptyStateCheckpoint);
+    expect(store().checkpoint).toEqual(emptyStateCheckpoint);
     expect(await contentOf(store().readAll(10))).toEqual(new Map());
   });
 
@@ -63,9 +63,9 @@ function contents({ store, reopen }: SuiteContext): void {
     const content = someContent(50, 100);
     const mark = checkpointOf(7, content, 3);
     await store().flush(changesOf(content), mark);
-    expect(store().mark).toEqual(mark);
+    expect(store().checkpoint).toEqual(mark);
     await reopen();
-    expect(store().mark).toEqual(mark);
+    expect(store().checkpoint).toEqual(mark);
     expect(await contentOf(store().readAll(1_000))).toEqual(content);
   });
 
@@ -102,7 +102,7 @@ function contents({ store, reopen }: SuiteContext): void {
         }
         if (restart) await reopen();
         expect(await contentOf(store().readAll(2))).toEqual(model);
-        expect(store().mark.index).toBe(index);
+        expect(store().checkpoint.index).toBe(index);
       }),
       { numRuns: 40 },
     );
@@ -150,7 +150,7 @@ function snapshots({ store }: SuiteContext): void {
       [...before.keys()].map((key) => ({ key, value: undefined })),
       checkpointOf(2, new Map()),
     );
-    expect(snapshot.mark).toEqual(mark);
+    expect(snapshot.checkpoint).toEqual(mark);
     expect(await contentOf(snapshot.read(3))).toEqual(before);
     expect(await contentOf(snapshot.read(1_000))).toEqual(before);
     await snapshot.close();
@@ -165,11 +165,11 @@ function snapshots({ store }: SuiteContext): void {
       }
     })();
     const seen = new Set<number>();
-    while (store().mark.index < 40) {
+    while (store().checkpoint.index < 40) {
       const snapshot = await store().openSnapshot();
       const values = new Set([...(await contentOf(snapshot.read(1_000))).values()].map(String));
-      expect([...values]).toEqual(snapshot.mark.index === 0 ? [] : [String(snapshot.mark.index)]);
-      seen.add(snapshot.mark.index);
+      expect([...values]).toEqual(snapshot.checkpoint.index === 0 ? [] : [String(snapshot.checkpoint.index)]);
+      seen.add(snapshot.checkpoint.index);
       await snapshot.close();
       await new Promise((resolve) => {
         setImmediate(resolve);
@@ -197,9 +197,9 @@ function snapshots({ store }: SuiteContext): void {
   });
 }
 
-function bounds({ store }: SuiteContext): void {
+function limits({ store }: SuiteContext): void {
   const flushOne = (key: string, value: Uint8Array = Buffer.alloc(0)): Promise<void> =>
-    store().flush([{ key, value }], { ...checkpointOf(1, new Map()), index: store().mark.index + 1 });
+    store().flush([{ key, value }], { ...checkpointOf(1, new Map()), index: store().checkpoint.index + 1 });
 
   it('accepts keys and values up to their limits', async () => {
     const longest = 'k'.repeat(stateKeyBytesMax - 2) + 'ü';
@@ -236,7 +236,7 @@ function bounds({ store }: SuiteContext): void {
     const first = store().flush(changesOf(someContent(10, 10)), checkpointOf(1, new Map()));
     await expect(store().flush([], checkpointOf(2, new Map()))).rejects.toThrow(InvariantError);
     await first;
-    expect(store().mark.index).toBe(1);
+    expect(store().checkpoint.index).toBe(1);
   });
 }
 
@@ -251,7 +251,7 @@ function failures({ store, reopen }: SuiteContext): void {
     await expect(store().flush(broken(), checkpointOf(2, new Map()))).rejects.toThrow('the source broke');
     await expectAllCallsRejected(store());
     await reopen();
-    expect(store().mark.index).toBe(1);
+    expect(store().checkpoint.index).toBe(1);
     expect(await contentOf(store().readAll(100))).toEqual(content);
   });
 
@@ -266,17 +266,17 @@ function failures({ store, reopen }: SuiteContext): void {
     const flush = store().flush(changesOf(content), checkpointOf(1, content));
     await reopen();
     await flush;
-    expect(store().mark.index).toBe(1);
+    expect(store().checkpoint.index).toBe(1);
     expect(await contentOf(store().readAll(1_000))).toEqual(content);
   });
 }
 
 /** Every call is rejected, with a message that says why. */
 export async function expectAllCallsRejected(store: StateStore): Promise<void> {
-  const refusal = { name: 'StorageError', kind: 'refused' };
-  await expect(store.flush([], checkpointOf(99, new Map()))).rejects.toMatchObject(refusal);
-  await expect(contentOf(store.readAll(10))).rejects.toMatchObject(refusal);
-  await expect(store.openSnapshot()).rejects.toMatchObject(refusal);
-  await expect(store.syncDirectory()).rejects.toMatchObject(refusal);
+  const rejection = { name: 'StorageError', kind: 'refused' };
+  await expect(store.flush([], checkpointOf(99, new Map()))).rejects.toMatchObject(rejection);
+  await expect(contentOf(store.readAll(10))).rejects.toMatchObject(rejection);
+  await expect(store.openSnapshot()).rejects.toMatchObject(rejection);
+  await expect(store.syncDirectory()).rejects.toMatchObject(rejection);
   await expect(store.syncDirectory()).rejects.toThrow(StorageError);
 }

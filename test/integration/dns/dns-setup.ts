@@ -34,7 +34,7 @@ export function setUp(instances = 0) {
     state: () => replica.state,
     administrators: [],
     wallMs: () => 1,
-    onRefused: nothing,
+    onRejected: nothing,
     onChanged: nothing,
   });
   const given = new ResolverCacheTracker(() => replica.state, replica.clock, 5_000);
@@ -43,13 +43,13 @@ export function setUp(instances = 0) {
   const { hosts, nameServers, nodes } = hostsDouble(view, clock);
   const omitted = new OmittedInstances(clock);
   const settings = { clock, hosts, trust: new StateTrust(replica, clock), onOmitted: omitted.note, ttlSeconds: 5 };
-  const answerer = new DnsResponder({ ...settings, replica, view, given, random: new SeededRandom(1) });
+  const responder = new DnsResponder({ ...settings, replica, view, given, random: new SeededRandom(1) });
   const add = (id: string, address: string, more: Parameters<TrafficDouble['register']>[1] = {}, port = 80): void =>
     double.register(id, { endpoints: [{ name: 'main', protocol: 'http', address, port }], ...more });
   for (let i = 0; i < instances; i++) add(`i${i}`, `10.0.${i >> 8}.${i & 0xff}`);
   const answer = (query: Buffer, isTcp = false): Buffer | undefined => {
     const read = readQuery(query);
-    return read && (answerer.answer(read, { address: '127.0.0.1', isTcp }) as DnsResult).bytes;
+    return read && (responder.answer(read, { address: '127.0.0.1', isTcp }) as DnsResult).bytes;
   };
   const send = (query: Packet, isTcp = false): Reply => {
     const bytes = must(answer(encode(query), isTcp), 'answer');
@@ -59,7 +59,7 @@ export function setUp(instances = 0) {
   /** For responses that may have to wait. */
   const resolve = async (name: string, type: RecordType = 'A', address = '127.0.0.1'): Promise<Reply> => {
     const query = must(readQuery(encode(queryOf(name, type))), 'query');
-    const { bytes } = await answerer.answer(query, { address, isTcp: false });
+    const { bytes } = await responder.answer(query, { address, isTcp: false });
     return { ...decode(bytes), bytes: bytes.length } as Reply;
   };
   const change = (command: AccessCommand): void =>
@@ -73,7 +73,7 @@ export function setUp(instances = 0) {
     omitted,
     resolve,
     answer,
-    answerer,
+    responder,
     ask,
     double,
     given,

@@ -143,7 +143,7 @@ it('a member without a leader returns REFUSED only while a peer has one', async 
   const peers = [{ memberId: 'b', connected: true, levels: { min: 1, max: 9 } }] as never;
   const status = { ...replica.status(), peers };
   replica.status = () => status;
-  replica.ask = (_member, ...query) => peer.ask(peer.memberId, ...query);
+  replica.request = (_member, ...query) => peer.request(peer.memberId, ...query);
   const codeAt = async (ownAgeMs: number, peerAgeMs: number): Promise<string> => {
     [replica.stateAgeMs, peer.stateAgeMs] = [ownAgeMs, peerAgeMs];
     clock.advance(4_000);
@@ -152,7 +152,7 @@ it('a member without a leader returns REFUSED only while a peer has one', async 
   expect(await codeAt(15_000, 0)).toBe('NOERROR');
   expect(await codeAt(15_001, 0)).toBe('REFUSED');
   expect(await codeAt(15_001, 14_000)).toBe('NOERROR');
-  replica.ask = () => new Promise(() => undefined);
+  replica.request = () => new Promise(() => undefined);
   const withSilentPeer = codeAt(15_001, 0);
   clock.advance(250);
   expect(await withSilentPeer).toBe('NOERROR');
@@ -268,11 +268,11 @@ it('a corrupt query gets a well-formed response within the size limit, or none',
 
 describe('the server', () => {
   async function serve(network: string, queriesPerSecondMax = 100) {
-    const { answerer, replica } = setUp(1);
+    const { responder, replica } = setUp(1);
     const outcomes: string[] = [];
     const networks = [must(parseNetwork(network), network)];
     const server = new DnsServer({
-      answerer,
+      responder,
       clock: replica.clock,
       networks,
       queriesPerSecondMax,
@@ -294,7 +294,7 @@ describe('the server', () => {
       await vi.waitFor(() => expect(outcomes.length).toBeGreaterThan(before), 10_000);
     };
     return {
-      answerer,
+      responder,
       ask,
       clock: replica.clock,
       outcomes,
@@ -304,8 +304,8 @@ describe('the server', () => {
   }
 
   it('responds with SERVFAIL if a response cannot be made, and continues', async () => {
-    const { answerer, ask, outcomes } = await serve('127.0.0.0/8');
-    vi.spyOn(answerer, 'answer')
+    const { responder, ask, outcomes } = await serve('127.0.0.0/8');
+    vi.spyOn(responder, 'answer')
       .mockRejectedValueOnce(new Error('later'))
       .mockImplementationOnce(() => {
         throw new Error('at once');

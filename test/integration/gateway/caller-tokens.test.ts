@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { openCallers } from '../../../src/gateway/caller-tokens.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'rollcall-tokens-'));
 const tokenFile = join(folder, 'shop.token');
@@ -15,7 +15,7 @@ it('a rotated token takes effect within seconds, and two can be valid during rot
   writeFileSync(tokenFile, 'old\n');
   const clock = new ManualClock();
   const refused: unknown[] = [];
-  const { callers, files } = await openCallers(settings, { clock, onRefused: (error) => refused.push(error) });
+  const { callers, files } = await openCallers(settings, { clock, onRejected: (error) => refused.push(error) });
   const known = (): readonly boolean[] =>
     ['old', 'new', ''].map((token) => {
       try {
@@ -42,6 +42,6 @@ it('a rotated token takes effect within seconds, and two can be valid during rot
 
 it('an empty token file prevents the gateway from starting', async () => {
   writeFileSync(tokenFile, '\n');
-  const opened = openCallers(settings, { clock: new ManualClock(), onRefused: () => undefined });
+  const opened = openCallers(settings, { clock: new ManualClock(), onRejected: () => undefined });
   await expect(opened).rejects.toThrow('holds no token');
 });

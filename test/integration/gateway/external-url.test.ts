@@ -62,10 +62,10 @@ describe('an instance behind a proxy and the gateway', () => {
 
   it('receives no forwarding headers from untrusted callers', async () => {
     const { port } = await gatewayTo(createServer(echo));
-    const answer = await fetch(`http://127.0.0.1:${port}/greeter/`, {
+    const response = await fetch(`http://127.0.0.1:${port}/greeter/`, {
       headers: { ...outside, forwarded: 'proto=https' },
     });
-    expect(await answer.json()).toMatchObject({
+    expect(await response.json()).toMatchObject({
       'x-forwarded-proto': 'http',
       'x-forwarded-host': `127.0.0.1:${port}`,
       'x-forwarded-prefix': '/greeter',
@@ -90,8 +90,8 @@ describe("an instance's redirect", () => {
     });
     const { port } = await gatewayTo(server, { trustedProxies });
     const redirect = async (headers: Record<string, string>): Promise<string | null> => {
-      const answer = await fetch(`http://127.0.0.1:${port}/greeter/a`, { redirect: 'manual', headers });
-      return answer.headers.get('location');
+      const response = await fetch(`http://127.0.0.1:${port}/greeter/a`, { redirect: 'manual', headers });
+      return response.headers.get('location');
     };
     expect(await redirect({})).toBe(expected);
     if (expected === '/greeter/') expect(await redirect({ 'x-forwarded-prefix': '/api' })).toBe('/api/greeter/');
@@ -115,11 +115,11 @@ describe('an allowed CORS origin', () => {
         'access-control-allow-headers': 'rollcall-token',
       },
     ]);
-    const answer = await fetch(url, { headers: { origin, 'rollcall-token': 'secret' } });
-    expect([answer.status, answer.headers.get('access-control-allow-origin')]).toEqual([200, origin]);
-    expect(answer.headers.get('vary')).toBe('Accept, Origin');
-    const refusal = await fetch(url, { headers: { origin } });
-    expect([refusal.status, refusal.headers.get('access-control-allow-origin')]).toEqual([401, origin]);
+    const reply = await fetch(url, { headers: { origin, 'rollcall-token': 'secret' } });
+    expect([reply.status, reply.headers.get('access-control-allow-origin')]).toEqual([200, origin]);
+    expect(reply.headers.get('vary')).toBe('Accept, Origin');
+    const rejection = await fetch(url, { headers: { origin } });
+    expect([rejection.status, rejection.headers.get('access-control-allow-origin')]).toEqual([401, origin]);
     const other = await fetch(url, { method: 'OPTIONS', headers: { origin: 'https://other.test', ...asked } });
     expect([other.status, other.headers.get('access-control-allow-origin')]).toEqual([401, null]);
   });
@@ -128,8 +128,8 @@ describe('an allowed CORS origin', () => {
 describe('a service with a configured host', () => {
   it('receives it as the Host header and TLS server name', async () => {
     const plain = await gatewayTo(createServer(echo), { host: 'greeter.test' });
-    const answer = await fetch(`http://127.0.0.1:${plain.port}/greeter/`);
-    expect(await answer.json()).toMatchObject({ host: 'greeter.test' });
+    const response = await fetch(`http://127.0.0.1:${plain.port}/greeter/`);
+    expect(await response.json()).toMatchObject({ host: 'greeter.test' });
     const names: string[] = [];
     const SNICallback = (name: string, done: (error: Error | null) => void): void => {
       names.push(name);
@@ -145,8 +145,8 @@ describe('callers of the gateway', () => {
   it('can send an absolute URL, as to a forward proxy', async () => {
     const { port } = await gatewayTo(createServer((request, response) => response.end(request.url)));
     const path = `http://127.0.0.1:${port}/greeter/a?b`;
-    const [answer] = (await once(send({ port, path }).end(), 'response')) as [IncomingMessage];
-    expect(await text(answer)).toBe('/a?b');
+    const [reply] = (await once(send({ port, path }).end(), 'response')) as [IncomingMessage];
+    expect(await text(reply)).toBe('/a?b');
   });
 
   it('receive an authentication challenge', async () => {
@@ -160,7 +160,7 @@ describe('callers of the gateway', () => {
 
   it('are pointed to the metrics address for health and metrics', async () => {
     const { port } = await gatewayTo(createServer());
-    const answer = await fetch(`http://127.0.0.1:${port}/healthz`);
-    expect([answer.status, await answer.text()]).toEqual([404, expect.stringContaining('`metrics`')]);
+    const response = await fetch(`http://127.0.0.1:${port}/healthz`);
+    expect([response.status, await response.text()]).toEqual([404, expect.stringContaining('`metrics`')]);
   });
 });

@@ -130,32 +130,32 @@ describe('JSON to gRPC transcoding', () => {
 
   it('rejects unsupported requests with advice', async () => {
     const { gateway, post } = await shop(undefined, 300);
-    const refusal = async (response: Response): Promise<unknown[]> => [
+    const rejection = async (response: Response): Promise<unknown[]> => [
       response.status,
       ((await response.json()) as { readonly detail: string }).detail,
     ];
     const path = '/greeter/package.Service/Method';
-    expect(await refusal(await post('orders', {}))).toEqual([404, expect.stringContaining(path)]);
-    expect(await refusal(await fetch(`http://127.0.0.1:${gateway.port}/greeter/a.B/C`))).toEqual([
+    expect(await rejection(await post('orders', {}))).toEqual([404, expect.stringContaining(path)]);
+    expect(await rejection(await fetch(`http://127.0.0.1:${gateway.port}/greeter/a.B/C`))).toEqual([
       405,
       expect.stringContaining(path),
     ]);
-    expect(await refusal(await post('shop.v1.Orders/Echo', 'a=b', { 'content-type': 'text/plain' }))).toEqual([
+    expect(await rejection(await post('shop.v1.Orders/Echo', 'a=b', { 'content-type': 'text/plain' }))).toEqual([
       415,
       expect.stringContaining('content-type: application/json'),
     ]);
-    expect(await refusal(await post('shop.v1.Orders/Send', {}))).toEqual([501, expect.stringContaining('over gRPC')]);
-    expect(await refusal(await post('shop.v1.Orders/Gone', {}))).toEqual([404, 'shop.v1.Orders has no method Gone']);
-    expect(await refusal(await post('shop.v1.Shops/List', {}))).toEqual([
+    expect(await rejection(await post('shop.v1.Orders/Send', {}))).toEqual([501, expect.stringContaining('over gRPC')]);
+    expect(await rejection(await post('shop.v1.Orders/Gone', {}))).toEqual([404, 'shop.v1.Orders has no method Gone']);
+    expect(await rejection(await post('shop.v1.Shops/List', {}))).toEqual([
       404,
       expect.stringContaining('shop.v1.Shops'),
     ]);
-    expect(await refusal(await post('shop.v1.Orders/Hang', {}))).toEqual([
+    expect(await rejection(await post('shop.v1.Orders/Hang', {}))).toEqual([
       504,
       'no response from greeter within 300 ms',
     ]);
     const silent = await shop([]);
-    expect(await refusal(await silent.post('shop.v1.Orders/Echo', {}))).toEqual([
+    expect(await rejection(await silent.post('shop.v1.Orders/Echo', {}))).toEqual([
       501,
       expect.stringContaining('server reflection'),
     ]);

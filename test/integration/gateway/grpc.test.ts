@@ -250,18 +250,18 @@ describe('gateway errors over gRPC', () => {
 
   it('explain why a call is rejected', async () => {
     const gateway = await gatewayTo([await service()], { anonymous: false, callsPerSecond: 1 });
-    const refusal = (metadata: Record<string, string>): Promise<unknown> =>
+    const rejection = (metadata: Record<string, string>): Promise<unknown> =>
       clientOf(gateway)
         .call('echo', undefined, metadata)
         .catch((error: unknown) => error);
-    expect(await refusal({})).toMatchObject({ code: grpc.status.UNAUTHENTICATED });
+    expect(await rejection({})).toMatchObject({ code: grpc.status.UNAUTHENTICATED });
     const known = { 'rollcall-token': 'secret' };
-    expect(await refusal({ ...known, 'rollcall-service': 'shop' })).toMatchObject({
+    expect(await rejection({ ...known, 'rollcall-service': 'shop' })).toMatchObject({
       code: grpc.status.NOT_FOUND,
       details: expect.stringContaining('does not serve shop'),
     });
-    expect(await refusal({ ...known, via: '2 gateway-1' })).toMatchObject({ code: grpc.status.FAILED_PRECONDITION });
+    expect(await rejection({ ...known, via: '2 gateway-1' })).toMatchObject({ code: grpc.status.FAILED_PRECONDITION });
     await clientOf(gateway).call('echo', undefined, known);
-    expect(await refusal(known)).toMatchObject({ code: grpc.status.RESOURCE_EXHAUSTED });
+    expect(await rejection(known)).toMatchObject({ code: grpc.status.RESOURCE_EXHAUSTED });
   });
 });

@@ -12,7 +12,7 @@ import { type AddressInfo, connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterEach, describe, expect, it } from 'vitest';
 import { issue, createCa } from '../../../src/cli/serve/certificate-authority.ts';
-import { RetryBudget, retryBounds } from '../../../src/domain/balance/retries.ts';
+import { RetryBudget, retryLimits } from '../../../src/domain/balance/retries.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { KnownCallers, RateLimit } from '../../../src/gateway/known-callers.ts';
@@ -21,7 +21,7 @@ import { GatewayServer } from '../../../src/gateway/listener/gateway-server.ts';
 import { PickedService } from '../../kit/doubles/picked-service.ts';
 import { TestGateway } from '../../kit/support/gateway/gateway-harness.ts';
 import { holdTimers } from '../../kit/support/held-timers.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 const clock = new SystemClock();
 const servers: Server[] = [];
@@ -64,7 +64,7 @@ async function gatewayTo(...ports: readonly number[]): Promise<Gateway> {
       hasToken: false,
       gate,
     }),
-    answerPlain: ({ route }) => Promise.resolve({ status: 200, json: { route } }),
+    respondPlain: ({ route }) => Promise.resolve({ status: 200, json: { route } }),
     forwardJson: () => expect.fail('no instance speaks gRPC'),
     pseudonym: 'gateway-1',
     isSecure: false,
@@ -88,24 +88,24 @@ describe('a call through the gateway', () => {
   it('keeps its headers, except hop-by-hop headers and the token', async () => {
     const { reports, url } = await gatewayTo(await serve(echo));
     const headers = { 'rollcall-token': 'secret', authorization: 'Bearer of-the-service', 'x-own': '1' };
-    const answer = (await (await fetch(`${url}/web/a%20b?c=d`, { headers })).json()) as { headers: object };
-    expect(answer).toMatchObject({ method: 'GET', url: '/a%20b?c=d' });
-    expect(answer.headers).toMatchObject({
+    const response = (await (await fetch(`${url}/web/a%20b?c=d`, { headers })).json()) as { headers: object };
+    expect(response).toMatchObject({ method: 'GET', url: '/a%20b?c=d' });
+    expect(response.headers).toMatchObject({
       authorization: 'Bearer of-the-service',
       'x-own': '1',
       via: '1.1 gateway-1',
       'x-forwarded-for': '127.0.0.1',
       'x-forwarded-prefix': '/web',
     });
-    expect(answer.headers).not.toHaveProperty('rollcall-token');
+    expect(response.headers).not.toHaveProperty('rollcall-token');
     expect(reports).toMatchObject([{ service: 'web', caller: 'shop', method: 'GET', path: '/web/a%20b', status: 200 }]);
   });
 
   it('drops the headers listed in Connection', async () => {
     const { port } = await gatewayTo(await serve(echo));
     const headers = { connection: 'close, X-Secret', 'x-secret': '1', te: 'trailers' };
-    const [answer] = (await once(send({ port, path: '/web/', headers }).end(), 'response')) as [IncomingMessage];
-    const { headers: seen } = JSON.parse(await text(answer)) as { headers: object };
+    const [response] = (await once(send({ port, path: '/web/', headers }).end(), 'response')) as [IncomingMessage];
+    const { headers: seen } = JSON.parse(await text(response)) as { headers: object };
     expect(Object.keys(seen)).not.toContain('x-secret');
     expect(Object.keys(seen)).not.toContain('te');
   });
@@ -114,12 +114,12 @@ describe('a call through the gateway', () => {
     const { port } = await gatewayTo(await serve((request, response) => request.pipe(response)));
     const call = send({ port, path: '/web/', method: 'POST' });
     call.write('one');
-    const [answer] = (await once(call, 'response')) as [IncomingMessage];
-    expect(String((await once(answer, 'data'))[0])).toBe('one');
+    const [reply] = (await once(call, 'response')) as [IncomingMessage];
+    expect(String((await once(reply, 'data'))[0])).toBe('one');
     call.write('two');
-    expect(String((await once(answer, 'data'))[0])).toBe('two');
+    expect(String((await once(reply, 'data'))[0])).toBe('two');
     call.end();
-    await once(answer.resume(), 'end');
+    await once(reply.resume(), 'end');
   });
 
   it('keeps the connection reusable after an early response', async () => {
@@ -129,9 +129,9 @@ describe('a call through the gateway', () => {
       const call = send({ agent, port, path: '/web/', method: 'POST' });
       call.write(Buffer.alloc(200_000));
       const closed = once(call, 'close');
-      const [answer] = (await once(call, 'response')) as [IncomingMessage];
+      const [response] = (await once(call, 'response')) as [IncomingMessage];
       call.end(Buffer.alloc(2_000_000));
-      expect([answer.statusCode, await text(answer)]).toEqual([413, 'too much']);
+      expect([response.statusCode, await text(response)]).toEqual([413, 'too much']);
       await closed;
       expect(call.reusedSocket).toBe(ending === 'second');
     }
@@ -176,8 +176,8 @@ describe('a call through the gateway', () => {
     const server = createHttpsServer({ cert: certificate, key }, (_, response) => response.end('ok'));
     const { url, web } = await gatewayTo(await listen(server));
     web.endpoints = web.endpoints.map((each) => ({ ...each, protocol: 'https' }));
-    const answer = await fetch(`${url}/web/`, { headers: { 'rollcall-token': 'secret' } });
-    expect([answer.status, await answer.text()]).toEqual([502, expect.stringMatching(/certificate/)]);
+    const reply = await fetch(`${url}/web/`, { headers: { 'rollcall-token': 'secret' } });
+    expect([reply.status, await reply.text()]).toEqual([502, expect.stringMatching(/certificate/)]);
   });
 
   it('discards the rest of an error response when it is retried', async () => {
@@ -234,7 +234,7 @@ describe('a call through the gateway', () => {
 });
 
 describe('the gateway rejects', () => {
-  async function refusal(
+  async function rejection(
     path: string,
     headers: Record<string, string> = {},
   ): Promise<{ status: number; detail: string }> {
@@ -245,14 +245,14 @@ describe('the gateway rejects', () => {
   }
 
   it('unconfigured services and request loops', async () => {
-    expect(await refusal('/shop/')).toMatchObject({
+    expect(await rejection('/shop/')).toMatchObject({
       status: 404,
       detail: expect.stringContaining('does not serve shop'),
     });
-    expect(await refusal('/')).toMatchObject({ status: 404 });
-    expect(await refusal('/%/')).toMatchObject({ status: 400 });
-    expect(await refusal('/web/', { via: '1.1 proxy, 1.1 gateway-1' })).toMatchObject({ status: 508 });
-    expect(await refusal('/web/', { 'rollcall-token': 'guessed' })).toMatchObject({ status: 401 });
+    expect(await rejection('/')).toMatchObject({ status: 404 });
+    expect(await rejection('/%/')).toMatchObject({ status: 400 });
+    expect(await rejection('/web/', { via: '1.1 proxy, 1.1 gateway-1' })).toMatchObject({ status: 508 });
+    expect(await rejection('/web/', { 'rollcall-token': 'guessed' })).toMatchObject({ status: 401 });
   });
 
   it('a body of ambiguous length', async () => {
@@ -269,7 +269,7 @@ describe('the gateway rejects', () => {
 
 describe('an upgrade request', () => {
   it('is tunnelled until either side closes', async () => {
-    holdTimers(retryBounds.connectMsMax);
+    holdTimers(retryLimits.connectMsMax);
     const instance = createServer().on('upgrade', (request, socket) => {
       socket.write(`HTTP/1.1 101 Switching\r\nConnection: Upgrade\r\nUpgrade: echo\r\n\r\n${request.url}`);
       socket.pipe(socket);
@@ -277,8 +277,8 @@ describe('an upgrade request', () => {
     const { port, reports, web } = await gatewayTo(await listen(instance));
     const headers = { connection: 'Upgrade', upgrade: 'echo' };
     const upgraded = await once(send({ port, path: '/web/ws', headers }).end(), 'upgrade');
-    const [answer, socket, head] = upgraded as [IncomingMessage, Socket, Buffer];
-    expect(answer.headers.upgrade).toBe('echo');
+    const [response, socket, head] = upgraded as [IncomingMessage, Socket, Buffer];
+    expect(response.headers.upgrade).toBe('echo');
     expect(String(head) || String((await once(socket, 'data'))[0])).toBe('/ws');
     socket.write('ping');
     expect(String((await once(socket, 'data'))[0])).toBe('ping');
@@ -290,10 +290,10 @@ describe('an upgrade request', () => {
   });
 
   it('receives the response of an instance that declines the upgrade', async () => {
-    holdTimers(retryBounds.connectMsMax);
+    holdTimers(retryLimits.connectMsMax);
     const { port } = await gatewayTo(await serve((_, response) => response.writeHead(403).end('no')));
     const headers = { connection: 'Upgrade', upgrade: 'echo' };
-    const [answer] = (await once(send({ port, path: '/web/ws', headers }).end(), 'response')) as [IncomingMessage];
-    expect([answer.statusCode, await text(answer)]).toEqual([403, 'no']);
+    const [reply] = (await once(send({ port, path: '/web/ws', headers }).end(), 'response')) as [IncomingMessage];
+    expect([reply.statusCode, await text(reply)]).toEqual([403, 'no']);
   });
 });

@@ -49,7 +49,7 @@ beforeAll(async () => {
     onFault: (error) => {
       throw error;
     },
-    onRefused: (error) => {
+    onRejected: (error) => {
       throw error;
     },
   });
@@ -273,8 +273,10 @@ describe('/invoke', () => {
       const port = await serve((_, response) => response.end(version));
       await register({ name: 'invoked', id: version, address: `${port}`, version });
     }
-    const answers = Array.from({ length: 4 }, async () => (await fetch(`${url}/invoke?name=invoked&version=2`)).text());
-    expect(await Promise.all(answers)).toEqual(['2.0.0', '2.0.0', '2.0.0', '2.0.0']);
+    const responses = Array.from({ length: 4 }, async () =>
+      (await fetch(`${url}/invoke?name=invoked&version=2`)).text(),
+    );
+    expect(await Promise.all(responses)).toEqual(['2.0.0', '2.0.0', '2.0.0', '2.0.0']);
     expect(await detail(ask('/invoke?name=invoked&version=3'))).toMatch(/^503 no instance of invoked can be called/);
     expect(await detail(ask('/invoke?name=invoked&version=3'))).toContain(
       'leaves out versions that are not like 1.4.0',
@@ -294,7 +296,7 @@ describe('/dispatch', () => {
   });
 
   it('calls every instance, and reports failures alongside responses', async () => {
-    const answers: Record<string, RequestListener> = {
+    const responses: Record<string, RequestListener> = {
       a: (request, response) => {
         response.setHeader('content-type', 'application/json');
         request.pipe(response);
@@ -304,7 +306,7 @@ describe('/dispatch', () => {
       d: ({ socket }) => socket.destroy(),
       e: (_, response) => response.end(Buffer.alloc(1024 * 1024 + 1)),
     };
-    for (const [id, listener] of Object.entries(answers)) {
+    for (const [id, listener] of Object.entries(responses)) {
       await register({ name: 'sent', id, address: `${await serve(listener)}` });
     }
     const body = '{"id": 12345678901234567890, "x": [1.50, "12345678901234567890"]}';
@@ -340,13 +342,13 @@ describe('/dispatch', () => {
 });
 
 it('/aggregate merges objects by their key, and lists conflicts and failures', async () => {
-  const answers = {
+  const responses = {
     a: [{ sku: 1, stock: 5 }, { sku: 2 }],
     b: { sku: 1, stock: 6, price: 3 },
     c: { name: 'none' },
   };
-  for (const [id, answer] of Object.entries(answers)) {
-    const port = await serve((_, response) => response.end(JSON.stringify(answer)));
+  for (const [id, reply] of Object.entries(responses)) {
+    const port = await serve((_, response) => response.end(JSON.stringify(reply)));
     await register({ name: 'merged', id, address: `${port}` });
   }
   expect((await ask('/aggregate?name=merged&path=/stock&key=sku')).json).toEqual({

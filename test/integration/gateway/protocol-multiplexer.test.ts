@@ -14,7 +14,7 @@ import { issue, createCa } from '../../../src/cli/serve/certificate-authority.ts
 import { openCertificate } from '../../../src/gateway/listener/certificate-files.ts';
 import { gatewayLimits } from '../../../src/gateway/listener/gateway-server.ts';
 import { http2Limits } from '../../../src/gateway/listener/http2-server.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { TestGateway, type TestGatewayOptions } from '../../kit/support/gateway/gateway-harness.ts';
 
 const closing: (() => void)[] = [];
@@ -48,8 +48,8 @@ async function callOverHttp2(
   closing.push(() => session.destroy());
   const call = session.request({ ':path': '/greeter/a', ...headers }, { endStream: body === undefined });
   if (body !== undefined) call.end(body);
-  const [answer] = (await once(call, 'response')) as [IncomingHttpHeaders];
-  return { headers: answer, body: await text(call) };
+  const [response] = (await once(call, 'response')) as [IncomingHttpHeaders];
+  return { headers: response, body: await text(call) };
 }
 
 function socketTo({ port }: TestGateway): Socket {
@@ -67,8 +67,8 @@ describe('the gateway port', () => {
       body: '',
     });
     expect(await callOverHttp2(session, { ':method': 'POST' }, 'a body')).toMatchObject({ body: 'a body' });
-    const refusal = await callOverHttp2(session, { ':method': 'POST', ':path': '/shop/' }, 'a body');
-    expect(refusal).toMatchObject({
+    const rejection = await callOverHttp2(session, { ':method': 'POST', ':path': '/shop/' }, 'a body');
+    expect(rejection).toMatchObject({
       headers: { ':status': 404 },
       body: expect.stringContaining('does not serve shop'),
     });
@@ -106,7 +106,7 @@ describe('the gateway port', () => {
     await renew('first');
     const clock = new ManualClock();
     const refused: unknown[] = [];
-    const certificate = await openCertificate({ ...paths, clock, onRefused: (error) => refused.push(error) });
+    const certificate = await openCertificate({ ...paths, clock, onRejected: (error) => refused.push(error) });
     const gateway = await gatewayWith({ certificate });
     const ca = authority.certificate;
     const nameAt = async (ALPNProtocols: string[]): Promise<unknown[]> => {

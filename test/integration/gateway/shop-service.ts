@@ -60,14 +60,14 @@ export class ShopService {
   private constructor(reflection: readonly string[]) {
     const definition = loadProto();
     this.#server.addService(definition['shop.v1.Orders'] as grpc.ServiceDefinition, {
-      echo: ({ metadata, request }: grpc.ServerUnaryCall<object, object>, answer: grpc.sendUnaryData<object>) => {
+      echo: ({ metadata, request }: grpc.ServerUnaryCall<object, object>, respond: grpc.sendUnaryData<object>) => {
         this.last = metadata;
-        answer(null, request);
+        respond(null, request);
       },
-      fail: (_call: unknown, answer: grpc.sendUnaryData<object>) => {
+      fail: (_call: unknown, respond: grpc.sendUnaryData<object>) => {
         const metadata = new grpc.Metadata();
         metadata.set('grpc-status-details-bin', statusWithDetails);
-        answer({ code: grpc.status.FAILED_PRECONDITION, details: 'zu früh', metadata });
+        respond({ code: grpc.status.FAILED_PRECONDITION, details: 'zu früh', metadata });
       },
       list: (call: grpc.ServerWritableStream<{ readonly to: number }, Line>) => {
         for (let i = 0; i < call.request.to; i++) call.write({ item_name: `${i}` });
@@ -76,8 +76,8 @@ export class ShopService {
       },
       send: () => undefined,
       hang: () => undefined,
-      fill: (call: grpc.ServerUnaryCall<{ readonly to: number }, object>, answer: grpc.sendUnaryData<object>) => {
-        answer(null, { raw_data: Buffer.alloc(call.request.to) });
+      fill: (call: grpc.ServerUnaryCall<{ readonly to: number }, object>, respond: grpc.sendUnaryData<object>) => {
+        respond(null, { raw_data: Buffer.alloc(call.request.to) });
       },
     });
     new ReflectionService(definition as never).addToServer({

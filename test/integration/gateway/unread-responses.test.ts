@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import { expect, it } from 'vitest';
 import { UnreadResponses, unreadLimits } from '../../../src/gateway/http/unread-responses.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 /** A caller that reads when it is told to. */
 class Reader extends EventEmitter {

@@ -5,7 +5,7 @@ import { connect as speakHttp2 } from 'node:http2';
 import { type AddressInfo, createServer, connect, type Server, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterEach, describe, expect, it } from 'vitest';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { TestGateway, type TestGatewayOptions } from '../../kit/support/gateway/gateway-harness.ts';
 
 const closing: (() => void)[] = [];
@@ -31,11 +31,11 @@ async function gatewayTo(server: Server, options: Omit<TestGatewayOptions, 'port
 }
 
 /** An instance that sends these bytes when it has seen the end of a head, and leaves the rest unread. */
-function answersAtOnce(answer: string, closes: boolean): Server {
+function answersAtOnce(response: string, closes: boolean): Server {
   return createServer((socket) => {
     socket.once('data', () => {
       socket.pause();
-      socket.write(answer, () => closes && socket.destroy());
+      socket.write(response, () => closes && socket.destroy());
     });
   });
 }
@@ -47,8 +47,8 @@ function upload({ port }: TestGateway): ClientRequest {
 }
 
 async function answerTo(call: ClientRequest): Promise<unknown[]> {
-  const [answer] = (await once(call, 'response')) as [IncomingMessage];
-  return [answer.statusCode, await text(answer)];
+  const [response] = (await once(call, 'response')) as [IncomingMessage];
+  return [response.statusCode, await text(response)];
 }
 
 describe('an upload through the gateway', () => {
@@ -66,16 +66,16 @@ describe('an upload through the gateway', () => {
     for (const last of ['last', 'silence']) {
       arrived = '';
       const call = upload(gateway);
-      const answer = answerTo(call);
+      const response = answerTo(call);
       call.write('first ');
       await expect.poll(() => arrived).toBe('first ');
       callClock.advance(60_000);
       call.end(last);
       await expect.poll(() => arrived).toBe(`first ${last}.`);
-      if (last === 'last') expect(await answer).toEqual([200, 'first last.']);
+      if (last === 'last') expect(await response).toEqual([200, 'first last.']);
       else {
         callClock.advance(5_000);
-        expect(await answer).toEqual([504, expect.stringContaining('has not answered in time')]);
+        expect(await response).toEqual([504, expect.stringContaining('has not answered in time')]);
       }
     }
     expect(gateway.greeter.failed).toHaveLength(1);
@@ -112,8 +112,8 @@ describe('an upload through the gateway', () => {
   });
 
   it('receives a rejection that the instance sends before closing', async () => {
-    const refusal = 'HTTP/1.1 413 Too Large\r\nConnection: close\r\nContent-Length: 8\r\n\r\ntoo much';
-    const gateway = await gatewayTo(answersAtOnce(refusal, true));
+    const rejection = 'HTTP/1.1 413 Too Large\r\nConnection: close\r\nContent-Length: 8\r\n\r\ntoo much';
+    const gateway = await gatewayTo(answersAtOnce(rejection, true));
     for (let i = 0; i < 10; i++) {
       expect(await answerTo(upload(gateway).end(Buffer.alloc(5_000_000)))).toEqual([413, 'too much']);
     }
@@ -150,13 +150,13 @@ describe('a response through the gateway', () => {
     ['after an unasked 100 Continue', 'HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok'],
     ['with the same Content-Length twice', 'HTTP/1.1 200 OK\r\nContent-Length: 2\r\ncontent-length: 2\r\n\r\nok'],
     ['with 30 KiB of headers', `HTTP/1.1 200 OK\r\nX-Long: ${'x'.repeat(30_000)}\r\nContent-Length: 2\r\n\r\nok`],
-  ])('arrives %s, in one piece or many', async (_what, answer) => {
+  ])('arrives %s, in one piece or many', async (_what, response) => {
     const instance = createServer((socket) => {
       let calls = 0;
       socket.setNoDelay(true).on('data', () => {
-        if (++calls % 2 === 1) return void socket.write(answer);
-        const middle = answer.indexOf('\r\n\r\n') + 2;
-        socket.write(answer.slice(0, middle), () => setTimeout(() => socket.write(answer.slice(middle)), 20));
+        if (++calls % 2 === 1) return void socket.write(response);
+        const middle = response.indexOf('\r\n\r\n') + 2;
+        socket.write(response.slice(0, middle), () => setTimeout(() => socket.write(response.slice(middle)), 20));
       });
     });
     const gateway = await gatewayTo(instance);
@@ -175,9 +175,9 @@ describe('a response through the gateway', () => {
       end = () => response.end(body);
     });
     const { port } = await gatewayTo(instance);
-    const [answer] = (await once(send({ port, path: '/greeter/' }).end(), 'response')) as [IncomingMessage];
+    const [reply] = (await once(send({ port, path: '/greeter/' }).end(), 'response')) as [IncomingMessage];
     end();
-    expect(await text(answer)).toBe(body);
+    expect(await text(reply)).toBe(body);
   });
 
   it('keeps its trailers', async () => {
@@ -187,9 +187,9 @@ describe('a response through the gateway', () => {
       response.end();
     });
     const { port } = await gatewayTo(instance);
-    const [answer] = (await once(send({ port, path: '/greeter/' }).end(), 'response')) as [IncomingMessage];
-    await text(answer);
-    expect(answer.trailers).toEqual({ 'x-checksum': '1' });
+    const [reply] = (await once(send({ port, path: '/greeter/' }).end(), 'response')) as [IncomingMessage];
+    await text(reply);
+    expect(reply.trailers).toEqual({ 'x-checksum': '1' });
   });
 
   it('is rejected if its Content-Length headers conflict', async () => {
@@ -212,10 +212,10 @@ describe('a request that offers an HTTP version upgrade', () => {
     const offer = 'Connection: Upgrade, HTTP2-Settings, close\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABkAAQ';
     socket.write(`POST ${path} HTTP/1.1\r\nHost: a\r\n${offer}\r\nContent-Length: 8\r\n\r\nthe `);
     socket.write('body');
-    const answer = await text(socket);
-    expect(answer).toMatch(/^HTTP\/1.1 200 OK\r\n/);
-    expect(answer).toContain(path === '/register' ? '{"route":"register"}' : 'the body');
-    if (path !== '/register') expect(answer).toContain('x-method: POST');
+    const reply = await text(socket);
+    expect(reply).toMatch(/^HTTP\/1.1 200 OK\r\n/);
+    expect(reply).toContain(path === '/register' ? '{"route":"register"}' : 'the body');
+    if (path !== '/register') expect(reply).toContain('x-method: POST');
   });
 });
 

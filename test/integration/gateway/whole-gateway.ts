@@ -27,7 +27,7 @@ export async function startGateway(settings: object): Promise<WholeGateway> {
     onFault: (error) => {
       throw error;
     },
-    onRefused: (error) => {
+    onRejected: (error) => {
       throw error;
     },
   });

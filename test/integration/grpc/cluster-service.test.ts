@@ -25,8 +25,8 @@ const call = (method: string, request: { finish(): Uint8Array }): Promise<Buffer
 
 /** Without the zeros that the wire leaves out. */
 function shown(bytes: Buffer): unknown {
-  const answer: Readonly<Record<string, unknown>> = sentFields(v1.ListMembersResponse.decode(bytes));
-  return answer['membership'];
+  const response: Readonly<Record<string, unknown>> = sentFields(v1.ListMembersResponse.decode(bytes));
+  return response['membership'];
 }
 
 describe('cluster membership calls', () => {

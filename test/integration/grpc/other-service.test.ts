@@ -69,13 +69,13 @@ function setUp(change: (service: GrpcService) => GrpcService = (service) => serv
   const rules = [{ verbs: ['read'], kind: 'service', name: 'default/web' }] as const;
   apply({ kind: 'put-role', name: 'web', rules, identities: ['jwt:test:web'] });
   apply({ kind: 'enforce', enforcement: 'on' });
-  const refusals: AccessDenial[] = [];
+  const rejections: AccessDenial[] = [];
   const access = new Access({
     permissions,
     state: () => driver.state,
     administrators: [],
     wallMs: () => 1,
-    onRefused: (refusal) => refusals.push(refusal),
+    onRejected: (rejection) => rejections.push(rejection),
     onChanged: () => undefined,
   });
   const observer = new RecordingObserver();
@@ -96,7 +96,7 @@ function setUp(change: (service: GrpcService) => GrpcService = (service) => serv
     closing.push(() => client.grpc.close());
     return client;
   };
-  return { apply, connect, observer, refusals, server };
+  return { apply, connect, observer, refusals: rejections, server };
 }
 
 function tokenOf(name: string): Metadata {

@@ -26,10 +26,10 @@ beforeEach(() => {
 
 describe('the unary methods', () => {
   it("registers and returns the registry's result", async () => {
-    const answer = v1.RegisterResponse.decode(await client.registry('Register', registerBytes('one')));
-    expect(answer).toMatchObject({ incarnation: harness.registry.revision, leaseId: 7_000, ttlMs: 10_000 });
-    expect(answer.header).toMatchObject({ member: 'a', revision: harness.registry.revision });
-    expect(answer.replaced).toBe(false);
+    const response = v1.RegisterResponse.decode(await client.registry('Register', registerBytes('one')));
+    expect(response).toMatchObject({ incarnation: harness.registry.revision, leaseId: 7_000, ttlMs: 10_000 });
+    expect(response.header).toMatchObject({ member: 'a', revision: harness.registry.revision });
+    expect(response.replaced).toBe(false);
     const again = v1.RegisterResponse.decode(await client.registry('Register', registerBytes('one')));
     expect(again.replaced).toBe(true);
   });
@@ -62,17 +62,17 @@ describe('the unary methods', () => {
     expect(harness.observer.unknown - before).toBe(1);
     const bytes = await client.registry('Discover', v1.DiscoverRequest.encode({ service: 'bytes' }).finish());
     expect(bytes.includes(spec)).toBe(true);
-    const answer = v1.DiscoverResponse.decode(bytes);
-    expect(answer.known).toBe(true);
-    expect(answer.instances[0]?.spec?.metadata).toEqual({ colour: 'blau ü' });
-    expect(answer.firstRevision).toBe(harness.registry.revision);
+    const response = v1.DiscoverResponse.decode(bytes);
+    expect(response.known).toBe(true);
+    expect(response.instances[0]?.spec?.metadata).toEqual({ colour: 'blau ü' });
+    expect(response.firstRevision).toBe(harness.registry.revision);
   });
 
   it('reports the age of a stale response, rounded up', async () => {
     const request = v1.DiscoverRequest.encode({ service: 'none', consistency: 1 }).finish();
-    const answer = v1.DiscoverResponse.decode(await client.registry('Discover', request));
-    expect(answer.known).toBe(false);
-    expect(answer.header).toMatchObject({ consistency: 1, ageMs: 13 });
+    const response = v1.DiscoverResponse.decode(await client.registry('Discover', request));
+    expect(response.known).toBe(false);
+    expect(response.header).toMatchObject({ consistency: 1, ageMs: 13 });
   });
 
   it('serves the other methods', async () => {
@@ -115,9 +115,9 @@ describe('the unary methods', () => {
     const second = Buffer.concat([Buffer.from([0x0a, unknown.length + 2, 0x0a, unknown.length]), unknown]);
     const before = harness.observer.unknown;
     const bytes = await client.registry('BatchRegister', Buffer.concat([known, second]));
-    const answer = v1.BatchRegisterResponse.decode(bytes);
+    const response = v1.BatchRegisterResponse.decode(bytes);
     const { revision } = harness.registry;
-    expect(sentFields(answer)).toEqual({
+    expect(sentFields(response)).toEqual({
       header: { revision, member: 'a', clusterId: harness.registry.clusterId },
       leaseId: 7_000,
       ttlMs: 5_000,
@@ -146,16 +146,16 @@ describe('the unary methods', () => {
       );
     }
     const request = v1.DiscoverRequest.encode({ service: 'fil', filter: { tags: ['blue'] } }).finish();
-    const answer = v1.DiscoverResponse.decode(await client.registry('Discover', request));
-    expect(answer.instances.map((instance) => instance.spec?.id)).toEqual(['f1', 'f2']);
+    const response = v1.DiscoverResponse.decode(await client.registry('Discover', request));
+    expect(response.instances.map((instance) => instance.spec?.id)).toEqual(['f1', 'f2']);
     const wrong = v1.DiscoverRequest.encode({ service: 'fil', filter: { versionRange: 'latest' } }).finish();
     const error = await failureOf(client.registry('Discover', wrong));
     expect(detailsOf(error).badRequest?.fieldViolations[0]?.field).toBe('filter.version_range');
   });
 
   it('serves Cluster.Status', async () => {
-    const answer = v1.StatusResponse.decode(await client.unary('/rollcall.v1.Cluster/Status', new Uint8Array()));
-    expect(sentFields(answer)).toEqual({
+    const response = v1.StatusResponse.decode(await client.unary('/rollcall.v1.Cluster/Status', new Uint8Array()));
+    expect(sentFields(response)).toEqual({
       clusterId: 'c1',
       memberId: 'a',
       directoryId: 'd1',

@@ -12,8 +12,8 @@ afterEach(() => harness.stop());
 const statusOf = async (service: string): Promise<number> => {
   const request =
     service === '' ? Buffer.alloc(0) : Buffer.concat([Buffer.from([0x0a, service.length]), Buffer.from(service)]);
-  const answer = await harness.client().unary('/grpc.health.v1.Health/Check', request);
-  return answer[1] ?? 0;
+  const response = await harness.client().unary('/grpc.health.v1.Health/Check', request);
+  return response[1] ?? 0;
 };
 const serving = 1;
 const notServing = 2;

@@ -28,9 +28,9 @@ function header(): object {
 it('Resolve returns endpoints and counts', async () => {
   harness.traffic.register('web-1', { version: '1.2', locality: { zone: 'z1' }, weight: 7 });
   harness.traffic.register('web-2', { status: 4 });
-  const answer = v1.ResolveResponse.decode(await call('Resolve', v1.ResolveRequest.encode({ service: 'web' })));
+  const response = v1.ResolveResponse.decode(await call('Resolve', v1.ResolveRequest.encode({ service: 'web' })));
   const endpoint = { name: 'main', protocol: 'http', address: '10.0.0.1', port: 80 };
-  expect(sentFields(answer)).toEqual({
+  expect(sentFields(response)).toEqual({
     header: header(),
     endpoints: [{ id: 'web-1', ...endpoint, weight: 7, zone: 'z1', version: '1.2', share: 1_000_000 }],
     known: true,
@@ -72,8 +72,8 @@ it('ListWatchers returns watchers with their acknowledged revisions, and unrespo
   const scope = { namespace: 'default', service: 'web', servicePrefix: '' };
   const plain = { once: false, progressIntervalMs: 0, linearizable: false, resumeRevision: 1 };
   stream.create({ watchId: 1, ...scope, ...plain, matcher: { key: '', matches: () => true } });
-  const answer = await call('ListWatchers', v1.ListWatchersRequest.encode({ service: 'web' }));
-  expect(sentFields(v1.ListWatchersResponse.decode(answer))).toEqual({
+  const response = await call('ListWatchers', v1.ListWatchersRequest.encode({ service: 'web' }));
+  expect(sentFields(v1.ListWatchersResponse.decode(response))).toEqual({
     header: header(),
     watchers: [{ member: 'a', identity: 'cert:cart', origin: '10.0.0.7:999', acknowledgedRevision: 1 }],
     silentMembers: ['b', 'c'],
@@ -82,8 +82,8 @@ it('ListWatchers returns watchers with their acknowledged revisions, and unrespo
 
 it('ReportHealth returns the time until the next report is due', async () => {
   const key = { namespace: 'shop', service: 'web', id: 'web-1' };
-  const answer = await call('ReportHealth', v1.ReportHealthRequest.encode({ key, failing: true, incarnation: 3 }));
-  expect(v1.ReportHealthResponse.decode(answer).ttlMs).toBe(30_000);
+  const response = await call('ReportHealth', v1.ReportHealthRequest.encode({ key, failing: true, incarnation: 3 }));
+  expect(v1.ReportHealthResponse.decode(response).ttlMs).toBe(30_000);
   expect(harness.traffic.reports).toEqual([{ name: key, failing: true, incarnation: 3 }]);
 });
 

@@ -3,7 +3,7 @@ import type { sendUnaryData, ServerUnaryCall } from '@grpc/grpc-js';
 import { Metadata, status } from '@grpc/grpc-js';
 import { describe, expect, it } from 'vitest';
 import type { Caller } from '../../../src/registry/api/types.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { grpcLimits } from '../../../src/frontends/grpc/limits.ts';
 import { unaryHandler } from '../../../src/frontends/grpc/unary-call.ts';
 import { detailsOf, RecordingObserver } from '../../kit/doubles/grpc-harness.ts';

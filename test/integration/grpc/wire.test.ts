@@ -41,12 +41,12 @@ describe('calls', () => {
     const peer = new WirePeer();
     await peer.send(wide, openOf(1, 'Hold'));
     const write = vi.spyOn(peer, 'write');
-    const answers = Array.from({ length: 10 }, (_, i) => Buffer.alloc(10_000, i));
-    for (const answer of answers) {
-      heldIn(peer).write(answer);
+    const responses = Array.from({ length: 10 }, (_, i) => Buffer.alloc(10_000, i));
+    for (const response of responses) {
+      heldIn(peer).write(response);
       await peer.pass(0);
     }
-    expect(peer.dataOf(1).equals(Buffer.concat(answers.map((answer) => messageOf(answer))))).toBe(true);
+    expect(peer.dataOf(1).equals(Buffer.concat(responses.map((response) => messageOf(response))))).toBe(true);
     // The first write also has the headers.
     expect(new Set(write.mock.calls.slice(1).map(([{ buffer }]) => buffer)).size).toBe(1);
   });
@@ -223,13 +223,13 @@ describe('a client that reads nothing', () => {
     const [slow, quick] = [new WirePeer(), new WirePeer()];
     for (const peer of [slow, quick]) await peer.send(wide, openOf(1, 'Hold'));
     slow.reads = false;
-    const answer = Buffer.alloc(10_000, 1);
-    heldIn(slow).write(answer);
+    const response = Buffer.alloc(10_000, 1);
+    heldIn(slow).write(response);
     await slow.pass(0);
     heldIn(quick).write(Buffer.alloc(9_000, 2));
     await quick.pass(0);
     slow.reads = true;
-    expect(slow.dataOf(1).equals(messageOf(answer))).toBe(true);
+    expect(slow.dataOf(1).equals(messageOf(response))).toBe(true);
   });
 
   it('does not hold a large buffer for a small response', async () => {

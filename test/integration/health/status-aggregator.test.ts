@@ -36,8 +36,8 @@ it('detects a probe failure again if a TTL report replaced it before it was writ
   let mark = 0;
   const say = (name: typeof web): void => {
     const value = { incarnation: 1, specRevision: 1, failure };
-    const opinions = name === undefined ? [] : [{ key: instanceKey(name), value }];
-    ({ mark } = verdicts.answer('a', { mark, checks: true, listeners: [], opinions }));
+    const localStatuses = name === undefined ? [] : [{ key: instanceKey(name), value }];
+    ({ mark } = verdicts.respond('a', { mark, checks: true, listeners: [], localStatuses }));
   };
   say(undefined);
   say(first);

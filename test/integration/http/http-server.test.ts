@@ -29,7 +29,7 @@ const pieceUnits = 100_000;
 const streamed: Route = {
   path: '/streamed',
   text: 'many pieces',
-  answer: () => ({ status: 200, contentType: textType, body: manyPieces(300) }),
+  respond: () => ({ status: 200, contentType: textType, body: manyPieces(300) }),
 };
 
 async function* manyPieces(count: number): AsyncGenerator<string> {
@@ -39,12 +39,12 @@ async function* manyPieces(count: number): AsyncGenerator<string> {
   }
 }
 
-let refusal = new RollcallError('NOT_SERVING', 'starting', { retryAfterMs: 1_200 });
+let rejection = new RollcallError('NOT_SERVING', 'starting', { retryAfterMs: 1_200 });
 const refused: Route = {
   path: '/refused',
   text: 'nothing',
-  answer: () => {
-    throw refusal;
+  respond: () => {
+    throw rejection;
   },
 };
 
@@ -52,7 +52,7 @@ const small: Route = {
   path: '/small',
   text: 'a body of 1 KB',
   methods: ['PUT'],
-  answer: async (request) => {
+  respond: async (request) => {
     const status = await readBody(request, 1_000, () => new Error()).then(
       () => 200,
       () => 413,
@@ -169,9 +169,9 @@ describe('the HTTP port', () => {
     expect(head).toMatchObject({ status: 200, body: '' });
     expect(head.headers['content-length']).toBe('14');
     for (const method of ['POST', 'PUT', 'DELETE', 'OPTIONS', 'PATCH', 'TRACE']) {
-      const answer = await ask('/metrics', method);
-      expect(answer).toMatchObject({ status: 405, body: 'Use GET or HEAD.\n' });
-      expect(answer.headers['allow']).toBe('GET, HEAD');
+      const response = await ask('/metrics', method);
+      expect(response).toMatchObject({ status: 405, body: 'Use GET or HEAD.\n' });
+      expect(response.headers['allow']).toBe('GET, HEAD');
     }
     expect(scrapes).toBe(1);
   });
@@ -180,9 +180,9 @@ describe('the HTTP port', () => {
     'lists the available paths in the 404 for %s',
     async (path) => {
       await start();
-      const answer = await ask(path);
-      expect(answer.status).toBe(404);
-      expect(answer.body).toMatch(/\/metrics .*\n.*\/healthz .*\n.*\/livez/);
+      const response = await ask(path);
+      expect(response.status).toBe(404);
+      expect(response.body).toMatch(/\/metrics .*\n.*\/healthz .*\n.*\/livez/);
     },
   );
 
@@ -190,12 +190,12 @@ describe('the HTTP port', () => {
     await start();
     let release: (body: string) => void = () => undefined;
     text = () => new Promise((resolve) => (release = resolve));
-    const answers = Promise.all([ask('/metrics'), ask('/metrics'), ask('/metrics')]);
+    const responses = Promise.all([ask('/metrics'), ask('/metrics'), ask('/metrics')]);
     await until(() => scrapes === 1, 'the scrape has begun');
     for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
     release('x 1\n');
     text = async () => 'y 1\n';
-    const bodies = (await answers).map(({ body }) => body);
+    const bodies = (await responses).map(({ body }) => body);
     expect(bodies[0]).toBe('x 1\n');
     expect(scrapes).toBeLessThanOrEqual(2);
   });
@@ -241,7 +241,7 @@ describe('the HTTP port', () => {
     ['NOT_SERVING', 503, { 'retry-after': '2' }],
   ] as const)('rejects %s with status %i and the reason', async (reason, status, headers) => {
     await start();
-    refusal = new RollcallError(reason, 'because', 'retry-after' in headers ? { retryAfterMs: 1_200 } : {});
+    rejection = new RollcallError(reason, 'because', 'retry-after' in headers ? { retryAfterMs: 1_200 } : {});
     expect(await ask('/refused')).toMatchObject({ status, headers, body: 'because\n' });
     expect(errors).toEqual([]);
   });
@@ -290,12 +290,12 @@ describe('the HTTP port', () => {
         if (scrapes > 0 || retries === 0) throw error;
         return scrape(retries - 1);
       });
-    const answer = scrape(5);
+    const response = scrape(5);
     await until(() => scrapes === 1, 'the call has begun');
     const silent = await rawSocket();
     await until(() => silent.closed, 'a silent connection is cut');
     release('x 1\n');
-    expect(await answer).toMatchObject({ status: 200, body: 'x 1\n' });
+    expect(await response).toMatchObject({ status: 200, body: 'x 1\n' });
     text = async () => 'rollcall_up 1\n';
   });
 

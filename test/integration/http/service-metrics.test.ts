@@ -38,10 +38,12 @@ async function scrape(found: readonly ServiceCount[], authorization?: string) {
   return new Promise<{ status: number | undefined; type: string | undefined; body: string }>((resolve, reject) => {
     const sent = httpRequest(
       { port, host: '127.0.0.1', path: '/metrics/services', headers, agent: false },
-      (answer) => {
+      (response) => {
         let body = '';
-        answer.setEncoding('utf8').on('data', (chunk: string) => (body += chunk));
-        answer.on('end', () => resolve({ status: answer.statusCode, type: answer.headers['content-type'], body }));
+        response.setEncoding('utf8').on('data', (chunk: string) => (body += chunk));
+        response.on('end', () =>
+          resolve({ status: response.statusCode, type: response.headers['content-type'], body }),
+        );
       },
     );
     sent.on('error', reject).end();

@@ -18,7 +18,7 @@ async function serve(pieces: number, socketTimeoutMs = 600_000) {
     }
   }
   const routes = [
-    { path: '/', text: '', answer: () => ({ status: 200, contentType: textType, body: body(), onClosed }) },
+    { path: '/', text: '', respond: () => ({ status: 200, contentType: textType, body: body(), onClosed }) },
   ];
   const server = new HttpServer({
     routes,

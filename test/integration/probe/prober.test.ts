@@ -28,8 +28,8 @@ const shortMs = 100;
 
 /** A lookup with this result. */
 const names = (...addresses: readonly string[]): Pick<ProberOptions, 'lookUp'> => ({
-  lookUp: (_name, answer) =>
-    answer(
+  lookUp: (_name, respond) =>
+    respond(
       null,
       addresses.map((address) => ({ address, family: isIP(address) })),
     ),
@@ -66,7 +66,7 @@ async function listen(server: NetServer): Promise<number> {
 /** Listens on a port and passes each connection to `onSocket`. */
 const port = (onSocket: (socket: Socket) => void): Promise<number> =>
   listen(createServer((socket) => onSocket(socket.resume())));
-const http = (answer: RequestListener): Promise<number> => listen(createHttpServer(answer));
+const http = (respond: RequestListener): Promise<number> => listen(createHttpServer(respond));
 
 async function closedPort(): Promise<number> {
   const server = createServer();
@@ -206,7 +206,7 @@ describe('a probe over HTTP', () => {
   });
 
   it('reports a protocol failure for a non-HTTP or empty response', async () => {
-    const answers = [
+    const responses = [
       'SSH-2.0-OpenSSH_9.6\r\n',
       '+OK\r\n',
       'HTTP/1.1 OK fine\r\n\r\n',
@@ -214,9 +214,9 @@ describe('a probe over HTTP', () => {
       'HTTP/1.1 2',
       '',
     ];
-    for (const answer of answers) {
-      const at = await port((socket) => socket.end(answer));
-      expect([answer, await probe({ kind: 'http', port: at })]).toEqual([answer, nonsense]);
+    for (const response of responses) {
+      const at = await port((socket) => socket.end(response));
+      expect([response, await probe({ kind: 'http', port: at })]).toEqual([response, nonsense]);
     }
     const greeting = await port((socket) => socket.write('+OK\r\n'));
     expect(await probe({ kind: 'http', port: greeting })).toEqual(nonsense);
@@ -331,7 +331,7 @@ describe('a probe over gRPC', () => {
   it('reports a protocol failure for a non-gRPC response', async () => {
     expect(await probe({ kind: 'grpc', port: await http((_request, response) => response.end()) })).toEqual(nonsense);
     expect(await probe({ kind: 'grpc', port: await port((socket) => socket.end()) })).toEqual(nonsense);
-    const answers: ((stream: ServerHttp2Stream) => void)[] = [
+    const responses: ((stream: ServerHttp2Stream) => void)[] = [
       (stream) => {
         stream.respond({ ':status': 200, 'content-type': 'text/html' });
         stream.end('<p>');
@@ -350,9 +350,9 @@ describe('a probe over gRPC', () => {
       (stream) => stream.close(2),
       (stream) => stream.session?.destroy(),
     ];
-    for (const answer of answers) {
-      const server = createHttp2Server().on('stream', (stream) => answer(stream.on('error', () => undefined)));
-      expect([answer, await probe({ kind: 'grpc', port: await listen(server) })]).toEqual([answer, nonsense]);
+    for (const respond of responses) {
+      const server = createHttp2Server().on('stream', (stream) => respond(stream.on('error', () => undefined)));
+      expect([respond, await probe({ kind: 'grpc', port: await listen(server) })]).toEqual([respond, nonsense]);
     }
   });
 
@@ -400,13 +400,13 @@ describe('a probe of a name', () => {
   });
 
   it('fails if it has no address', async () => {
-    const lookUp: LookUp = (_name, answer) => answer(failing('ENOTFOUND'), []);
+    const lookUp: LookUp = (_name, respond) => respond(failing('ENOTFOUND'), []);
     expect(await probe({ kind: 'tcp', port: 1, address: 'gone.example' }, { lookUp })).toEqual(nameless);
   });
 
   it('is inconclusive if DNS does not respond', async () => {
     const target = { kind: 'tcp', port: 1, address: 'web.example', timeoutMs: shortMs } as const;
-    const lookUp: LookUp = (_name, answer) => answer(failing('EAI_AGAIN'), []);
+    const lookUp: LookUp = (_name, respond) => respond(failing('EAI_AGAIN'), []);
     expect(await probe(target, { lookUp })).toEqual({ unknown: expect.any(String) });
     expect(await probe(target, { lookUp: () => undefined })).toEqual({
       unknown: expect.any(String),

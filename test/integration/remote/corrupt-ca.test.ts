@@ -7,7 +7,7 @@ import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { Remotes } from '../../../src/registry/remote/remotes.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
 
 const [valid = ''] = rootCertificates;

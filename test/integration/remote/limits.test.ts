@@ -7,7 +7,7 @@ import type { ByteStream, Channel } from '../../../src/client/connection/channel
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { remoteLimits } from '../../../src/registry/remote/limits.ts';
 import { RemoteCluster } from '../../../src/registry/remote/remote-cluster.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 const { v1 } = rollcall;
 const mib = 1024 * 1024;
@@ -21,7 +21,7 @@ function open() {
   const link = { error: null as Parameters<Parameters<Channel['call']>[2]>[0] };
   const stream = Object.assign(new EventEmitter().setMaxListeners(0), { write, cancel: () => undefined });
   const channel: Channel = {
-    call: (_path, _request, answer) => (queueMicrotask(() => answer(link.error)), { cancel: () => undefined }),
+    call: (_path, _request, respond) => (queueMicrotask(() => respond(link.error)), { cancel: () => undefined }),
     stream: () => stream as unknown as ByteStream,
     close: () => undefined,
   };

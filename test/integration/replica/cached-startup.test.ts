@@ -82,8 +82,8 @@ function afterStop(stop: Stop, work: (store: LevelStateStore, driver: Driver, pa
   });
 }
 
-async function loaded(store: LevelStateStore, { bounds }: Driver) {
-  return must(await loadStartupCache(store, () => new RegistryState(bounds)), 'state of the flat file');
+async function loaded(store: LevelStateStore, { limits }: Driver) {
+  return must(await loadStartupCache(store, () => new RegistryState(limits)), 'state of the flat file');
 }
 
 describe('a start from the startup cache', () => {
@@ -104,9 +104,9 @@ describe('a start from the startup cache', () => {
       // The check compares the store as it was at the start.
       const frozen = state.freeze();
       const { index, revision } = frozen.position;
-      await store.flush(frozen.changes(), { ...store.mark, index, revision, stateHash: frozen.stateHash });
+      await store.flush(frozen.changes(), { ...store.checkpoint, index, revision, stateHash: frozen.stateHash });
       expect(await readdir(path)).toContain(startupCacheName);
-      expect(unverifiedIndex(unchecked, store)).toBe(unchecked.snapshot.mark.index);
+      expect(unverifiedIndex(unchecked, store)).toBe(unchecked.snapshot.checkpoint.index);
       await verifyStartupCache(unchecked, clock, never);
       expect(await readdir(path)).not.toContain(startupCacheName);
       expect(unverifiedIndex(unchecked, store)).toBeUndefined();
@@ -159,5 +159,7 @@ describe('a stop', () => {
     ['the disk has one byte too little', { freeBytes: freeBytesMin - 1 }],
     ['the time is up', { isLate: true }],
     ['the last change is not flushed', { before: (_, driver) => driver.apply(register(nameOf('late'))) }],
-  ])('leaves no startup cache if %s', (_, stop) => afterStop(stop, (store) => expect(store.flat).toBeUndefined()));
+  ])('leaves no startup cache if %s', (_, stop) =>
+    afterStop(stop, (store) => expect(store.startupCache).toBeUndefined()),
+  );
 });

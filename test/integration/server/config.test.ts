@@ -108,7 +108,7 @@ function memberLine(id: string, port: number): string {
 }
 
 /** A name, an edit of `minimal`, the line, and what the message must hold. */
-const refusals: readonly (readonly [string, (text: string) => string, number, RegExp])[] = [
+const rejections: readonly (readonly [string, (text: string) => string, number, RegExp])[] = [
   ['no member id', (t) => t.replace('memberId: a\n', ''), 1, /^memberId: is missing; write 1 to 64 of/],
   ['an empty member id', (t) => t.replace('memberId: a', 'memberId:'), 1, /^memberId: is empty; write/],
   ['a bad member id', (t) => t.replace('memberId: a', 'memberId: A_1'), 1, /^memberId: is "A_1"; write/],
@@ -317,7 +317,7 @@ const refusals: readonly (readonly [string, (text: string) => string, number, Re
 ];
 
 describe('a configuration is rejected for', () => {
-  it.each(refusals)('%s', (_name, edit, line, message) => {
+  it.each(rejections)('%s', (_name, edit, line, message) => {
     const text = edit(minimal);
     expect(text).not.toBe(minimal);
     const problems = problemsIn(text);

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { openLogDestination } from '../../../src/daemon/telemetry/log-destination.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 it('has written a line that waited behind another when it closes', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-log-'));

@@ -6,7 +6,7 @@ import { memberUri } from '../../../src/domain/security/certificate-names.ts';
 import { issue, createCa } from '../../../src/cli/serve/certificate-authority.ts';
 import { TlsFiles, validityOf } from '../../../src/server/tls-files.ts';
 import { until } from '../../kit/doubles/grpc-harness.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 const nowMs = Date.now();
 const directory = mkdtempSync(join(tmpdir(), 'rollcall-tls-files-'));
@@ -23,9 +23,9 @@ writeFileSync(paths.memberCa, authority.certificate);
 
 it('a missing certificate is reported once each time it disappears', async () => {
   const clock = new ManualClock();
-  const refusals: string[] = [];
-  const onRefused = ({ message }: Error): void => void refusals.push(message);
-  await TlsFiles.open({ paths, memberId: 'a', clock, onRefused, onRenewed: () => undefined });
+  const rejections: string[] = [];
+  const onRejected = ({ message }: Error): void => void rejections.push(message);
+  await TlsFiles.open({ paths, memberId: 'a', clock, onRejected, onRenewed: () => undefined });
   const look = async (): Promise<void> => {
     clock.advance(5_000);
     await until(() => clock.pendingCount > 0, 'the files were read');
@@ -33,7 +33,7 @@ it('a missing certificate is reported once each time it disappears', async () =>
   for (const times of [1, 2]) {
     renameSync(paths.certificate, fileOf('away'));
     for (let i = 0; i < 3; i++) await look();
-    expect(refusals).toHaveLength(times);
+    expect(rejections).toHaveLength(times);
     renameSync(fileOf('away'), paths.certificate);
     await look();
   }

@@ -10,8 +10,8 @@ import { RegistryState } from '../../../src/core/state-machine/registry-state.ts
 import type { BackupHeader } from '../../../src/core/storage/snapshots/backup-file.ts';
 import { encodeBackup, readBackup } from '../../../src/core/storage/snapshots/backup-file.ts';
 import type { Entry } from '../../../src/core/storage/log/log-types.ts';
-import { MemoryDisk } from '../../kit/twins/memory-disk.ts';
-import { MemoryStateEngine } from '../../kit/twins/memory-state-engine.ts';
+import { MemoryDisk } from '../../kit/fakes/memory-disk.ts';
+import { MemoryStateEngine } from '../../kit/fakes/memory-state-engine.ts';
 import { encodeSnapshot, receiveSnapshot } from '../../../src/core/storage/snapshots/snapshot-stream.ts';
 import { openStateDirectory } from '../../../src/core/storage/state/state-directory.ts';
 import { loadState } from '../../../src/core/storage/state/state-loader.ts';
@@ -101,11 +101,11 @@ describe('golden files of feature level 1', () => {
 
   it('a snapshot loads into the same state', async () => {
     const snapshot = await someSnapshot();
-    const { mark } = snapshot;
+    const { checkpoint } = snapshot;
     const kept = golden('snapshot-v1.hex', new Map([['snapshot', await joined(encodeSnapshot(snapshot, membership))]]));
     const taken = await emptyDirectory();
     const received = await receiveSnapshot(each(kept.values()), taken);
-    expect(received).toMatchObject({ membership, mark });
+    expect(received).toMatchObject({ membership, checkpoint });
     await taken.activate(received.staged);
     const loaded = new RegistryState();
     await loadState(taken.store, {
@@ -113,30 +113,30 @@ describe('golden files of feature level 1', () => {
       add: (key, value) => loaded.addLoaded(key, value),
       finish: () => loaded.finishLoad(),
     });
-    expect([loaded.stateHash(), loaded.featureLevel]).toEqual([mark.stateHash, firstLevel]);
+    expect([loaded.stateHash(), loaded.featureLevel]).toEqual([checkpoint.stateHash, firstLevel]);
   });
 
   it('a backup stays readable', async () => {
     const snapshot = await someSnapshot();
-    const { mark } = snapshot;
+    const { checkpoint } = snapshot;
     const head: BackupHeader = {
       clusterId: 'c'.repeat(32),
       memberId: 'a',
       timeMs: 1_790_000_000_000,
       version: '1.0.0',
       featureLevel: firstLevel,
-      appliedIndex: mark.index,
-      revision: mark.revision,
+      appliedIndex: checkpoint.index,
+      revision: checkpoint.revision,
     };
     const written = await joined(encodeBackup(head, encodeSnapshot(snapshot, membership)));
     const kept = golden('backup-v1.hex', new Map([['backup', written]]));
     const heads: unknown[] = [];
     const loaded = new RegistryState();
-    loaded.beginLoad(mark);
+    loaded.beginLoad(checkpoint);
     for await (const pairs of readBackup(each(kept.values()), (...found) => heads.push(found))) {
       for (const { key, value } of pairs) loaded.addLoaded(key, value ?? new Uint8Array(0));
     }
-    expect(heads).toEqual([[head, { mark, membership }]]);
-    expect(loaded.finishLoad().stateHash).toBe(mark.stateHash);
+    expect(heads).toEqual([[head, { checkpoint, membership }]]);
+    expect(loaded.finishLoad().stateHash).toBe(checkpoint.stateHash);
   });
 });

@@ -3,7 +3,7 @@ import { InvariantError } from '../../../src/base/assert.ts';
 import { StorageError } from '../../../src/domain/errors.ts';
 import { hardStatePath, openHardState } from '../../../src/core/storage/log/hard-state-file.ts';
 import type { HardStateRecord } from '../../../src/core/storage/log/hard-state.ts';
-import { keepAll, keepNothing, MemoryDisk } from '../../kit/twins/memory-disk.ts';
+import { keepAll, keepNothing, MemoryDisk } from '../../kit/fakes/memory-disk.ts';
 import { NodeDisk } from '../../../src/core/storage/disk/node-disk.ts';
 import { nodeDiskFixture } from '../conformance/fixtures.ts';
 import { turns } from '../../kit/doubles/log-fixture.ts';

@@ -3,7 +3,7 @@ import { InvariantError } from '../../../src/base/assert.ts';
 import { StorageError } from '../../../src/domain/errors.ts';
 import { identityPath, openIdentity } from '../../../src/core/storage/directory/identity-file.ts';
 import type { Identity } from '../../../src/core/storage/directory/directory-identity.ts';
-import { keepAll, keepNothing, MemoryDisk } from '../../kit/twins/memory-disk.ts';
+import { keepAll, keepNothing, MemoryDisk } from '../../kit/fakes/memory-disk.ts';
 import { memoryDiskFixture, nodeDiskFixture } from '../conformance/fixtures.ts';
 import { turns } from '../../kit/doubles/log-fixture.ts';
 

@@ -14,7 +14,7 @@ import {
 } from '../../../src/core/storage/log/log-checkpoint.ts';
 import { LogScan } from '../../../src/core/storage/log/log-scan.ts';
 import type { Entry } from '../../../src/core/storage/log/log-types.ts';
-import { MemoryDisk } from '../../kit/twins/memory-disk.ts';
+import { MemoryDisk } from '../../kit/fakes/memory-disk.ts';
 import { NodeDisk } from '../../../src/core/storage/disk/node-disk.ts';
 import { segmentNumber, segmentPath } from '../../../src/core/storage/log/segment.ts';
 import { SegmentedLog } from '../../../src/core/storage/log/segmented-log.ts';

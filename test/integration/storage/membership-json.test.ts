@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { decodeLogCheckpoint, encodeLogCheckpoint } from '../../../src/core/storage/log/log-checkpoint.ts';
 import { membershipJson, membershipOf } from '../../../src/core/storage/directory/membership-json.ts';
 import { decodeHeadJson, encodeHead } from '../../../src/core/storage/snapshots/snapshot-format.ts';
-import { MemoryDisk } from '../../kit/twins/memory-disk.ts';
+import { MemoryDisk } from '../../kit/fakes/memory-disk.ts';
 import { readPointer, writePointer } from '../../../src/core/storage/state/state-pointer.ts';
 import { removedIdsMax } from '../../../src/core/raft/membership.ts';
 import type { Membership } from '../../../src/core/raft/membership.ts';

@@ -33,14 +33,14 @@ const small: Content = new Map([
   ['c/x', Buffer.from('three')],
   ['d', Buffer.from('four')],
 ]);
-const mark = checkpointOf(1, small);
+const checkpoint = checkpointOf(1, small);
 const never = (): boolean => false;
 
 async function write(directory: string, content: Content, isLate = never): Promise<Buffer> {
   async function* batches(): AsyncIterable<ReturnType<typeof sortedChanges>> {
     yield sortedChanges(content);
   }
-  await writeStartupCache(directory, { mark, batches: batches(), close: async () => undefined, isLate });
+  await writeStartupCache(directory, { checkpoint, batches: batches(), close: async () => undefined, isLate });
   return readFile(join(directory, startupCacheName));
 }
 
@@ -51,7 +51,7 @@ async function read(flat: StartupCache | undefined): Promise<Content | undefined
 
 async function readAs(directory: string, bytes: Uint8Array): Promise<Content | undefined> {
   await writeFile(join(directory, startupCacheName), bytes);
-  return read((await findStartupCache(directory))(mark));
+  return read((await findStartupCache(directory))(checkpoint));
 }
 
 describe('the startup cache', () => {
@@ -87,7 +87,7 @@ describe('the startup cache', () => {
   it('is rejected for a different checkpoint', () =>
     withDirectory(async (directory) => {
       await write(directory, small);
-      expect((await findStartupCache(directory))({ ...mark, term: 2 })).toBeUndefined();
+      expect((await findStartupCache(directory))({ ...checkpoint, term: 2 })).toBeUndefined();
     }));
 
   it('holds the largest record after an almost full block', () =>
@@ -122,13 +122,13 @@ describe('a store with a startup cache', () => {
   async function filled(path: string): Promise<LevelStateStore> {
     const staged = await LevelStagedState.create(path, clock);
     await staged.add(sortedChanges(small));
-    await staged.seal(mark);
+    await staged.seal(checkpoint);
     return LevelStateStore.open(path, clock);
   }
 
   async function flatAtOpen(path: string): Promise<Content | undefined> {
     const store = await LevelStateStore.open(path, clock);
-    const content = await read(store.flat);
+    const content = await read(store.startupCache);
     await store.close();
     return content;
   }
@@ -136,13 +136,13 @@ describe('a store with a startup cache', () => {
   it('takes held records from memory, and all others from LevelDB', () =>
     withDirectory(async (path) => {
       const held = heldRange('c/', new Map([['c/y', Buffer.from('held')]]));
-      await (await filled(path)).closeWithFlat([held], never);
+      await (await filled(path)).closeWithStartupCache([held], never);
       expect([...must(await flatAtOpen(path), 'content').keys()]).toEqual(['a', 'b/empty', 'c/y', 'd']);
     }));
 
   it('keeps the file, but does not load it, once LevelDB has been opened in between', () =>
     withDirectory(async (path) => {
-      await (await filled(path)).closeWithFlat([], never);
+      await (await filled(path)).closeWithStartupCache([], never);
       expect(await flatAtOpen(path)).toEqual(small);
       expect(await flatAtOpen(path)).toBeUndefined();
       expect(await readdir(path)).toContain(startupCacheName);
@@ -151,16 +151,16 @@ describe('a store with a startup cache', () => {
   it('ignores the cache if a bit has flipped in any LevelDB file', () =>
     withDirectory(async (directory) => {
       const path = join(directory, 'state');
-      await (await filled(path)).closeWithFlat([], never);
+      await (await filled(path)).closeWithStartupCache([], never);
       let flips = 0;
       for (const name of await readdir(path)) {
         const bytes = await readFile(join(path, name));
         if (bytes.length === 0 || name.startsWith('LOG') || name === cacheCheckpointName) continue;
         const copy = join(directory, name);
         await cp(path, copy, { recursive: true });
-        expect((await findStartupCache(copy))(mark)).toBeDefined();
+        expect((await findStartupCache(copy))(checkpoint)).toBeDefined();
         await writeFile(join(copy, name), bytes.with(0, must(bytes[0], 'byte') ^ 1));
-        expect((await findStartupCache(copy))(mark), `flip in ${name}`).toBeUndefined();
+        expect((await findStartupCache(copy))(checkpoint), `flip in ${name}`).toBeUndefined();
         flips += 1;
       }
       expect(flips).toBeGreaterThanOrEqual(4);
@@ -171,7 +171,7 @@ describe('a store with a startup cache', () => {
     return withDirectory(async (path) => {
       const store = await filled(path);
       await symlink('/dev/full', join(path, startupCacheName));
-      await expect(store.closeWithFlat([], never)).rejects.toMatchObject({ code: 'ENOSPC' });
+      await expect(store.closeWithStartupCache([], never)).rejects.toMatchObject({ code: 'ENOSPC' });
       await store.close();
       expect(await readdir(path)).not.toContain(startupCacheName);
       expect(await flatAtOpen(path)).toBeUndefined();
@@ -182,7 +182,7 @@ describe('a store with a startup cache', () => {
     withDirectory(async (path) => {
       const store = await filled(path);
       await mkdir(join(path, startupCacheName));
-      await expect(store.closeWithFlat([], never)).rejects.toThrow('EISDIR');
+      await expect(store.closeWithStartupCache([], never)).rejects.toThrow('EISDIR');
       await store.close();
       expect(await flatAtOpen(path)).toBeUndefined();
     }));

@@ -4,8 +4,8 @@ import { SeededRandom } from '../../../src/base/random.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import type { Disk } from '../../../src/core/storage/disk/disk.ts';
 import { LevelStateEngine } from '../../../src/core/storage/state/level-state-engine.ts';
-import { MemoryDisk, randomCrash } from '../../kit/twins/memory-disk.ts';
-import { MemoryStateEngine } from '../../kit/twins/memory-state-engine.ts';
+import { MemoryDisk, randomCrash } from '../../kit/fakes/memory-disk.ts';
+import { MemoryStateEngine } from '../../kit/fakes/memory-state-engine.ts';
 import { NodeDisk } from '../../../src/core/storage/disk/node-disk.ts';
 import type { StateStep } from '../../../src/core/storage/state/state-directory.ts';
 import { openStateDirectory } from '../../../src/core/storage/state/state-directory.ts';
@@ -69,7 +69,7 @@ async function expectOldOrNew(directory: StateDirectory, disk: Disk): Promise<'o
   const isNew = directory.installed !== undefined;
   expect(content).toEqual(isNew ? after : before);
   const mark = isNew ? checkpointOf(9, after, 2) : checkpointOf(5, before);
-  expect(directory.store.mark).toEqual(mark);
+  expect(directory.store.checkpoint).toEqual(mark);
   if (isNew) {
     const base = { index: mark.index, term: mark.term, hash: mark.prefixHash };
     expect(directory.installed).toEqual({ base, membership });
@@ -102,7 +102,7 @@ function states(withWorld: WithWorld): void {
     withWorld(async (world) => {
       for (let start = 0; start < 2; start++) {
         const directory = await openStateDirectory(world);
-        expect(directory.store.mark).toEqual(emptyStateCheckpoint);
+        expect(directory.store.checkpoint).toEqual(emptyStateCheckpoint);
         expect(directory.installed).toBeUndefined();
         expect(await loaded(directory)).toEqual(new Map());
         await directory.close();
@@ -137,7 +137,7 @@ function states(withWorld: WithWorld): void {
       await expect(directory.store.flush(broken, checkpointOf(6, after))).rejects.toThrow('no room');
       await expect(directory.store.syncDirectory()).rejects.toThrow('not used any more');
       const store = await directory.reopen();
-      expect([store === directory.store, store.mark, await loaded(directory)]).toEqual([
+      expect([store === directory.store, store.checkpoint, await loaded(directory)]).toEqual([
         true,
         checkpointOf(5, before),
         before,
@@ -145,7 +145,7 @@ function states(withWorld: WithWorld): void {
       await store.flush(changesOf(after), checkpointOf(6, after));
       await directory.close();
       const again = await openStateDirectory(world);
-      expect(again.store.mark).toEqual(checkpointOf(6, after));
+      expect(again.store.checkpoint).toEqual(checkpointOf(6, after));
       await again.close();
     }));
 
@@ -189,7 +189,7 @@ function stops(withWorld: WithWorld): void {
     withWorld(async (world) => {
       await expect(openStateDirectory({ ...world, onStep: stopAt(step) })).rejects.toThrow(Stopped);
       const directory = await openStateDirectory(world);
-      expect(directory.store.mark).toEqual(emptyStateCheckpoint);
+      expect(directory.store.checkpoint).toEqual(emptyStateCheckpoint);
       expect(await world.disk.list('state')).toHaveLength(2);
       await directory.close();
     }),
@@ -203,12 +203,12 @@ function damage(withWorld: WithWorld): void {
       await fill(directory);
       await install(directory);
       const { installed } = directory;
-      expect((await directory.startOver()).mark).toEqual(emptyStateCheckpoint);
+      expect((await directory.startOver()).checkpoint).toEqual(emptyStateCheckpoint);
       expect(await loaded(directory)).toEqual(new Map());
       expect(directory.installed).toEqual(installed);
       await directory.close();
       const again = await openStateDirectory(world);
-      expect(again.store.mark).toEqual(emptyStateCheckpoint);
+      expect(again.store.checkpoint).toEqual(emptyStateCheckpoint);
       expect(again.installed).toEqual(installed);
       await again.close();
     }));
@@ -224,8 +224,8 @@ function damage(withWorld: WithWorld): void {
       );
       await world.disk.remove(`state/${active}/CURRENT`);
       await expect(openStateDirectory(world)).rejects.toMatchObject({ name: 'StorageError', kind: 'damaged' });
-      const again = await openStateDirectory({ ...world, damaged: 'start-over' });
-      expect(again.store.mark).toEqual(emptyStateCheckpoint);
+      const again = await openStateDirectory({ ...world, ifCorrupt: 'start-over' });
+      expect(again.store.checkpoint).toEqual(emptyStateCheckpoint);
       expect(again.installed?.base.index).toBe(9);
       expect(await world.disk.list('state')).toHaveLength(2);
       await again.close();
@@ -238,8 +238,8 @@ function damage(withWorld: WithWorld): void {
       await directory.close();
       await world.disk.remove('state/CURRENT-STATE');
       await expect(openStateDirectory(world)).rejects.toThrow(/missing, although state directories exist/);
-      const again = await openStateDirectory({ ...world, damaged: 'start-over' });
-      expect(again.store.mark).toEqual(emptyStateCheckpoint);
+      const again = await openStateDirectory({ ...world, ifCorrupt: 'start-over' });
+      expect(again.store.checkpoint).toEqual(emptyStateCheckpoint);
       expect(again.installed).toBeUndefined();
       await again.close();
     }));
@@ -252,7 +252,7 @@ conformance('LevelDB', (work) =>
   }),
 );
 
-conformance('its twin in memory', (work) => work(memoryWorld()));
+conformance('its fake in memory', (work) => work(memoryWorld()));
 
 describe('a crash of the state directory', () => {
   /** Runs `work` for `turns` steps, then ends the process. Returns the world that the next process finds. */
@@ -325,7 +325,7 @@ describe('a crash of the state directory', () => {
       const world = memoryWorld();
       const { next, done } = await ended('power lost', world, turns, turns, () => openStateDirectory(world));
       const again = await openStateDirectory(next);
-      expect(again.store.mark).toEqual(emptyStateCheckpoint);
+      expect(again.store.checkpoint).toEqual(emptyStateCheckpoint);
       if (done) whole += 1;
     }
   });

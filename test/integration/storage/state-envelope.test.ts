@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { StorageError } from '../../../src/domain/errors.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { noMembership, votersOnly } from '../../../src/core/raft/membership.ts';
-import { MemoryDisk } from '../../kit/twins/memory-disk.ts';
+import { MemoryDisk } from '../../kit/fakes/memory-disk.ts';
 import { decodeHeadJson, encodeHead } from '../../../src/core/storage/snapshots/snapshot-format.ts';
 import { envelopeHeadBytes, decodeEnvelope, encodeEnvelope } from '../../../src/core/storage/state/state-envelope.ts';
 import { decodeStateCheckpoint, encodeStateCheckpoint } from '../../../src/core/storage/state/state-checkpoint.ts';

@@ -24,11 +24,11 @@ export const membership: MembershipRecord = votersOnly(
 /** Adds up hashes of the pairs, as a state machine does: order and number of flushes do not matter. */
 export class HashingSink implements StateSink {
   readonly content = new Map<string, Buffer>();
-  mark: StateCheckpoint | undefined;
+  checkpoint: StateCheckpoint | undefined;
   #sum = 0n;
 
   begin(mark: StateCheckpoint): void {
-    this.mark = mark;
+    this.checkpoint = mark;
   }
 
   add(key: string, value: Uint8Array): void {

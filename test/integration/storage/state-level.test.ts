@@ -60,7 +60,7 @@ async function load(path: string): Promise<{ readonly index: number; readonly co
     store = await LevelStateStore.open(path, clock);
     const sink = new HashingSink();
     await loadState(store, sink);
-    return { index: store.mark.index, content: sink.content };
+    return { index: store.checkpoint.index, content: sink.content };
   } catch (error) {
     if (error instanceof Error) return error;
     throw error;
@@ -174,7 +174,7 @@ describe('LevelStateStore on a real disk', () => {
       await expect(store.flush(large, checkpointOf(2, new Map()))).rejects.toMatchObject({ kind: 'io' });
       await mkdir(path);
       await expectAllCallsRejected(store);
-      expect(store.mark.index).toBe(1);
+      expect(store.checkpoint.index).toBe(1);
       await store.close();
     }));
 

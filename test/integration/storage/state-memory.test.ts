@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
-import { MemoryStateMedium } from '../../kit/twins/memory-state-medium.ts';
-import { MemoryStagedState, MemoryStateStore } from '../../kit/twins/memory-state-store.ts';
+import { MemoryStateMedium } from '../../kit/fakes/memory-state-medium.ts';
+import { MemoryStagedState, MemoryStateStore } from '../../kit/fakes/memory-state-store.ts';
 import { emptyStateCheckpoint } from '../../../src/core/storage/state/state-checkpoint.ts';
 import { expectAllCallsRejected, stateStoreSuite } from '../conformance/state-store-suite.ts';
 import { changesOf, contentOf, HashingSink, checkpointOf, someContent } from './state-fixtures.ts';
@@ -36,7 +36,7 @@ describe('the faults of LevelDB, replayed in memory', () => {
     // The medium itself would have gone on, and lost this one.
     medium.write([{ key: Buffer.from('lost'), sealed: Buffer.from('later') }], true);
     const found = MemoryStateStore.open('memory', medium, clock);
-    expect(found.mark.index).toBe(1);
+    expect(found.checkpoint.index).toBe(1);
     expect(await contentOf(found.readAll(10))).toEqual(content);
   });
 
@@ -46,7 +46,7 @@ describe('the faults of LevelDB, replayed in memory', () => {
     medium.failNextWrite('sync');
     await expect(store.flush([], checkpointOf(2, new Map()))).rejects.toMatchObject({ kind: 'io' });
     await expectAllCallsRejected(store);
-    expect(MemoryStateStore.open('memory', medium, clock).mark.index).toBe(2);
+    expect(MemoryStateStore.open('memory', medium, clock).checkpoint.index).toBe(2);
   });
 
   it('0.2: records that vanish, change or move are noticed before anything is served', async () => {
@@ -89,7 +89,7 @@ describe('the faults of LevelDB, replayed in memory', () => {
       const found = MemoryStateStore.open('memory', medium, clock);
       const keys = [...(await contentOf(found.readAll(10))).keys()];
       expect(keys.includes('four') && !keys.includes('three')).toBe(false);
-      expect(found.mark.index).toBe(keys.filter((key) => key === 'three' || key === 'four').length);
+      expect(found.checkpoint.index).toBe(keys.filter((key) => key === 'three' || key === 'four').length);
       seen.add(keys.join(' '));
     }
     expect(seen.size).toBe(12);
@@ -103,7 +103,7 @@ describe('the faults of LevelDB, replayed in memory', () => {
       await store.syncDirectory();
       await store.flush([], checkpointOf(2, new Map()));
       medium.crash(new SeededRandom(seed));
-      expect(MemoryStateStore.open('memory', medium, clock).mark.index).toBeGreaterThanOrEqual(1);
+      expect(MemoryStateStore.open('memory', medium, clock).checkpoint.index).toBeGreaterThanOrEqual(1);
     }
   });
 

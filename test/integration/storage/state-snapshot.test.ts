@@ -4,8 +4,8 @@ import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../../../src/base/assert.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import { LevelStateEngine } from '../../../src/core/storage/state/level-state-engine.ts';
-import { MemoryDisk } from '../../kit/twins/memory-disk.ts';
-import { MemoryStateEngine } from '../../kit/twins/memory-state-engine.ts';
+import { MemoryDisk } from '../../kit/fakes/memory-disk.ts';
+import { MemoryStateEngine } from '../../kit/fakes/memory-state-engine.ts';
 import { NodeDisk } from '../../../src/core/storage/disk/node-disk.ts';
 import { SnapshotDecoder, SnapshotStreamError } from '../../../src/core/storage/snapshots/snapshot-decoder.ts';
 import { chunkBytesMax, encodeHead } from '../../../src/core/storage/snapshots/snapshot-format.ts';
@@ -123,7 +123,7 @@ describe('a snapshot on the wire', () => {
     const snapshot = await snapshotOf(someContent(5_000, 500), directory);
     let batches = 0;
     const watched: StateSnapshot = {
-      mark: snapshot.mark,
+      checkpoint: snapshot.checkpoint,
       close: () => snapshot.close(),
       async *read(batchMax) {
         for await (const batch of snapshot.read(batchMax)) {
@@ -184,7 +184,7 @@ describe('a corrupt snapshot', () => {
   withFormat.writeUInt16BE(2, 4);
   const withLongHead = Buffer.from(head);
   withLongHead.writeUInt32BE(256 * 1_024 + 1, 6);
-  const json = Buffer.from(JSON.stringify({ mark: checkpointOf(7, new Map()), membership, more: 1 }));
+  const json = Buffer.from(JSON.stringify({ checkpoint: checkpointOf(7, new Map()), membership, more: 1 }));
   const withUnknownField = Buffer.concat([head.subarray(0, 10), json]);
   withUnknownField.writeUInt32BE(json.length, 6);
 
@@ -231,14 +231,14 @@ describe('receiving a snapshot', () => {
       const large = someContent(3_000, 400);
       const snapshot = await snapshotOf(large, sender);
       const received = await receiveSnapshot(encodeSnapshot(snapshot, membership), receiver);
-      expect(received).toMatchObject({ mark: snapshot.mark, membership, records: 3_000 });
+      expect(received).toMatchObject({ checkpoint: snapshot.checkpoint, membership, records: 3_000 });
       await snapshot.close();
       const sink = new HashingSink();
       await loadState(await receiver.activate(received.staged), sink);
-      expect(sink.mark).toEqual(sender.store.mark);
+      expect(sink.checkpoint).toEqual(sender.store.checkpoint);
       expect(sameContent(await contentOf(sender.store.readAll(100)), sink.content)).toBe(true);
       expect(receiver.installed).toEqual({
-        base: { index: 7, term: 3, hash: snapshot.mark.prefixHash },
+        base: { index: 7, term: 3, hash: snapshot.checkpoint.prefixHash },
         membership,
       });
       await Promise.all([sender.close(), receiver.close()]);
@@ -255,9 +255,9 @@ describe('receiving a snapshot', () => {
     const before = await disk.list('state');
     await expect(receiveSnapshot(chunksOf(change(bytes), 500), directory)).rejects.toThrow(SnapshotStreamError);
     expect(await disk.list('state')).toEqual(before);
-    expect(directory.store.mark.index).toBe(0);
+    expect(directory.store.checkpoint.index).toBe(0);
     const { staged } = await receiveSnapshot(chunksOf(bytes, 500), directory);
-    expect((await directory.activate(staged)).mark.index).toBe(7);
+    expect((await directory.activate(staged)).checkpoint.index).toBe(7);
   });
 
   it('discards the snapshot and rethrows if the sender fails', async () => {
@@ -329,7 +329,7 @@ describe('loading a state', () => {
     await directory.store.flush(changesOf(content), checkpointOf(7, content));
     const sink = new HashingSink();
     expect(await loadState(directory.store, sink)).toEqual({ keys: 1_200 });
-    expect(sink.mark).toEqual(checkpointOf(7, content));
+    expect(sink.checkpoint).toEqual(checkpointOf(7, content));
     expect([...sink.content.keys()]).toEqual(sortedChanges(content).map(({ key }) => key));
     expect(sameContent(sink.content, content)).toBe(true);
   });

@@ -9,7 +9,7 @@ import { EurekaTarget } from '../../../src/sync/registries/eureka-target.ts';
 import { readText } from '../../kit/project/project.ts';
 import { copyIn, originalWith } from '../../kit/support/sync/copies.ts';
 import { follow, linesOf, remoteOf, secretFile, serve } from '../../kit/support/sync/helpers.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 const { signal } = new AbortController();
 const recorded = JSON.parse(readText('test/integration/sync/recorded/eureka.json')) as { empty: object; apps: object };

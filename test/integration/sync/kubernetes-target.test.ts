@@ -26,20 +26,20 @@ async function cluster(services: Readonly<Record<string, object>> = {}, fields: 
   for (const [name, spec] of Object.entries(services)) put('services', { metadata: { name }, spec });
   const url = await serve(({ body, method, url: { pathname, searchParams } }, response) => {
     const [, kind = '', name] = /\/namespaces\/shop\/(\w+)(?:\/(.+))?$/.exec(pathname) ?? [];
-    const refuse = (status: number, message = ''): undefined =>
+    const reject = (status: number, message = ''): undefined =>
       void response.writeHead(status).end(JSON.stringify({ message }));
     const known = objects.get(`${kind}/${name}`);
-    if (name !== undefined && known === undefined) return refuse(404);
+    if (name !== undefined && known === undefined) return reject(404);
     if (method === 'DELETE') return objects.delete(`${kind}/${name}`);
     const wantsOwn = searchParams.get('labelSelector')?.includes('managed-by=') === true;
     const isListed = (key: string): boolean => key.startsWith(kind) && key.includes('-rollcall-') === wantsOwn;
     const items = [...objects].flatMap(([key, each]) => (isListed(key) ? each : []));
     if (method === 'GET') return known ?? { metadata: { resourceVersion: String(version) }, items };
-    if (body.includes('127.0.0.1')) return refuse(422, 'may not be in the loopback range');
-    if (body.includes('over-quota')) return refuse(403, 'exceeded quota');
+    if (body.includes('127.0.0.1')) return reject(422, 'may not be in the loopback range');
+    if (body.includes('over-quota')) return reject(403, 'exceeded quota');
     const object = JSON.parse(body) as Stored;
     const present = objects.get(`${kind}/${object.metadata.name}`);
-    return present?.metadata.resourceVersion === object.metadata.resourceVersion ? put(kind, object) : refuse(409);
+    return present?.metadata.resourceVersion === object.metadata.resourceVersion ? put(kind, object) : reject(409);
   });
   const target = new KubernetesTarget(remoteOf({ kind: 'kubernetes', url, scope: 'shop', ...fields }));
   await target.read(signal);
@@ -72,10 +72,10 @@ it("uses the Service's port name, and deletes only its own Services", async () =
 
 it('never writes to a Service with a selector, even a new one', async () => {
   const { copyOf, objects, put, target } = await cluster({ web: { selector: { app: 'web' } } });
-  const refusal = { reason: expect.stringContaining('has a selector') };
-  expect(copyOf('web', original('1'))).toMatchObject(refusal);
+  const rejection = { reason: expect.stringContaining('has a selector') };
+  expect(copyOf('web', original('1'))).toMatchObject(rejection);
   put('services', { metadata: { name: 'db' }, spec: { selector: { app: 'db' } } });
-  expect(await target.write([copyOf('db', original('1'))], signal)).toMatchObject([refusal]);
+  expect(await target.write([copyOf('db', original('1'))], signal)).toMatchObject([rejection]);
   expect([...objects.keys()]).toEqual(['services/web', 'services/db']);
 });
 

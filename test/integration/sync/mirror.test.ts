@@ -16,7 +16,7 @@ import { Owner } from '../../../src/sync/owner.ts';
 import { relistSourceMs, retryMsMax } from '../../../src/sync/source-reader.ts';
 import { ServiceNames } from '../../../src/sync/names.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { registry } from '../../kit/support/sync/helpers.ts';
 
 const waitMs = 85_000;
@@ -39,7 +39,7 @@ class MemoryTarget implements Target {
   readonly copies = new Map<string, Copy>();
   readonly log: string[] = [];
   readonly others = new Set<string>();
-  readonly refused = new Set<string>();
+  readonly rejected = new Set<string>();
   readonly irremovable = new Set<string>();
   renewal?: Renewal;
   untilChanged?: () => Promise<void>;
@@ -50,7 +50,7 @@ class MemoryTarget implements Target {
   }
 
   read(): Promise<readonly Copy[]> {
-    return this.#answer(() => [...this.copies.values()]);
+    return this.#respond(() => [...this.copies.values()]);
   }
 
   copyOf(service: string, { id, status }: Pick<Original, 'id' | 'status'>, _from = '', cluster = 'ours'): Copy {
@@ -58,11 +58,11 @@ class MemoryTarget implements Target {
   }
 
   write(copies: readonly Copy[]) {
-    return this.#answer(() =>
+    return this.#respond(() =>
       copies.flatMap((copy) => {
         const name = `${copy.service}/${copy.id}`;
         this.log.push(`+${name}`);
-        if (this.refused.has(name)) return [{ copy, reason: 'taken' }];
+        if (this.rejected.has(name)) return [{ copy, reason: 'taken' }];
         this.copies.set(name, copy);
         return [];
       }),
@@ -70,7 +70,7 @@ class MemoryTarget implements Target {
   }
 
   remove(copies: readonly Copy[]) {
-    return this.#answer(() =>
+    return this.#respond(() =>
       copies.flatMap((copy) => {
         const name = `${copy.service}/${copy.id}`;
         if (this.irremovable.has(name)) return [{ copy, reason: 'forbidden' }];
@@ -81,10 +81,10 @@ class MemoryTarget implements Target {
   }
 
   hasOthers(service: string): Promise<boolean> {
-    return this.#answer(() => this.others.has(service));
+    return this.#respond(() => this.others.has(service));
   }
 
-  #answer<T>(make: () => T): Promise<T> {
+  #respond<T>(make: () => T): Promise<T> {
     return this.isDown ? Promise.reject(new SyncError('the target is down')) : Promise.resolve(make());
   }
 }
@@ -263,11 +263,11 @@ describe('a mirror', () => {
 
   it('reports rejected copies, and retries them only after rereading the target', async () => {
     const world = new World([]);
-    world.target.refused.add('web/1');
+    world.target.rejected.add('web/1');
     await (await world.start(['web/1', 'web/2'])).pass(10_000);
     expect(world.target.log).toEqual(['+web/1', '+web/2']);
     expect(world.mirror.status).toMatchObject({ copies: 1, leftOutInstances: [{ id: '1', reason: 'taken' }] });
-    world.target.refused.clear();
+    world.target.rejected.clear();
     await world.pass(mirrorTimes.rereadTargetMs);
     expect(world.mirror.status).toMatchObject({ copies: 2, leftOut: 0 });
   });
@@ -312,7 +312,7 @@ describe('the acknowledgement of a drain', () => {
 
   it('waits until a copy that cannot be changed is removed, while other services stay current', async () => {
     const world = await inStep(['web/1', 'db/1']);
-    world.target.refused.add('web/1');
+    world.target.rejected.add('web/1');
     world.target.irremovable.add('web/1');
     await world.report('web/1!');
     await world.report('db/2');

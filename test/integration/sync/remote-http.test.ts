@@ -13,7 +13,7 @@ import { Throttle, throttleTimes } from '../../../src/sync/registries/throttle.t
 import { deadAddress } from '../../kit/doubles/fake-member.ts';
 import { registry, remoteOf, secretFile, serve } from '../../kit/support/sync/helpers.ts';
 import { serveTls } from '../../kit/support/sync/tls-server.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 const { signal } = new AbortController();
 const call = { path: '/apps', signal };
@@ -41,9 +41,9 @@ describe('a response', () => {
   });
 
   it('an endless response hits the size limit', async () => {
-    const piece = Buffer.alloc(remoteHttpLimits.answerBytesMax / 16);
+    const piece = Buffer.alloc(remoteHttpLimits.responseBytesMax / 16);
     const url = await serve((_, response) => void response.on('drain', () => response.write(piece)).write(piece));
-    await expect(reader(url)()).rejects.toThrow(`more than ${remoteHttpLimits.answerBytesMax} bytes`);
+    await expect(reader(url)()).rejects.toThrow(`more than ${remoteHttpLimits.responseBytesMax} bytes`);
   });
 
   it('may be compressed, and fails if it is cut off', async () => {

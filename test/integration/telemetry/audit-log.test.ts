@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { auditLimits, type AuditEvent, AuditLog } from '../../../src/server/telemetry/audit-log.ts';
 import { firstSeed } from '../../kit/project/effort.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 const change: AuditEvent = {
   actor: 'cert:operator',
@@ -15,7 +15,7 @@ const change: AuditEvent = {
   target: 'default/web/web-1',
   revision: 7,
 };
-const refusal: AuditEvent = { ...change, outcome: 'PERMISSION_DENIED', revision: undefined, message: 'no right' };
+const rejection: AuditEvent = { ...change, outcome: 'PERMISSION_DENIED', revision: undefined, message: 'no right' };
 const maxBytes = auditLimits.maxBytesMin;
 
 let file = '';
@@ -153,34 +153,34 @@ describe('an audit log managed by logrotate', () => {
 
 describe('identical rejections', () => {
   it('produce one line immediately, and one with their count after a minute', async () => {
-    for (let i = 0; i < 5; i++) log.write({ ...refusal, origin: `127.0.0.1:${i}` });
-    log.write({ ...refusal, target: 'default/web/web-2' });
+    for (let i = 0; i < 5; i++) log.write({ ...rejection, origin: `127.0.0.1:${i}` });
+    log.write({ ...rejection, target: 'default/web/web-2' });
     expect(await linesIn()).toHaveLength(2);
     clock.advance(60_000);
     expect((await linesIn()).slice(2)).toEqual([
       expect.objectContaining({ time: '2026-01-01T00:01:00.000Z', target: 'default/web/web-1', count: 4 }),
     ]);
-    log.write(refusal);
+    log.write(rejection);
     clock.advance(60_000);
     expect(await linesIn()).toHaveLength(4);
   });
 
   it('have their pending count written when the log closes', async () => {
-    for (let i = 0; i < 3; i++) log.write(refusal);
+    for (let i = 0; i < 3; i++) log.write(rejection);
     await log.close();
     expect((await linesIn()).map(({ count }) => count)).toEqual([undefined, 2]);
   });
 
   it('share one count once there are too many distinct ones', async () => {
-    const { refusalsMax } = auditLimits;
-    for (let i = 0; i < refusalsMax + 10; i++) log.write({ ...refusal, target: `${i}` });
-    expect(await linesIn()).toHaveLength(refusalsMax);
+    const { denialsMax } = auditLimits;
+    for (let i = 0; i < denialsMax + 10; i++) log.write({ ...rejection, target: `${i}` });
+    expect(await linesIn()).toHaveLength(denialsMax);
     clock.advance(60_000);
     const lines = await linesIn();
-    expect(lines).toHaveLength(refusalsMax + 1);
+    expect(lines).toHaveLength(denialsMax + 1);
     expect(lines.at(-1)).toMatchObject({ outcome: 'REFUSED', count: 10 });
-    log.write(refusal);
-    expect(await linesIn()).toHaveLength(refusalsMax + 2);
+    log.write(rejection);
+    expect(await linesIn()).toHaveLength(denialsMax + 2);
   });
 });
 

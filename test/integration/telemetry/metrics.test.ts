@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { supportedLevels } from '../../../src/domain/feature-levels.ts';
 import { SharedQuota } from '../../../src/domain/limits/shared-quota.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import type { ReplicaEvent } from '../../../src/core/replica/events.ts';
-import { MemoryDisk } from '../../kit/twins/memory-disk.ts';
+import { MemoryDisk } from '../../kit/fakes/memory-disk.ts';
 import { GrpcTelemetry } from '../../../src/server/telemetry/grpc-telemetry.ts';
 import type { Logger } from '../../../src/daemon/telemetry/logger.ts';
 import { openLog } from '../../../src/daemon/telemetry/logger.ts';
@@ -230,8 +230,8 @@ describe('GrpcTelemetry', () => {
     telemetry.connectionsChanged(3);
     telemetry.streamsChanged('Watch', 2);
     telemetry.unknownFields(4);
-    for (let i = 0; i < 50; i++) telemetry.connectionRefused('address', '10.0.0.1');
-    telemetry.connectionRefused('silent', '10.0.0.1');
+    for (let i = 0; i < 50; i++) telemetry.connectionRejected('address', '10.0.0.1');
+    telemetry.connectionRejected('silent', '10.0.0.1');
     expect(await valueOf('rollcall_grpc_connections')).toBe(3);
     expect(await valueOf('rollcall_grpc_open_streams{method="Watch"}')).toBe(2);
     expect(await valueOf('rollcall_unknown_spec_fields_total')).toBe(4);

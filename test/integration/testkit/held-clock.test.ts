@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { HeldClock } from '../../../src/testkit/held-clock.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 it('runs overdue callbacks in order after release, except cancelled ones', () => {
   const time = new ManualClock();

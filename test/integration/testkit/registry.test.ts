@@ -79,13 +79,13 @@ describe('an in-process test registry', () => {
     const client = clientOf();
     await client.register({ instance: { service: 'paused', id: 'a', endpoints }, lifetime });
     registry.pause();
-    const answer = client.discover({ service: 'paused' });
+    const response = client.discover({ service: 'paused' });
     await expect(clientOf({ callTimeoutMs: 200 }).discover({ service: 'paused' })).rejects.toMatchObject({
       reason: 'TIMEOUT',
     });
     await expect(registry.expire({ service: 'paused' })).rejects.toThrow('call resume() first');
     registry.resume();
-    expect((await answer).instances).toHaveLength(1);
+    expect((await response).instances).toHaveLength(1);
   });
 });
 

@@ -7,19 +7,19 @@ import { clientLimits } from '../../../src/client/limits.ts';
 import { CallReporter } from '../../../src/client/tracing/call-reporter.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { startRegistry } from '../../../src/testkit/index.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 const { callReportMsMax, callReportMsMin, firstCallReportMs, watchesMax } = clientLimits;
 
 /** @param answer The time until the next report, or the error of the member. */
-function open(answer: number | ClientError = callReportMsMin, serviceName?: string) {
+function open(response: number | ClientError = callReportMsMin, serviceName?: string) {
   const clock = new ManualClock();
   const reports: RequestOf<'reportCalls'>[] = [];
   const send = async (report: RequestOf<'reportCalls'>) => {
     reports.push(report);
-    if (answer instanceof ClientError) throw answer;
+    if (response instanceof ClientError) throw response;
     const { ReportCallsResponse } = rollcall.v1;
-    return ReportCallsResponse.decode(ReportCallsResponse.encode({ nextMs: answer }).finish());
+    return ReportCallsResponse.decode(ReportCallsResponse.encode({ nextMs: response }).finish());
   };
   const reportsAfter = async (ms: number): Promise<number> => {
     clock.advance(ms);
@@ -50,8 +50,8 @@ it.each([
   ['asks for too long a pause', 2 ** 40, callReportMsMax],
   ['cannot be reached', new ClientError('UNAVAILABLE', 'UNREACHABLE', 'no connection'), callReportMsMin],
   ['refuses the report', new ClientError('PERMISSION_DENIED', 'PERMISSION_DENIED', 'no right'), callReportMsMax],
-])('keeps the report interval within limits if the member %s', async (_what, answer, pauseMs) => {
-  const { reporter, reportsAfter } = open(answer);
+])('keeps the report interval within limits if the member %s', async (_what, response, pauseMs) => {
+  const { reporter, reportsAfter } = open(response);
   reporter.meterOf({ service: 'pay' });
   expect([await reportsAfter(firstCallReportMs), await reportsAfter(pauseMs - 1), await reportsAfter(1)]).toEqual([
     1, 1, 2,

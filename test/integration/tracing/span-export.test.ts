@@ -4,7 +4,7 @@ import { SeededRandom } from '../../../src/base/random.ts';
 import { SpanExport, type TracingSettings } from '../../../src/daemon/telemetry/span-export.ts';
 import { spanLimits } from '../../../src/daemon/telemetry/span-queue.ts';
 import { isTracingEnabled } from '../../../src/daemon/telemetry/tracing-environment.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { Collector } from '../../kit/support/tracing/collector.ts';
 
 const traceId = 'a'.repeat(32);

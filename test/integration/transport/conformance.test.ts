@@ -1,5 +1,5 @@
 import { transportSuite } from '../../kit/support/conformance/transport-suite.ts';
-import { grpcTwin, memoryTwin } from '../../kit/support/transport/twins.ts';
+import { grpcRig, memoryRig } from '../../kit/support/transport/rigs.ts';
 
-transportSuite('memory', () => memoryTwin());
-transportSuite('gRPC', () => grpcTwin());
+transportSuite('memory', () => memoryRig());
+transportSuite('gRPC', () => grpcRig());

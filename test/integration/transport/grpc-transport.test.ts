@@ -13,17 +13,17 @@ import { asBuffer, identityHeader, peerService } from '../../../src/core/transpo
 import { identityOf, Member, type MemberOptions, peerOf } from '../../kit/support/transport/member.ts';
 import { heartbeat } from '../../kit/support/transport/messages.ts';
 import { Relay } from './relay.ts';
-import { grpcTwin, type TransportTwin } from '../../kit/support/transport/twins.ts';
+import { grpcRig, type TransportRig } from '../../kit/support/transport/rigs.ts';
 
 /** Random-looking bytes, the same in every run. */
 const noise = createHash('shake128', { outputLength: 50_000 }).digest();
 
-let twin: TransportTwin = grpcTwin();
+let rig: TransportRig = grpcRig();
 let members: Member[] = [];
 let ends: (() => void)[] = [];
 
 beforeEach(() => {
-  twin = grpcTwin();
+  rig = grpcRig();
   members = [];
   ends = [];
 });
@@ -34,7 +34,7 @@ afterEach(async () => {
 });
 
 async function member(name: string, options: MemberOptions = {}): Promise<Member> {
-  const made = new Member(twin, name, options);
+  const made = new Member(rig, name, options);
   members.push(made);
   return made.start();
 }
@@ -95,7 +95,7 @@ describe('a stream of batches', () => {
     const b = await formed();
     const first = new RawStream(b.port);
     first.call.write(Buffer.from('ffffffff', 'hex'));
-    await twin.until('the end', () => first.status !== undefined);
+    await rig.until('the end', () => first.status !== undefined);
     expect(first.status).toMatchObject({
       code: status.INVALID_ARGUMENT,
       details: expect.stringMatching(/^malformed: /),
@@ -103,9 +103,9 @@ describe('a stream of batches', () => {
     const later = new RawStream(b.port);
     later.batch(asA, 1);
     later.call.write(Buffer.concat([encodeBatchHead(asA), Buffer.from('1205', 'hex')]));
-    await twin.until('the end', () => later.status !== undefined);
+    await rig.until('the end', () => later.status !== undefined);
     expect(later.status?.code).toBe(status.INVALID_ARGUMENT);
-    expect(b.transport.refusals().get('malformed')).toBe(2);
+    expect(b.transport.rejections().get('malformed')).toBe(2);
     expect(b.batches.flatMap((batch) => batch.messages)).toHaveLength(1);
   });
 
@@ -113,25 +113,25 @@ describe('a stream of batches', () => {
     const b = await formed();
     const other = new RawStream(b.port);
     other.batch(asA, 1);
-    await twin.until('accepted', () => other.accepted);
+    await rig.until('accepted', () => other.accepted);
     const large = new RawStream(b.port);
     large.call.write(Buffer.alloc(8 * 1024 * 1024 + 1));
-    await twin.until('the end', () => large.status !== undefined);
+    await rig.until('the end', () => large.status !== undefined);
     expect(large.status?.code).toBe(status.RESOURCE_EXHAUSTED);
     other.batch(asA, 2);
-    await twin.until('a batch', () => b.batches.length === 2);
+    await rig.until('a batch', () => b.batches.length === 2);
   });
 
   it('replaces an older one of the same peer', async () => {
     const b = await formed();
     const [older, newer] = [new RawStream(b.port), new RawStream(b.port)];
     older.batch(asA, 1);
-    await twin.until('accepted', () => older.accepted);
+    await rig.until('accepted', () => older.accepted);
     newer.batch(asA, 2);
-    await twin.until('the end', () => older.status !== undefined);
+    await rig.until('the end', () => older.status !== undefined);
     expect(older.status).toMatchObject({ code: status.ABORTED, details: expect.stringMatching(/^replaced: /) });
     newer.batch(asA, 3);
-    await twin.until('both batches', () => b.batches.length === 3);
+    await rig.until('both batches', () => b.batches.length === 3);
     expect(newer.status).toBeUndefined();
   });
 
@@ -140,7 +140,7 @@ describe('a stream of batches', () => {
     const stream = new RawStream(b.port);
     stream.batch(asA, 1);
     stream.batch({ ...asA, boot: 4 }, 2);
-    await twin.until('the end', () => stream.status !== undefined);
+    await rig.until('the end', () => stream.status !== undefined);
     expect(stream.status?.details).toMatch(/^changed-identity: /);
     expect(b.batches).toHaveLength(1);
     expect(b.transport.bootOf('a')).toBe(3);
@@ -152,10 +152,10 @@ describe('a stream of batches', () => {
     const known = (): string[] => b.transport.status().map(({ memberId }) => memberId);
     const stream = new RawStream(b.port);
     stream.batch(asX, 1);
-    await twin.until('a batch', () => b.batches.length === 1);
+    await rig.until('a batch', () => b.batches.length === 1);
     expect(known()).toEqual(['a', 'x']);
     stream.batch({ ...asX, boot: 4 }, 2);
-    await twin.until('the end', () => stream.status !== undefined && known().length === 1);
+    await rig.until('the end', () => stream.status !== undefined && known().length === 1);
     expect([stream.status?.details, known()]).toEqual([expect.stringMatching(/^changed-identity: /), ['a']]);
   });
 
@@ -167,9 +167,9 @@ describe('a stream of batches', () => {
     stream.batch({ ...asA, startId: 31 }, 2);
     stream.batch({ ...asA, toBoot: 5, toStartId: 8 }, 2);
     stream.batch({ ...asA, toBoot: 5, toStartId: 7 }, 3);
-    await twin.until('what is for this life', () => b.batches.length === 1);
+    await rig.until('what is for this life', () => b.batches.length === 1);
     expect(b.batches[0]?.messages[0]).toMatchObject({ round: 3 });
-    expect(b.transport.refusals()).toEqual(
+    expect(b.transport.rejections()).toEqual(
       new Map([
         ['earlier-life', 1],
         ['late-boot', 1],
@@ -186,7 +186,7 @@ describe('a stream of batches', () => {
     const b = await formed();
     const stream = new RawStream(b.port);
     stream.batch({ ...asA, toBoot, toStartId }, 1);
-    await twin.until('the end', () => stream.status !== undefined);
+    await rig.until('the end', () => stream.status !== undefined);
     expect(stream.status).toMatchObject({ code: status.FAILED_PRECONDITION });
     expect(b.unreachable.map((told) => told.reason)).toContainEqual(expect.stringMatching(/^receiver-old-copy: /));
   });
@@ -194,9 +194,9 @@ describe('a stream of batches', () => {
   it('times out without a first batch', async () => {
     const b = await formed({ limits: { firstBatchMsMax: 60 } });
     const stream = new RawStream(b.port);
-    await twin.until('the end', () => stream.status !== undefined);
+    await rig.until('the end', () => stream.status !== undefined);
     expect(stream.status).toMatchObject({ code: status.DEADLINE_EXCEEDED });
-    expect(b.transport.refusals().get('no-first-batch')).toBe(1);
+    expect(b.transport.rejections().get('no-first-batch')).toBe(1);
   });
 });
 
@@ -221,7 +221,7 @@ describe('the peer port', () => {
     const [a, b] = [await member('a'), await member('b', { limits: { silentMsMax: 200 } })];
     a.join([b]);
     b.join([a]);
-    await twin.until('connected', () => a.isConnected(b) && b.isConnected(a));
+    await rig.until('connected', () => a.isConnected(b) && b.isConnected(a));
     const socket = connect(b.port, '127.0.0.1');
     ends.push(() => socket.destroy());
     let closed = false;
@@ -229,9 +229,9 @@ describe('the peer port', () => {
     socket.on('error', () => {});
     socket.resume();
     socket.write(bytes());
-    await twin.until('closed', () => closed);
+    await rig.until('closed', () => closed);
     a.beat(b, 1);
-    await twin.until('a batch', () => b.rounds(a).length === 1);
+    await rig.until('a batch', () => b.rounds(a).length === 1);
     expect(a.unreachable).toEqual([]);
   });
 
@@ -271,18 +271,18 @@ describe('the peer port', () => {
       return socket;
     };
     const sockets = Array.from({ length: 128 }, dial);
-    await twin.until('all open', () => open === 128);
-    await twin.pass(50);
+    await rig.until('all open', () => open === 128);
+    await rig.pass(50);
     expect(open).toBe(128);
     let refused = false;
     dial().on('close', () => (refused = true));
-    await twin.until('one more refused', () => refused && open === 128);
+    await rig.until('one more refused', () => refused && open === 128);
     sockets[0]?.destroy();
-    await twin.until('one closed', () => open === 127);
-    await twin.pass(20);
+    await rig.until('one closed', () => open === 127);
+    await rig.pass(20);
     dial();
-    await twin.until('its place taken', () => open === 128);
-    await twin.pass(20);
+    await rig.until('its place taken', () => open === 128);
+    await rig.pass(20);
     expect(open).toBe(128);
   });
 
@@ -314,15 +314,15 @@ describe('a connection', () => {
     const relay = await relayTo(b.port);
     a.transport.setIdentity(identityOf(a), [{ ...peerOf(b), address: `127.0.0.1:${relay.port}` }]);
     b.join([a]);
-    await twin.until('connected', () => a.isConnected(b) && b.isConnected(a));
+    await rig.until('connected', () => a.isConnected(b) && b.isConnected(a));
     relay.cut();
     a.beat(b, 1);
-    await twin.until('a told', () => a.unreachable.length > 0);
+    await rig.until('a told', () => a.unreachable.length > 0);
     expect(a.isConnected(b)).toBe(false);
     relay.mend();
-    await twin.until('connected again', () => a.isConnected(b));
+    await rig.until('connected again', () => a.isConnected(b));
     a.beat(b, 2);
-    await twin.until('a batch', () => b.rounds(a).length > 0);
+    await rig.until('a batch', () => b.rounds(a).length > 0);
     expect(b.rounds(a)).toEqual([2]);
   });
 
@@ -331,21 +331,21 @@ describe('a connection', () => {
     const relay = await relayTo(b.port);
     a.transport.setIdentity(identityOf(a), [{ ...peerOf(b), address: `127.0.0.1:${relay.port}` }]);
     b.join([a]);
-    await twin.until('connected', () => a.isConnected(b) && b.isConnected(a));
+    await rig.until('connected', () => a.isConnected(b) && b.isConnected(a));
     // Simulate a power loss at b: nothing tells a that the stream is dead.
     relay.cut();
     await b.transport.stop(0);
-    await twin.pass(50);
+    await rig.pass(50);
     relay.mend();
     expect(a.isConnected(b)).toBe(true);
     const next = await member('b', { boot: 4, port: b.port });
     next.join([a]);
     // Long before keepalive would have found out.
-    await twin.until('told', () => a.reasons(b).length > 0);
+    await rig.until('told', () => a.reasons(b).length > 0);
     expect(a.reasons(b)).toEqual(['restarted: the stream was to an earlier start of the peer']);
-    await twin.until('connected again', () => a.isConnected(next));
+    await rig.until('connected again', () => a.isConnected(next));
     a.beat(next, 1);
-    await twin.until('a batch', () => next.rounds(a).length === 1);
+    await rig.until('a batch', () => next.rounds(a).length === 1);
     // The stream from it had broken by itself.
     expect(a.ended).toEqual([{ peer: 'b', boot: 3 }]);
   });
@@ -366,27 +366,27 @@ describe('a connection', () => {
     const port = typeof address === 'object' && address !== null ? address.port : 0;
     const a = await member('a', { limits: { connectMsMax: 80 } });
     a.transport.setIdentity(identityOf(a), [{ memberId: 'b', address: `127.0.0.1:${port}`, directoryId: '' }]);
-    await twin.until('a few attempts', () => taken >= 3);
+    await rig.until('a few attempts', () => taken >= 3);
     expect(a.unreachable).toEqual([{ peer: 'b', reason: 'not accepted within 80 ms' }]);
     expect(open).toBe(1);
     await a.transport.stop(50);
-    await twin.until('all closed', () => open === 0);
+    await rig.until('all closed', () => open === 0);
   });
 
   it('leaves nothing open after a stop', async () => {
     const handles = (): string[] => process.getActiveResourcesInfo().filter((name) => /TCP|Timeout|GetAddr/.test(name));
-    await twin.pass(20);
+    await rig.pass(20);
     const before = handles().length;
     const [a, b] = [await member('a'), await member('b')];
     a.transport.setIdentity(identityOf(a), [peerOf(b), { memberId: 'c', address: 'localhost:1', directoryId: '' }]);
     b.join([a]);
-    await twin.until('connected', () => a.isConnected(b) && b.isConnected(a));
+    await rig.until('connected', () => a.isConnected(b) && b.isConnected(a));
     const silent = connect(b.port, '127.0.0.1');
     await new Promise<void>((resolve) => silent.on('connect', resolve));
     silent.on('error', () => {});
     silent.resume();
     expect(handles().length).toBeGreaterThan(before);
     await Promise.all([a.transport.stop(200), b.transport.stop(200)]);
-    await twin.until('nothing open', () => handles().length <= before);
+    await rig.until('nothing open', () => handles().length <= before);
   });
 });

@@ -8,7 +8,7 @@ import { type Issued, issue, createCa } from '../../../src/cli/serve/certificate
 import { TlsAcceptor } from '../../../src/daemon/net/tls.ts';
 import { ReplacedFiles } from '../../kit/support/transport/certificates.ts';
 import { Member } from '../../kit/support/transport/member.ts';
-import { grpcTwin } from '../../kit/support/transport/twins.ts';
+import { grpcRig } from '../../kit/support/transport/rigs.ts';
 
 const nowMs = Date.now();
 const old = await createCa('old', nowMs);
@@ -66,19 +66,19 @@ it('removing a CA closes client connections; adding one closes only those that i
 
 it('members reconnect when a CA is removed, except one whose certificate it issued', async () => {
   const files = { a: await filesOf('a'), b: await filesOf('b'), late: await filesOf('late') };
-  const twin = grpcTwin((name) => ({ source: files[name as keyof typeof files], allowsPlaintext: false }));
-  const [a, b, late] = [new Member(twin, 'a'), new Member(twin, 'b'), new Member(twin, 'late')];
+  const rig = grpcRig((name) => ({ source: files[name as keyof typeof files], allowsPlaintext: false }));
+  const [a, b, late] = [new Member(rig, 'a'), new Member(rig, 'b'), new Member(rig, 'late')];
   const members = [a, b, late];
   cleanups.push(() => Promise.all(members.map(({ transport }) => transport.stop(0))));
   await Promise.all(members.map((member) => member.start()));
   for (const member of members) member.join(members.filter((other) => other !== member));
-  await twin.until('all to connect', () => members.every(({ connected }) => connected.length === 2));
+  await rig.until('all to connect', () => members.every(({ connected }) => connected.length === 2));
   for (const each of Object.values(files)) each.replace({ memberAuthorities: both });
   for (const name of ['a', 'b'] as const) files[name].replace(await issueTo(young, memberUri(name)));
-  await twin.pass(100);
+  await rig.pass(100);
   expect([a.connected.length, b.connected.length]).toEqual([2, 2]);
   for (const name of ['a', 'b'] as const) files[name].replace({ memberAuthorities: [young.certificate] });
-  await twin.until('a and b to connect again', () => a.connected.length > 2 && b.connected.length > 2);
-  await twin.until('the late one to be refused', () => a.reasons(late).length > 1 && b.reasons(late).length > 1);
+  await rig.until('a and b to connect again', () => a.connected.length > 2 && b.connected.length > 2);
+  await rig.until('the late one to be refused', () => a.reasons(late).length > 1 && b.reasons(late).length > 1);
   expect([a.isConnected(late), b.isConnected(late), late.isConnected(a)]).toEqual([false, false, false]);
 });

@@ -133,9 +133,9 @@ describe('state-of-the-world discovery', () => {
     await register('resumed', 2);
     await sleep(150);
     await register('resumed', 3);
-    const answers = [await xds.next(), await xds.next(), await xds.next(), await xds.next()];
-    expect(answers.map(({ type }) => type)).toEqual(['Cluster', endpoints, 'Listener', 'RouteConfiguration']);
-    expect(answers.map(({ version }) => version)).toEqual(answers.map(() => versionInfo));
+    const responses = [await xds.next(), await xds.next(), await xds.next(), await xds.next()];
+    expect(responses.map(({ type }) => type)).toEqual(['Cluster', endpoints, 'Listener', 'RouteConfiguration']);
+    expect(responses.map(({ version }) => version)).toEqual(responses.map(() => versionInfo));
   });
 
   it('keeps all clusters in a response, and gives a changed one new endpoints', async () => {

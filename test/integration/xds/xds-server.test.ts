@@ -53,7 +53,7 @@ function setUp(quotas: Quotas = new Quotas()) {
     state: () => driver.state,
     administrators: [],
     wallMs: () => 1,
-    onRefused: nothing,
+    onRejected: nothing,
     onChanged: nothing,
   });
   const disconnected: string[] = [];
@@ -124,7 +124,7 @@ it.each([`${'f'.repeat(32)}/1`, '2031-05-17T10:00:00Z/4'])(
 it('a member whose state may be wrong ends its streams', () => {
   const { clock, open, replica } = setUp();
   const call = open(['web']);
-  replica.refusal = new RollcallError('MEMBER_FENCED', 'it differs');
+  replica.rejection = new RollcallError('MEMBER_FENCED', 'it differs');
   clock.advance(1_000);
   expect(call.details).toContain('it differs');
 });

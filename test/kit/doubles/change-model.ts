@@ -59,8 +59,8 @@ export class StateFiles {
     state.releaseFrozen();
   }
 
-  load(bounds: StateMachineLimits): RegistryState {
-    const state = new RegistryState(bounds);
+  load(limits: StateMachineLimits): RegistryState {
+    const state = new RegistryState(limits);
     state.beginLoad(this.#position);
     for (const key of [...this.#values.keys()].sort()) state.addLoaded(key, must(this.#values.get(key), 'value'));
     state.finishLoad();
@@ -77,7 +77,7 @@ export class StateFiles {
 
 /** Records committed entries, their events and periodic checkpoints. Names are `namespace/service/id`. */
 export class ChangeModel {
-  readonly bounds: StateMachineLimits;
+  readonly limits: StateMachineLimits;
   readonly entries: Uint8Array[] = [];
   readonly events: ChangeEvent[] = [];
   readonly state: RegistryState;
@@ -87,8 +87,8 @@ export class ChangeModel {
   readonly #now = new Map<string, Uint8Array>();
 
   constructor(historyRevisionsMax: number) {
-    this.bounds = { ...stateMachineLimits, historyRevisionsMax } as StateMachineLimits;
-    this.state = new RegistryState(this.bounds);
+    this.limits = { ...stateMachineLimits, historyRevisionsMax } as StateMachineLimits;
+    this.state = new RegistryState(this.limits);
   }
 
   get revision(): number {

@@ -69,7 +69,7 @@ export class ConsulCluster extends MemoryCluster {
     super({
       ...(options.memory && { memory: options.memory }),
       levels: { min: 1, max: options.level ?? supportedLevels.max },
-      duties: (parts, id) => this.#compose(id, options).health.duties(parts),
+      leaderTasks: (parts, id) => this.#compose(id, options).health.leaderTasks(parts),
     });
   }
 
@@ -93,7 +93,7 @@ export class ConsulCluster extends MemoryCluster {
       socket: Object.assign(socket, { remoteAddress: from }),
       iterator: () => [Buffer.from(typeof body === 'string' ? body : (JSON.stringify(body) ?? ''))],
     };
-    return must(this.#fronts.get(at), 'a front end').answer(request as unknown as IncomingMessage);
+    return must(this.#fronts.get(at), 'a front end').respond(request as unknown as IncomingMessage);
   }
 
   /** Starts a request without running the cluster. */

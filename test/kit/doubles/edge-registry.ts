@@ -259,7 +259,7 @@ export class EdgeSession implements SessionCall {
     this.closed = true;
   }
 
-  onRoom(listener: () => void): void {
+  onCapacity(listener: () => void): void {
     this.room = listener;
   }
 }

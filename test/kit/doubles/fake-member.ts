@@ -88,18 +88,18 @@ export class FakeMember {
         return [
           name,
           (call: ServerUnaryCall<Buffer, Buffer>, callback: sendUnaryData<Buffer>) => {
-            const refusal = behaviour.admit?.(authorizationOf(call.metadata));
-            if (refusal !== undefined) {
-              callback(refusal);
+            const rejection = behaviour.admit?.(authorizationOf(call.metadata));
+            if (rejection !== undefined) {
+              callback(rejection);
               return;
             }
             const n = this.seen.length;
             this.seen.push({ method: name, request: call.request });
-            const answer = behaviour.unary?.(name, call.request, n) ?? { reason: 'UNKNOWN_METHOD' as const };
-            if (answer === 'hang') return;
-            if ('finish' in answer) callback(null, Buffer.from(answer.finish()));
-            else if (answer.afterMs === undefined) callback(statusOf(answer));
-            else clock.setTimer(answer.afterMs, () => callback(statusOf(answer)));
+            const response = behaviour.unary?.(name, call.request, n) ?? { reason: 'UNKNOWN_METHOD' as const };
+            if (response === 'hang') return;
+            if ('finish' in response) callback(null, Buffer.from(response.finish()));
+            else if (response.afterMs === undefined) callback(statusOf(response));
+            else clock.setTimer(response.afterMs, () => callback(statusOf(response)));
           },
         ];
       }),
@@ -124,15 +124,15 @@ export class FakeMember {
     this.#listener.kill();
   }
 
-  endStreams(refusal: FakeRejection): void {
-    for (const stream of this.#open) stream.emit('error', statusOf(refusal));
+  endStreams(rejection: FakeRejection): void {
+    for (const stream of this.#open) stream.emit('error', statusOf(rejection));
   }
 
   #stream(stream: Stream, { admit }: Behaviour, behave: Behaviour['watch']): void {
     this.streams += 1;
-    const refusal = admit?.(authorizationOf(stream.metadata));
-    if (refusal !== undefined) {
-      stream.emit('error', refusal);
+    const rejection = admit?.(authorizationOf(stream.metadata));
+    if (rejection !== undefined) {
+      stream.emit('error', rejection);
       return;
     }
     this.#open.add(stream);

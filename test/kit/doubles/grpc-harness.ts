@@ -35,7 +35,7 @@ export class RecordingObserver implements GrpcObserver {
     this.connections = open;
   }
 
-  connectionRefused(cause: RejectionCause): void {
+  connectionRejected(cause: RejectionCause): void {
     this.refusals.push(cause);
   }
 
@@ -196,7 +196,7 @@ export class RawClient {
         Buffer.from(request),
         options.metadata ?? new Metadata(),
         options.deadline === undefined ? {} : { deadline: options.deadline },
-        (error, answer) => (error === null ? resolve(answer as Buffer) : reject(error)),
+        (error, response) => (error === null ? resolve(response as Buffer) : reject(error)),
       );
     });
   }

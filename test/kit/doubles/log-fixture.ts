@@ -1,8 +1,8 @@
-import { ManualClock } from '../twins/manual-clock.ts';
+import { ManualClock } from '../fakes/manual-clock.ts';
 import { StorageError } from '../../../src/domain/errors.ts';
 import type { Disk } from '../../../src/core/storage/disk/disk.ts';
 import type { RecoveredLog } from '../../../src/core/storage/log/entry-log.ts';
-import { MemoryDisk } from '../twins/memory-disk.ts';
+import { MemoryDisk } from '../fakes/memory-disk.ts';
 import { SegmentedLog } from '../../../src/core/storage/log/segmented-log.ts';
 import { emptyBase, membership } from './log-entries.ts';
 

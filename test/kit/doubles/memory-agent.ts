@@ -82,7 +82,7 @@ export class MemoryAgent {
       socket: Object.assign(new FakeSocket(), { remoteAddress: this.from }),
       iterator: () => [Buffer.from(JSON.stringify(body) ?? '')],
     };
-    const page = await must(this.#agent, 'an agent').http.answer(request as unknown as IncomingMessage);
+    const page = await must(this.#agent, 'an agent').http.respond(request as unknown as IncomingMessage);
     return { status: page.status, text: await textOf(page), index: page.headers?.['X-Consul-Index'] ?? '' };
   }
 

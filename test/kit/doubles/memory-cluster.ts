@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '../../../src/base/clock.ts';
 import { RollcallError } from '../../../src/domain/errors.ts';
 import { type LevelRange, supportedLevels } from '../../../src/domain/feature-levels.ts';
-import { ManualClock } from '../twins/manual-clock.ts';
+import { ManualClock } from '../fakes/manual-clock.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import type { RecordedMembership } from '../../../src/core/replica/membership/cluster-admin.ts';
 import type { LeaderTask, LeaderTaskContext } from '../../../src/core/replica/leader-task.ts';
@@ -16,11 +16,11 @@ import { openMemberStorage } from '../../../src/server/member-storage.ts';
 import type { Registry } from '../../../src/core/state-machine/interfaces.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import { type Command, type CommandBody, stateMachineLimits } from '../../../src/core/state-machine/types.ts';
-import { MemoryDisk, randomCrash } from '../twins/memory-disk.ts';
-import { MemoryStateEngine } from '../twins/memory-state-engine.ts';
-import { MemoryNetwork } from '../twins/memory-network.ts';
-import { MemoryTransport } from '../twins/memory-transport.ts';
-import { behindThread } from '../twins/behind-thread.ts';
+import { MemoryDisk, randomCrash } from '../fakes/memory-disk.ts';
+import { MemoryStateEngine } from '../fakes/memory-state-engine.ts';
+import { MemoryNetwork } from '../fakes/memory-network.ts';
+import { MemoryTransport } from '../fakes/memory-transport.ts';
+import { behindThread } from '../fakes/behind-thread.ts';
 
 /** Which side of a member to freeze. A single-threaded member always freezes both. */
 export type Side = 'both' | 'serving' | 'consensus';
@@ -55,7 +55,7 @@ export interface MemoryClusterOptions {
   readonly createState?: (id: string) => Registry;
   /** The `skipEntries` setting with which a member starts. */
   readonly skipEntries?: (id: string) => readonly EntryName[];
-  readonly duties?: (parts: LeaderTaskContext, id: string) => readonly LeaderTask[];
+  readonly leaderTasks?: (parts: LeaderTaskContext, id: string) => readonly LeaderTask[];
   /** Feature levels of the build that all members begin with. Default: those of this version. */
   readonly levels?: LevelRange;
   /** Runs each member's two sides on two simulated threads. Default: one thread. */
@@ -106,12 +106,12 @@ export class MemoryCluster {
     if (!this.members.some((member) => member.id === id)) this.members.push(this.#newMember(id));
     this.member(id).levels = options.levels ?? this.member(id).levels;
     const life: { clock?: LifeClock | undefined } = {};
-    await this.start(id, { ask: this.#asker(id, life, options) });
+    await this.start(id, { request: this.#asker(id, life, options) });
     life.clock = this.member(id).clock;
   }
 
   /** Sends join requests as `rollcall serve` does, until the member stops. */
-  #asker(id: string, life: { clock?: LifeClock | undefined }, options: JoiningMember): JoinOptions['ask'] {
+  #asker(id: string, life: { clock?: LifeClock | undefined }, options: JoiningMember): JoinOptions['request'] {
     return async (peerAddress: string): Promise<RecordedMembership> => {
       for (;;) {
         try {
@@ -171,7 +171,7 @@ export class MemoryCluster {
       })),
       peerAddress: `${id}:${port}`,
       ...(join === undefined ? {} : { join }),
-      ...(this.#options.rejoins === true ? { rejoin: { ask: this.#asker(id, { clock }, {}) } } : {}),
+      ...(this.#options.rejoins === true ? { rejoin: { request: this.#asker(id, { clock }, {}) } } : {}),
       clientAddress: `${id}:2`,
       clock,
       random,
@@ -184,7 +184,7 @@ export class MemoryCluster {
       times,
       levels,
       createState: () => this.#options.createState?.(id) ?? new RegistryState(stateMachineLimits, levels),
-      duties: (parts) => this.#options.duties?.(parts, id) ?? [],
+      leaderTasks: (parts) => this.#options.leaderTasks?.(parts, id) ?? [],
       flushIntervalMs: 100,
       logKeepBytes: this.#options.logKeepBytes ?? 64 * 1024 * 1024,
       unflushedBytesMax: 256 * 1024 * 1024,

@@ -11,7 +11,7 @@ export function permissiveAccess(): Access {
     state: () => state,
     administrators: [],
     wallMs: () => 0,
-    onRefused: () => undefined,
+    onRejected: () => undefined,
     onChanged: () => undefined,
   });
 }

@@ -33,14 +33,14 @@ export class RegistryDriver {
   readonly events: ChangeEvent[] = [];
   /** By revision. */
   readonly sets: ReadonlyMap<string, InstanceSet>[] = [new Map()];
-  readonly #bounds: typeof stateMachineLimits;
+  readonly #limits: typeof stateMachineLimits;
   readonly #entries: AppliedEntry[] = [];
   #state: RegistryState;
   #told = 0;
 
   constructor(historyRevisionsMax: number = stateMachineLimits.historyRevisionsMax) {
-    this.#bounds = { ...stateMachineLimits, historyRevisionsMax } as typeof stateMachineLimits;
-    this.#state = new RegistryState(this.#bounds);
+    this.#limits = { ...stateMachineLimits, historyRevisionsMax } as typeof stateMachineLimits;
+    this.#state = new RegistryState(this.#limits);
   }
 
   get state(): RegistryState {
@@ -89,9 +89,9 @@ export class RegistryDriver {
 
   /** Replaces the state object, as a snapshot install does. */
   replace(): number {
-    const whole = new RegistryState(this.#bounds);
+    const whole = new RegistryState(this.#limits);
     for (const entry of this.#entries) whole.apply(entry);
-    const loaded = new RegistryState(this.#bounds);
+    const loaded = new RegistryState(this.#limits);
     loaded.beginLoad(whole.position);
     const records = [...whole.freeze().changes()].toSorted((a, b) => (a.key < b.key ? -1 : 1));
     for (const { key, value } of records) if (value !== undefined) loaded.addLoaded(key, value);

@@ -3,7 +3,7 @@ import { supportedLevels } from '../../../src/domain/feature-levels.ts';
 import type { SessionOpener } from '../../../src/registry/api/registry/registry-api.ts';
 import { assert } from '../../../src/base/assert.ts';
 import { RollcallError } from '../../../src/domain/errors.ts';
-import { ManualClock } from '../twins/manual-clock.ts';
+import { ManualClock } from '../fakes/manual-clock.ts';
 import { PeerQueries } from '../../../src/core/replica/peer-queries.ts';
 import type { AppliedTurn, RenewResult, Replica, ReplicaStatus } from '../../../src/core/replica/types.ts';
 import type { Registry } from '../../../src/core/state-machine/interfaces.ts';
@@ -38,7 +38,7 @@ export class ReplicaDouble implements Replica {
   barriers = 0;
   stateAgeMs = 12;
   /** If set, every call rejects with this error. */
-  refusal: RollcallError | undefined;
+  rejection: RollcallError | undefined;
   /** Overrides for the default status. */
   reported: Partial<ReplicaStatus> = {};
   /** Barriers wait until the test lets them go. */
@@ -59,7 +59,7 @@ export class ReplicaDouble implements Replica {
   }
 
   execute(command: Command, deadlineMs?: number): Promise<CommandResult> {
-    if (this.refusal !== undefined) return Promise.reject(this.refusal);
+    if (this.rejection !== undefined) return Promise.reject(this.rejection);
     this.deadlines.push(deadlineMs);
     this.commands.push(command);
     const result = this.driver.execute(command);
@@ -93,12 +93,12 @@ export class ReplicaDouble implements Replica {
     throw new Error('a backup was asked for');
   }
 
-  ask(member: string, topic: PeerQueryTopic, question: Uint8Array): Promise<Uint8Array | undefined> {
-    return member === this.memberId ? this.questions.answer(member, topic, question) : Promise.resolve(undefined);
+  request(member: string, topic: PeerQueryTopic, question: Uint8Array): Promise<Uint8Array | undefined> {
+    return member === this.memberId ? this.questions.respond(member, topic, question) : Promise.resolve(undefined);
   }
 
-  onQuestion(topic: PeerQueryTopic, answer: PeerQueryHandler): void {
-    this.questions.set(topic, answer);
+  onQuery(topic: PeerQueryTopic, respond: PeerQueryHandler): void {
+    this.questions.set(topic, respond);
   }
 
   waitForRevision(revision: number): Promise<void> {
@@ -112,7 +112,7 @@ export class ReplicaDouble implements Replica {
   }
 
   assertServing(): void {
-    if (this.refusal !== undefined) throw this.refusal;
+    if (this.rejection !== undefined) throw this.rejection;
   }
 
   onApplied(_listener: (turn: AppliedTurn) => void): () => void {

@@ -51,7 +51,7 @@ export class ScriptedAdmin implements ClusterAdmin {
   ): Promise<RecordedMembership> {
     this.orders.push({ order, force });
     if (cause !== undefined) this.causes.push(cause);
-    this.#refuse();
+    this.#reject();
     const { members, removedIds } = this.#after(order);
     const sorted = members.toSorted((a, b) => (a.memberId < b.memberId ? -1 : 1));
     this.current = { ...this.current, index: this.current.index + 1, members: sorted, removedIds };
@@ -60,14 +60,14 @@ export class ScriptedAdmin implements ClusterAdmin {
 
   async transferLeadership(to: string): Promise<string> {
     this.transfers.push(to);
-    this.#refuse();
+    this.#reject();
     if (to !== '') this.leader = to;
     return this.leader;
   }
 
-  #refuse(): void {
-    const refusal = this.refusals.shift();
-    if (refusal !== undefined) throw refusal;
+  #reject(): void {
+    const rejection = this.refusals.shift();
+    if (rejection !== undefined) throw rejection;
   }
 
   #after(order: MembershipOperation): Pick<RecordedMembership, 'members' | 'removedIds'> {

@@ -3,7 +3,7 @@ import { encodeBatch, encodeCommand } from '../../../src/core/state-machine/code
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import { type CommandBody, type InstanceName, stateMachineLimits } from '../../../src/core/state-machine/types.ts';
 import { ViewCache } from '../../../src/registry/api/views/view-cache.ts';
-import { ManualClock } from '../twins/manual-clock.ts';
+import { ManualClock } from '../fakes/manual-clock.ts';
 import { specOf } from './registry-driver.ts';
 
 /** A view cache on a real state, without a cluster. Instances are named `namespace/service/id`. */

@@ -6,7 +6,7 @@ import { FrameReader, frameFlags, frameTypes } from '../../../src/frontends/grpc
 import { encodeHeaders, HeaderDecoder } from '../../../src/frontends/grpc/wire/hpack.ts';
 import type { WireSocket } from '../../../src/frontends/grpc/wire/frame-writer.ts';
 import { WireServer } from '../../../src/frontends/grpc/wire/wire-server.ts';
-import { ManualClock } from '../twins/manual-clock.ts';
+import { ManualClock } from '../fakes/manual-clock.ts';
 
 interface Written {
   readonly bytes: Uint8Array;
@@ -82,7 +82,11 @@ export class WirePeer extends EventEmitter implements WireSocket {
 
   constructor(limits: Partial<GrpcLimits> = {}) {
     super();
-    this.server = new WireServer({ clock: this.clock, limits: { ...grpcLimits, ...limits }, refusal: () => undefined });
+    this.server = new WireServer({
+      clock: this.clock,
+      limits: { ...grpcLimits, ...limits },
+      rejection: () => undefined,
+    });
     const counted = <Call extends EventEmitter>(call: Call): Call => {
       this.calls += 1;
       this.openCalls += 1;

@@ -103,7 +103,7 @@ export class XdsClient {
   readonly #isDelta: boolean;
   readonly #client: Client;
   readonly #stream: ClientDuplexStream<Buffer, Buffer>;
-  readonly #answers: DecodedXdsResponse[] = [];
+  readonly #responses: DecodedXdsResponse[] = [];
   #wake: () => void = () => undefined;
 
   constructor(address: string, { isDelta = false, token = '' } = {}) {
@@ -116,7 +116,7 @@ export class XdsClient {
     const same = (bytes: Buffer): Buffer => bytes;
     this.#stream = this.#client.makeBidiStreamRequest(path, same, same, metadata);
     this.#stream.on('data', (bytes: Buffer) => {
-      this.#answers.push(decodeXdsResponse(bytes, isDelta));
+      this.#responses.push(decodeXdsResponse(bytes, isDelta));
       this.#wake();
     });
     this.ended = new Promise((resolve) => this.#stream.on('error', resolve));
@@ -132,7 +132,7 @@ export class XdsClient {
 
   async next(): Promise<DecodedXdsResponse> {
     for (;;) {
-      const answer = this.#answers.shift();
+      const answer = this.#responses.shift();
       if (answer !== undefined) return answer;
       await new Promise<void>((resolve) => (this.#wake = resolve));
     }

@@ -7,7 +7,7 @@ import { bytesPiece, encodePieces, varint } from './pieces.ts';
 
 const powers = (exponents: readonly bigint[]): bigint[] =>
   exponents.flatMap((exponent) => [2n ** exponent - 1n, 2n ** exponent, 2n ** exponent + 1n]);
-const around = (bounds: readonly number[]): number[] => bounds.flatMap((bound) => [bound - 1, bound, bound + 1]);
+const around = (limits: readonly number[]): number[] => limits.flatMap((bound) => [bound - 1, bound, bound + 1]);
 
 /** Boundary values of numeric types and field limits. */
 const edges: readonly bigint[] = [

@@ -34,7 +34,7 @@ export function renderReport({ run, probe, watchman, seconds, breaches, command 
     ...tallyTable('method', run.byMethod),
     ...tallyTable('kind of case', run.byKind),
     ...memoryTable(watchman),
-    ...breaches.map((breach) => `- BREACH: ${breach}`),
+    ...breaches.map((violation) => `- BREACH: ${violation}`),
     '',
   ].join('\n');
 }

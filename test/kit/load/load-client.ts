@@ -126,10 +126,10 @@ export class LoadClient {
       const addresses = this.#options.addresses();
       const address = addresses[at % addresses.length] ?? '';
       try {
-        const answer = await attempt({ address, timeoutMs, isRepeat });
+        const response = await attempt({ address, timeoutMs, isRepeat });
         this.counts.acknowledged++;
         this.#options.onAcknowledged(performance.now());
-        return answer;
+        return response;
       } catch (error) {
         const { code, details } = error as ServiceError;
         if (!retryable.has(code)) {

@@ -48,16 +48,16 @@ export class RegistryStore implements LoadStore {
   async add(key: LoadKey, attempt: Attempt): Promise<Added> {
     const instance = instanceOf(this.#namespace, key);
     const request = RegisterRequest.create({ instance: toSpec(instance), persistent: true, requestId: `r-${key.id}` });
-    const answer = await this.#call(attempt, 'Register', RegisterRequest.encode(request).finish());
-    const { incarnation, replaced } = RegisterResponse.decode(answer);
+    const response = await this.#call(attempt, 'Register', RegisterRequest.encode(request).finish());
+    const { incarnation, replaced } = RegisterResponse.decode(response);
     return { incarnation: Number(incarnation), replaced };
   }
 
   async remove({ service, id }: LoadKey, attempt: Attempt): Promise<boolean> {
     const key = { namespace: this.#namespace, service, id };
     const request = DeregisterRequest.create({ key, requestId: `d-${id}` });
-    const answer = await this.#call(attempt, 'Deregister', DeregisterRequest.encode(request).finish());
-    return DeregisterResponse.decode(answer).existed;
+    const response = await this.#call(attempt, 'Deregister', DeregisterRequest.encode(request).finish());
+    return DeregisterResponse.decode(response).existed;
   }
 
   async readAll(address: string, consistency: 'linearizable' | 'stale'): Promise<Map<string, number>> {

@@ -23,8 +23,8 @@ export class GrpcCalls {
   call(address: string, path: string, bytes: Uint8Array, timeoutMs: number): Promise<Buffer> {
     return new Promise((resolve, reject) => {
       const deadline = Date.now() + timeoutMs;
-      this.#client(address).makeUnaryRequest(path, same, same, Buffer.from(bytes), { deadline }, (error, answer) =>
-        error === null && answer !== undefined ? resolve(answer) : reject(error ?? new Error('no answer')),
+      this.#client(address).makeUnaryRequest(path, same, same, Buffer.from(bytes), { deadline }, (error, response) =>
+        error === null && response !== undefined ? resolve(response) : reject(error ?? new Error('no answer')),
       );
     });
   }

@@ -34,7 +34,7 @@ const duringMs = 150;
 
 /** Makes the calls one after the other. */
 export async function play(url: string, calls: readonly Call[]): Promise<readonly RecordedResponse[]> {
-  const answers: RecordedResponse[] = [];
+  const responses: RecordedResponse[] = [];
   const named = new Map<string, RecordedResponse>();
   for (const call of calls) {
     const waiting = send(url, call, named);
@@ -42,11 +42,11 @@ export async function play(url: string, calls: readonly Call[]): Promise<readonl
       await new Promise((resolve) => setTimeout(resolve, duringMs));
       await send(url, call.during, named);
     }
-    const answer = await waiting;
-    if (call.as !== undefined) named.set(call.as, answer);
-    answers.push(answer);
+    const response = await waiting;
+    if (call.as !== undefined) named.set(call.as, response);
+    responses.push(response);
   }
-  return answers;
+  return responses;
 }
 
 async function send(url: string, call: Call, named: ReadonlyMap<string, RecordedResponse>): Promise<RecordedResponse> {
@@ -74,8 +74,8 @@ async function send(url: string, call: Call, named: ReadonlyMap<string, Recorded
 
 function filled(text: string, named: ReadonlyMap<string, RecordedResponse>): string {
   return text.replaceAll(/\{(\w+)\.([\w.]+)\}/g, (_, name: string, path: string) => {
-    const answer = named.get(name);
-    const value = path === 'index' ? answer?.index : path.split('.').reduce(partOf, answer?.body);
+    const response = named.get(name);
+    const value = path === 'index' ? response?.index : path.split('.').reduce(partOf, response?.body);
     if (typeof value === 'string' || typeof value === 'number') return `${value}`;
     throw new Error(`${text}: the answer ${name} has no ${path}`);
   });

@@ -251,7 +251,7 @@ export type SimEvent =
       readonly revision: number;
       readonly hash: string;
     }
-  | { readonly kind: 'read-confirmed'; readonly member: MemberId; readonly askedMs: number; readonly index: number }
+  | { readonly kind: 'read-confirmed'; readonly member: MemberId; readonly requestedMs: number; readonly index: number }
   /** A member has checked an instance. `failure` 0: it works. */
   | { readonly kind: 'probed'; readonly member: MemberId; readonly key: KeyText; readonly failure: number }
   | { readonly kind: 'invoked'; readonly operation: Operation }

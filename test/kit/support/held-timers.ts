@@ -1,6 +1,6 @@
 import { onTestFinished, vi } from 'vitest';
 import { SystemClock } from '../../../src/base/system-clock.ts';
-import { ManualClock } from '../twins/manual-clock.ts';
+import { ManualClock } from '../fakes/manual-clock.ts';
 
 /**
  * Moves the SystemClock timers of one duration to a manual clock, until the test ends. A test with real sockets can

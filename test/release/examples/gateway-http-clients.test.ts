@@ -28,7 +28,7 @@ const instance: RequestListener = (request, response) => {
   } else request.pipe(response);
 };
 
-const answers = [
+const responses = [
   'form 200 a=1',
   'slow 200 xxxx',
   'refused 413 too large',
@@ -69,17 +69,17 @@ function needs(context: TestContext, what: string, command: string, ...args: rea
 
 it("Java's standard client gets the responses of the instance, and a WebSocket", async (context) => {
   needs(context, 'a JDK of Java 17', 'javac', '-version');
-  expect((await printed('java', 'HttpCalls.java')).split('\n')).toEqual([...answers, 'socket hello', '']);
+  expect((await printed('java', 'HttpCalls.java')).split('\n')).toEqual([...responses, 'socket hello', '']);
 });
 
 it("Go's standard client gets the responses of the instance", async (context) => {
   needs(context, 'Go', 'go', 'version');
-  expect((await printed('go', 'run', 'http_calls.go')).split('\n')).toEqual([...answers, '']);
+  expect((await printed('go', 'run', 'http_calls.go')).split('\n')).toEqual([...responses, '']);
 });
 
 it("Python's standard client gets the responses of the instance", async (context) => {
   needs(context, 'Python 3.10', 'python3', '--version');
-  expect((await printed('python3', 'http_calls.py')).split('\n')).toEqual([...answers, '']);
+  expect((await printed('python3', 'http_calls.py')).split('\n')).toEqual([...responses, '']);
 });
 
 it('curl gets the response of the instance, even if it offers HTTP/2', async (context) => {

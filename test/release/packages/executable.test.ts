@@ -150,8 +150,8 @@ describe('the executable', () => {
     const gateway = start(['gateway', '--config', 'g.yaml']);
     await vi.waitFor(() => expect(gateway.output).toContain('serves'), soon);
     const json = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}' };
-    const answer = await fetch(`http://127.0.0.1:${port}/health/grpc.health.v1.Health/Check`, json);
-    expect(await answer.json()).toEqual({ status: 'SERVING' });
+    const response = await fetch(`http://127.0.0.1:${port}/health/grpc.health.v1.Health/Check`, json);
+    expect(await response.json()).toEqual({ status: 'SERVING' });
     await vi.waitFor(() => expect(collector.spans).toMatchObject([{ name: 'POST /health/*' }]), soon);
   });
 

@@ -99,9 +99,9 @@ it('the Consul recipe of docs/guides/spring-boot.md works as written', async (co
 
   const untilAnswered = (...ports: readonly unknown[]): Promise<void> =>
     vi.waitFor(async () => {
-      const answers = new Set<string>();
-      for (let i = 0; i < 6; i++) answers.add(await answerTo(command));
-      expect(answers).toEqual(new Set(ports.map((port) => `hello from ${String(port)}`)));
+      const responses = new Set<string>();
+      for (let i = 0; i < 6; i++) responses.add(await answerTo(command));
+      expect(responses).toEqual(new Set(ports.map((port) => `hello from ${String(port)}`)));
     }, patiently);
   const drain = ['drain', 'greeter', '--id', `greeter-${second}@127.0.0.1`];
   await rollcall(...drain);

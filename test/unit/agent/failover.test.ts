@@ -5,7 +5,7 @@ import { MemberPool } from '../../../src/agent/members/member-pool.ts';
 import { ResponseCache } from '../../../src/agent/members/response-cache.ts';
 import { ConsulCluster } from '../../kit/doubles/consul-cluster.ts';
 import { MemoryAgent } from '../../kit/doubles/memory-agent.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 let cluster: ConsulCluster;
 let agent: MemoryAgent;

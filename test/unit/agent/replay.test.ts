@@ -118,7 +118,7 @@ describe('an agent', () => {
     const { clusterId, state } = cluster.replica('a');
     await cluster.changeAccess({ kind: 'enforce', enforcement: 'off' });
     const revisionOf = (given: Partial<AccessOptions>, id = clusterId): number => {
-      const unused = { permissions: {}, wallMs: () => 0, onRefused: () => undefined, onChanged: () => undefined };
+      const unused = { permissions: {}, wallMs: () => 0, onRejected: () => undefined, onChanged: () => undefined };
       const access = new Access({ ...unused, state: () => state, administrators: [], ...given } as AccessOptions);
       return new CallerPermissions(access, { clusterId: id, state }).revision;
     };

@@ -7,7 +7,7 @@ import type { Attempt } from '../../../src/agent/members/transport.ts';
 import { Parameters } from '../../../src/frontends/consul/parameters.ts';
 import { ConsulCluster } from '../../kit/doubles/consul-cluster.ts';
 import { MemoryAgent } from '../../kit/doubles/memory-agent.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import type { IncomingMessage } from 'node:http';
 
 it('rejects the token with the most requests, and ends its oldest query for another token', async () => {

@@ -40,7 +40,7 @@ function setUp({ level = 5, wallMs = (): number => 1 } = {}) {
     status: () => ({ peers: [{ levels: { min: 1, max: driver.state.featureLevel } }] }),
   } as unknown as Replica;
   const nothing = (): void => undefined;
-  const options = { administrators: ['cert:op'], wallMs, onRefused: nothing, onChanged: nothing };
+  const options = { administrators: ['cert:op'], wallMs, onRejected: nothing, onChanged: nothing };
   const access = new Access({ permissions, ...options, state: () => driver.state });
   return { api: new AccessApi({ replica, access, wallMs }), access, replica, member, change };
 }

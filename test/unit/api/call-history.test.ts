@@ -8,7 +8,7 @@ import { encode } from '../../../src/registry/api/methods/encode.ts';
 import { CallHistory, callHistoryLimits } from '../../../src/registry/api/traffic/call-history.ts';
 import { CallStats } from '../../../src/registry/api/traffic/call-stats.ts';
 import type { CallDigest } from '../../../src/registry/api/traffic/map-types.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 const { seriesMax, stepMs, versionsMax, windowMsMax } = callHistoryLimits;
 const all = (): boolean => true;
@@ -23,7 +23,7 @@ function twoMembers() {
     const replica = {
       memberId,
       status: () => ({ peers: [{ memberId: 'b' }] }),
-      onQuestion: (_topic: string, handler: PeerQueryHandler) => handlers.set(memberId, handler),
+      onQuery: (_topic: string, handler: PeerQueryHandler) => handlers.set(memberId, handler),
       ask: async (to: string, _topic: string, bytes: Uint8Array) => handlers.get(to)?.(memberId, bytes),
     };
     const report = (digest: Partial<CallDigest>, intervalMs = 5_000, caller = 'default/shop'): void => {

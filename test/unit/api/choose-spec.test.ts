@@ -8,7 +8,7 @@ import { featureLevels } from '../../../src/domain/feature-levels.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { reachableAddress } from '../../../src/frontends/grpc/call-context.ts';
 import { noSessions, ReplicaDouble } from '../../kit/doubles/replica-double.ts';
-import { fieldOf, plainEndpoint, refusalOf } from '../../kit/support/api/requests.ts';
+import { fieldOf, plainEndpoint, rejectionOf } from '../../kit/support/api/requests.ts';
 import { sentFields } from '../../kit/doubles/sent-fields.ts';
 import { permissiveAccess } from '../../kit/doubles/permissive-access.ts';
 
@@ -48,7 +48,7 @@ describe('a registration', () => {
   });
 
   it('is rejected with a field error if there is no default', () => {
-    expect(refusalOf(() => parseRegister(bytesOf(smallest)))).toBe(
+    expect(rejectionOf(() => parseRegister(bytesOf(smallest)))).toBe(
       'instance.endpoints[0].address: is required: this member cannot see ' +
         'at which address other machines reach the caller',
     );

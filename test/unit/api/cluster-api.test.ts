@@ -87,11 +87,11 @@ describe('cluster admin operations', () => {
     expect(await api.listMembers(caller)).toEqual(left);
     expect(left).toMatchObject({ index: 6, removedIds: ['c'], members: [{ memberId: 'a' }, { memberId: 'b' }] });
     expect([await api.transferLeadership('b', caller), await api.transferLeadership('', caller)]).toEqual(['b', 'b']);
-    const refusal = new RollcallError('CHANGE_UNDER_WAY', 'another change is under way', { retryAfterMs: 100 });
-    replica.admin.refusals.push(refusal, refusal);
-    await expect(api.changeMembership(request, caller)).rejects.toBe(refusal);
-    await expect(api.transferLeadership('', caller)).rejects.toBe(refusal);
-    replica.admin.unreadable = refusal;
-    await expect(api.listMembers(caller)).rejects.toBe(refusal);
+    const rejection = new RollcallError('CHANGE_UNDER_WAY', 'another change is under way', { retryAfterMs: 100 });
+    replica.admin.refusals.push(rejection, rejection);
+    await expect(api.changeMembership(request, caller)).rejects.toBe(rejection);
+    await expect(api.transferLeadership('', caller)).rejects.toBe(rejection);
+    replica.admin.unreadable = rejection;
+    await expect(api.listMembers(caller)).rejects.toBe(rejection);
   });
 });

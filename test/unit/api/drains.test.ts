@@ -57,8 +57,8 @@ describe('a drain', () => {
     [{ id: 'gone' }, 0, ['a', 'b', 'c']],
   ])('of %j excludes %i instances until it ends', async (selector, instances, left) => {
     const double = filled();
-    const answer = await drain(double, { selector, reason: 'disk' });
-    expect(answer).toMatchObject({ instances, header: { revision: double.replica.driver.revision } });
+    const response = await drain(double, { selector, reason: 'disk' });
+    expect(response).toMatchObject({ instances, header: { revision: double.replica.driver.revision } });
     expect(await callable(double)).toEqual(left);
     expect(await undrain(double, { selector })).toMatchObject({ existed: true });
     expect(await callable(double)).toEqual(['a', 'b', 'c']);
@@ -177,7 +177,7 @@ describe('a drain', () => {
         state: () => double.replica.state,
         administrators: [],
         wallMs: () => 1,
-        onRefused: () => undefined,
+        onRejected: () => undefined,
         onChanged: (change) => changes.push(change),
       }),
     });

@@ -91,14 +91,14 @@ describe('answers', () => {
     await setPolicy({ route: { shares: [{ version: 'v2', percent: 1 }] } });
     const { open, take } = connect();
     open(1, { zone: 'a' });
-    const answers = await take();
-    expect(answers.flatMap(targetsOf)).toEqual([
+    const responses = await take();
+    expect(responses.flatMap(targetsOf)).toEqual([
       'i1 group 1 priority 0 990000',
       'i2 group 1 priority 1 1000000',
       'i3 group 0 priority 0 10000',
       'i4 group 1 priority 2 1000000',
     ]);
-    expect(answers).toMatchObject([{ followId: 1, sequence: 1, excluded: ['i5: down'] }]);
+    expect(responses).toMatchObject([{ followId: 1, sequence: 1, excluded: ['i5: down'] }]);
   });
 
   it('wait for the acknowledgement, which drains wait for too', async () => {
@@ -134,12 +134,12 @@ describe('answers', () => {
     open(1);
     open(2, { limit: 5 });
     for (const [i, caller] of ['x', 'x', 'y'].entries()) open(3 + i, { caller }, { withMetadata: true });
-    const answers = await take();
-    const lists = answers.map(targetsOf);
+    const responses = await take();
+    const lists = responses.map(targetsOf);
     expect(lists.map(({ length }) => length)).toEqual([140, 5, 128, 128, 128]);
     expect(lists[3]).toEqual(lists[2]);
     expect(lists[4]).not.toEqual(lists[2]);
-    expect(answers[2]?.targets[0]?.metadata).toEqual(metadata);
+    expect(responses[2]?.targets[0]?.metadata).toEqual(metadata);
     expect(state.largestBytes).toBeLessThan(followLimits.answerBytesMax);
   });
 

@@ -79,11 +79,11 @@ describe('ListNamespaces', () => {
     const seen: string[] = [];
     let pageToken = '';
     do {
-      const answer = await api.listNamespaces({ ...page, pageSize: 2, pageToken }, caller);
-      expect(answer.namespaces.length).toBeLessThanOrEqual(2);
-      expect(answer.firstRevision).toBe(6);
-      seen.push(...answer.namespaces.map(({ namespace, services }) => `${namespace} ${services}`));
-      pageToken = answer.nextPageToken;
+      const response = await api.listNamespaces({ ...page, pageSize: 2, pageToken }, caller);
+      expect(response.namespaces.length).toBeLessThanOrEqual(2);
+      expect(response.firstRevision).toBe(6);
+      seen.push(...response.namespaces.map(({ namespace, services }) => `${namespace} ${services}`));
+      pageToken = response.nextPageToken;
     } while (pageToken !== '');
     expect(seen).toEqual(['ops 1', 'shop 2', 'shop-2 1']);
     const shops = await api.listNamespaces({ ...page, prefix: 'shop' }, caller);

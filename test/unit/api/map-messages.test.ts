@@ -13,7 +13,7 @@ const version = { ...readVersionFigures(empty), version: 'v1', ...figures };
 const totals = { caller: 'a/b', identity: 'c', target: 'a/d', programs: 2, reporting: 1, ...figures };
 const edge = { ...readMapArrow(empty, { versions: 0 }), ...totals, versions: [version] };
 const response = { arrows: [edge], truncated: true };
-const { question, answer } = mapMessages['map-edges'];
+const { query, response: reply } = mapMessages['map-edges'];
 
 describe('the peer query of the map', () => {
   it('uses the newest topic that the level allows', () => {
@@ -22,24 +22,24 @@ describe('the peer query of the map', () => {
 
   it('keeps the wire format of each topic', () => {
     const samples = mapTopics.flatMap((topic): [string, Uint8Array][] => [
-      [`${topic}-request`, mapMessages[topic].question.encode({ name: 'a/b' })],
-      [`${topic}-response`, mapMessages[topic].answer.encode(response)],
+      [`${topic}-request`, mapMessages[topic].query.encode({ name: 'a/b' })],
+      [`${topic}-response`, mapMessages[topic].response.encode(response)],
     ]);
     const kept = golden('map-queries-v10.hex', new Map(samples));
-    const decoded = mapTopics.map((topic) => mapMessages[topic].answer.answerIn(kept.get(`${topic}-response`)));
+    const decoded = mapTopics.map((topic) => mapMessages[topic].response.responseIn(kept.get(`${topic}-response`)));
     expect(decoded).toEqual([{ ...response, arrows: [{ ...edge, versions: [] }] }, response, response]);
   });
 
   it('skips the fields of a newer member', () => {
     const writer = new WireWriter();
-    expect(question.decode(writer.uint(99, 1).string(1, 'a/b').finish())).toEqual({ name: 'a/b' });
+    expect(query.decode(writer.uint(99, 1).string(1, 'a/b').finish())).toEqual({ name: 'a/b' });
     writeMapArrow(writer.string(99, 'new').beginMessage(1).uint(99, 1), edge);
-    expect(answer.decode(writer.endMessage().bool(2, true).finish())).toEqual(response);
+    expect(reply.decode(writer.endMessage().bool(2, true).finish())).toEqual(response);
   });
 
   it('has defaults for the fields that an older member lacks', () => {
     const bytes = new WireWriter().beginMessage(1).string(3, 'a/d').endMessage().finish();
-    expect(answer.decode(bytes)).toMatchObject({
+    expect(reply.decode(bytes)).toMatchObject({
       arrows: [{ caller: '', target: 'a/d', meanUs: 0, versions: [] }],
       truncated: false,
     });
@@ -49,12 +49,12 @@ describe('the peer query of the map', () => {
     const many = Array.from({ length: apiLimits.mapArrowsMax + excess }, () => edge);
     const versions = Array.from({ length: versionsMax + excess }, () => version);
     for (const arrows of [many, [{ ...edge, versions }]]) {
-      const decoded = answer.answerIn(answer.encode({ ...response, arrows }));
+      const decoded = reply.responseIn(reply.encode({ ...response, arrows }));
       expect(decoded?.arrows.length).toBe(excess === 0 ? arrows.length : undefined);
     }
   });
 
   it('treats a malformed response as none', () => {
-    expect(answer.answerIn(answer.encode(response).subarray(0, -1))).toBeUndefined();
+    expect(reply.responseIn(reply.encode(response).subarray(0, -1))).toBeUndefined();
   });
 });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { batch, items } from './parse-requests.ts';
-import { fieldOf, plainSpec, refusalOf } from '../../kit/support/api/requests.ts';
+import { fieldOf, plainSpec, rejectionOf } from '../../kit/support/api/requests.ts';
 
 const { v1 } = rollcall;
 type Batch = rollcall.v1.BatchRegisterRequest.$Properties;
@@ -50,6 +50,6 @@ describe('a batch', () => {
   });
 
   it('gets an error that lists the lifetimes if it has none', () => {
-    expect(refusalOf(() => batch({}))).toBe('lifetime: is missing, set one of ttl_ms, lease_id or persistent');
+    expect(rejectionOf(() => batch({}))).toBe('lifetime: is missing, set one of ttl_ms, lease_id or persistent');
   });
 });

@@ -4,7 +4,7 @@ import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { parseDiscover } from '../../../src/registry/api/registry/parse-reads.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { discoverWith, texts, watchWith } from './parse-requests.ts';
-import { fieldOf, refusalOf } from '../../kit/support/api/requests.ts';
+import { fieldOf, rejectionOf } from '../../kit/support/api/requests.ts';
 
 const { v1 } = rollcall;
 type Filter = rollcall.v1.InstanceFilter.$Properties;
@@ -90,13 +90,13 @@ describe('a filter', () => {
     // Ignoring a newer version's condition would return unwanted instances.
     const filter = Buffer.from([0x0a, 1, 0x78, 0x68, 1]);
     const request = Buffer.concat([Buffer.from([0x12, 1, 0x61, 0x3a, filter.length]), filter]);
-    expect(refusalOf(() => parseDiscover(request))).toMatch(
+    expect(rejectionOf(() => parseDiscover(request))).toMatch(
       /^filter: has conditions that this member does not support/,
     );
   });
 
   it('says what is wrong with a range of versions', () => {
-    expect(refusalOf(() => discoverWith({ versionRange: '1.2.3.4' }))).toBe(
+    expect(rejectionOf(() => discoverWith({ versionRange: '1.2.3.4' }))).toBe(
       'filter.version_range: has "1.2.3.4", a version has three numbers',
     );
   });

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { parseSession } from '../../../src/registry/api/sessions/parse-session.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { operations, session, write } from './parse-requests.ts';
-import { fieldOf, plainSpec, refusalOf } from '../../kit/support/api/requests.ts';
+import { fieldOf, plainSpec, rejectionOf } from '../../kit/support/api/requests.ts';
 
 const { v1 } = rollcall;
 const a = (count: number): string => 'a'.repeat(count);
@@ -128,7 +128,7 @@ describe('a message of a session', () => {
 
   it('may name each instance only once, across all kinds of operation', () => {
     const twice = (operation: Operation): string =>
-      refusalOf(() => write({ operations: [...operations(5), operation, ...operations(7).slice(6)] }));
+      rejectionOf(() => write({ operations: [...operations(5), operation, ...operations(7).slice(6)] }));
     const problem = 'write.operations[5]: names "shop/cart/i2" again, instances must be unique';
     expect(twice({ register: { instance: { ...plainSpec, id: 'i2' } } })).toBe(problem);
     expect(twice({ update: { instance: { ...plainSpec, id: 'i2' } } })).toBe(problem);

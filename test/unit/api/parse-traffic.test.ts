@@ -8,7 +8,7 @@ import {
   parseUndrain,
 } from '../../../src/registry/api/traffic/parse-traffic.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { refusalOf } from '../../kit/support/api/requests.ts';
+import { rejectionOf } from '../../kit/support/api/requests.ts';
 
 const { v1 } = rollcall;
 const service = 'web';
@@ -59,12 +59,12 @@ describe('requests about callable instances', () => {
     ['key: is required', () => parseReportHealth(new Uint8Array(0))],
     ['key.id: is required', () => parseReportHealth(v1.ReportHealthRequest.encode({ key: { service } }).finish())],
   ])('are rejected: %s', (problem, parse) => {
-    expect(refusalOf(parse)).toContain(problem);
+    expect(rejectionOf(parse)).toContain(problem);
   });
 
   it('reject a selector of a newer version, which could mean fewer instances', () => {
     const selector = Buffer.from([0x20, 1, 0x30, 1]);
     const request = Buffer.concat([Buffer.from([0x12, 1, 0x61, 0x1a, selector.length]), selector]);
-    expect(refusalOf(() => parseDrain(request))).toBe('selector: has fields that this member does not know');
+    expect(rejectionOf(() => parseDrain(request))).toBe('selector: has fields that this member does not know');
   });
 });

@@ -4,7 +4,7 @@ import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { Recoveries, recoveryStepMs } from '../../../src/registry/api/traffic/recoveries.ts';
 import { ServiceSets } from '../../../src/registry/api/traffic/service-sets.ts';
 import { RegistryDriver } from '../../kit/doubles/registry-driver.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 it('calls return from a fallback while nobody asks, and equally for all interfaces', () => {
   const [driver, clock, sets, listeners] = [

@@ -155,11 +155,11 @@ describe('writes', () => {
 
   it('propagate replica errors', async () => {
     const { replica, api } = setUp();
-    replica.refusal = new RollcallError('MEMBER_FENCED', 'fenced', { retryAfterMs: 10 });
-    expect(await errorOf(api.register(register('i'), caller))).toBe(replica.refusal);
-    expect(await errorOf(api.discover(discover, caller))).toBe(replica.refusal);
-    expect(await errorOf(api.discover({ ...discover, consistency: 'stale' }, caller))).toBe(replica.refusal);
-    expect(await errorOf(api.listServices({ ...list, consistency: 'stale' }, caller))).toBe(replica.refusal);
+    replica.rejection = new RollcallError('MEMBER_FENCED', 'fenced', { retryAfterMs: 10 });
+    expect(await errorOf(api.register(register('i'), caller))).toBe(replica.rejection);
+    expect(await errorOf(api.discover(discover, caller))).toBe(replica.rejection);
+    expect(await errorOf(api.discover({ ...discover, consistency: 'stale' }, caller))).toBe(replica.rejection);
+    expect(await errorOf(api.listServices({ ...list, consistency: 'stale' }, caller))).toBe(replica.rejection);
   });
 });
 
@@ -303,7 +303,7 @@ describe('calls in flight', () => {
 
   it('release their slot when they fail', async () => {
     const { replica, api } = setUp(1);
-    replica.refusal = new RollcallError('NO_LEADER', 'none', { retryAfterMs: 10 });
+    replica.rejection = new RollcallError('NO_LEADER', 'none', { retryAfterMs: 10 });
     for (let i = 0; i < 3; i++) expect((await errorOf(api.register(register('i'), caller))).reason).toBe('NO_LEADER');
   });
 });

@@ -27,9 +27,9 @@ export class TestStream implements SessionSink {
     this.#cluster = cluster;
   }
 
-  send(answer: SessionResponse): void {
+  send(response: SessionResponse): void {
     if (this.ended !== undefined) throw new Error('an answer behind the end');
-    this.answers.push(answer);
+    this.answers.push(response);
   }
 
   end(error: RollcallError | undefined): void {
@@ -38,13 +38,13 @@ export class TestStream implements SessionSink {
   }
 
   all<Kind extends SessionResponse['kind']>(kind: Kind): Answer<Kind>[] {
-    return this.answers.filter((answer): answer is Answer<Kind> => answer.kind === kind);
+    return this.answers.filter((response): response is Answer<Kind> => response.kind === kind);
   }
 
   /** The first matching response of a kind. */
   next<Kind extends SessionResponse['kind']>(
     kind: Kind,
-    fits: (answer: Answer<Kind>) => boolean = () => true,
+    fits: (response: Answer<Kind>) => boolean = () => true,
   ): Promise<Answer<Kind>> {
     return this.#cluster.until(`a ${kind}`, () => this.all(kind).find(fits));
   }

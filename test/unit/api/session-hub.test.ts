@@ -102,7 +102,7 @@ describe('session streams', () => {
     const { stream: busy } = await all.open('a');
     expect(busy.call.full).toBe(false);
     let room = 0;
-    busy.call.onRoom(() => room++);
+    busy.call.onCapacity(() => room++);
     for (let sequence = 1; sequence <= apiLimits.sessionWritesQueuedMax; sequence++) {
       expect(busy.call.full).toBe(false);
       busy.call.receive({ kind: 'write', sequence, operations: [start(`w${sequence}`)] });

@@ -24,7 +24,7 @@ describe('SessionSlots', () => {
     const slots = new SessionSlots(1);
     await slots.enter();
     const refused = [slots.enter(), slots.enter()].map((entered) => entered.catch((error: unknown) => error));
-    slots.refuseWaiting();
+    slots.rejectWaiting();
     for (const error of await Promise.all(refused)) {
       expect(error).toMatchObject({ reason: 'NO_LEADER', retryable: true });
     }

@@ -44,10 +44,10 @@ class Harness {
   }
 
   open(sessionId = 0, attachment = 0, clusterId = ''): TestStream {
-    const answers: SessionResponse[] = [];
-    const stream: { -readonly [Key in keyof TestStream]?: TestStream[Key] } = { answers, ended: undefined };
+    const responses: SessionResponse[] = [];
+    const stream: { -readonly [Key in keyof TestStream]?: TestStream[Key] } = { answers: responses, ended: undefined };
     const sink = {
-      send: (answer: SessionResponse) => void answers.push(answer),
+      send: (response: SessionResponse) => void responses.push(response),
       end: (error: RollcallError | undefined) => void (stream.ended = error?.reason ?? ''),
     };
     const request = { sessionId, ttlMs: sessionId === 0 ? 5_000 : 0, requestId: '', attachment, clusterId };
@@ -165,12 +165,12 @@ it('a write and a close with lost responses are retried, and applied once', asyn
 describe('ended streams', () => {
   it('release their write slots, even during a retry delay', async () => {
     const { hub, replica, open } = bound(new Harness());
-    replica.refusal = new RollcallError('NO_LEADER', 'none', { retryAfterMs: 100 });
+    replica.rejection = new RollcallError('NO_LEADER', 'none', { retryAfterMs: 100 });
     const opening = Array.from({ length: apiLimits.sessionWritesInFlightMax }, () => open());
     await settled();
     for (const { call } of opening) call.close();
     await settled();
-    replica.refusal = undefined;
+    replica.rejection = undefined;
     const next = open();
     for (let sequence = 1; sequence <= apiLimits.sessionWritesInFlightMax + 1; sequence++) {
       next.call.receive(write(sequence, 'x'));
@@ -182,7 +182,7 @@ describe('ended streams', () => {
 
   it('release their queued bytes', async () => {
     const { replica, open } = bound(new Harness());
-    replica.refusal = new RollcallError('NO_LEADER', 'none', { retryAfterMs: 100 });
+    replica.rejection = new RollcallError('NO_LEADER', 'none', { retryAfterMs: 100 });
     const spec = { name: nameOf('x'), bytes: new Uint8Array(1024 * 1024), unknownFields: 0 };
     const large = { kind: 'register', spec, restore: false, ownIncarnation: 0 } as const;
     const streams = Array.from({ length: apiLimits.sessionBytesQueuedMax / spec.bytes.length }, () => open());

@@ -18,7 +18,7 @@ import {
 import { RollcallError } from '../../../src/domain/errors.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { plainSpec, refusalOf, registerBytes, specBytes } from '../../kit/support/api/requests.ts';
+import { plainSpec, rejectionOf, registerBytes, specBytes } from '../../kit/support/api/requests.ts';
 
 const { v1 } = rollcall;
 
@@ -78,29 +78,31 @@ describe('strict decoding', () => {
     ['an unknown field that is cut off', joined(spec, [0xa2, 0x06, 5, 0]), 'MALFORMED_MESSAGE instance'],
     ['an unknown varint longer than needed', joined(spec, [0xa0, 0x06, 0x80, 0x00]), 'MALFORMED_MESSAGE instance'],
   ];
-  for (const [what, bytes, refusal] of cases) {
-    it(`rejects ${what}`, () => expect(refusalOf(() => checkSpec(bytes))).toMatch(refusal));
+  for (const [what, bytes, rejection] of cases) {
+    it(`rejects ${what}`, () => expect(rejectionOf(() => checkSpec(bytes))).toMatch(rejection));
   }
 
   it('reports garbage outside any field as a malformed message', () => {
-    expect(refusalOf(() => parseRegister(Buffer.from([0x07])))).toBe('MALFORMED_MESSAGE');
-    expect(refusalOf(() => parseRegister(Buffer.from('this is no protobuf')))).not.toBe('');
+    expect(rejectionOf(() => parseRegister(Buffer.from([0x07])))).toBe('MALFORMED_MESSAGE');
+    expect(rejectionOf(() => parseRegister(Buffer.from('this is no protobuf')))).not.toBe('');
   });
 
   it('rejects two members of a oneof', () => {
     const bytes = joined(registerBytes(), [0x20, 0x01]);
-    expect(refusalOf(() => parseRegister(bytes))).toMatch(/^lifetime: has ttl_ms and persistent/);
+    expect(rejectionOf(() => parseRegister(bytes))).toMatch(/^lifetime: has ttl_ms and persistent/);
     const both = v1.WatchRequest.encode({ create: { watchId: 1 } }).finish();
-    expect(refusalOf(() => parseWatch(joined(both, sized(2, [0x08, 1]))))).toMatch(/^request: has create and cancel/);
+    expect(rejectionOf(() => parseWatch(joined(both, sized(2, [0x08, 1]))))).toMatch(/^request: has create and cancel/);
   });
 
   it('accepts only 0 and 1 as booleans, and numbers up to 2^53 - 1', () => {
-    expect(refusalOf(() => parseRegister(joined(registerBytes(), [0x28, 2])))).toBe('if_absent: is 2, must be 0 to 1');
+    expect(rejectionOf(() => parseRegister(joined(registerBytes(), [0x28, 2])))).toBe(
+      'if_absent: is 2, must be 0 to 1',
+    );
     expect(
       parseRegister(registerBytes({}, { ttlMs: 1_000, ifIncarnation: Number.MAX_SAFE_INTEGER })).ifIncarnation,
     ).toBe(Number.MAX_SAFE_INTEGER);
     const above = [0x30, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x10];
-    expect(refusalOf(() => parseRegister(joined(registerBytes(), above)))).toMatch(
+    expect(rejectionOf(() => parseRegister(joined(registerBytes(), above)))).toMatch(
       /^if_incarnation: number above 2\^53-1/,
     );
   });
@@ -134,12 +136,12 @@ describe('strict decoding', () => {
     expect(parseKeepAlive(Buffer.from([0x0a, 2, 5, 6])).leaseIds).toEqual([5, 6]);
     expect(parseKeepAlive(Buffer.from([0x08, 5, 0x08, 6])).leaseIds).toEqual([5, 6]);
     expect(parseKeepAlive(Buffer.from([0x08, 5, 0x0a, 2, 7, 5])).leaseIds).toEqual([5, 7, 5]);
-    expect(refusalOf(() => parseKeepAlive(Buffer.from([0x0a, 2, 0x85, 0x00])))).toMatch(/^lease_ids\[0\]: over-long/);
+    expect(rejectionOf(() => parseKeepAlive(Buffer.from([0x0a, 2, 0x85, 0x00])))).toMatch(/^lease_ids\[0\]: over-long/);
   });
 
   it('stops at the first element above the limit', () => {
     const million = Buffer.alloc(1_000_000, Buffer.from([0x22, 0]));
-    expect(refusalOf(() => checkSpec(million))).toMatch(/^instance.endpoints: has more than 16 elements/);
+    expect(rejectionOf(() => checkSpec(million))).toMatch(/^instance.endpoints: has more than 16 elements/);
   });
 
   it('decodes any valid spec that protobufjs writes', () => {

@@ -28,7 +28,7 @@ function ruled(...rules: readonly Omit<Rule, 'verbs'>[]): { readonly access: Acc
     state: () => double.replica.state,
     administrators: [operator.actor],
     wallMs: () => 1,
-    onRefused: nothing,
+    onRejected: nothing,
     onChanged: nothing,
   });
   const double = new ConfigDouble({ access });

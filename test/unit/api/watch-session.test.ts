@@ -133,7 +133,7 @@ describe('a watch session', () => {
 
   it('ends watches with the error of the replica', async () => {
     const h = new Harness();
-    h.replica.refusal = new RollcallError('MEMBER_FENCED', 'fenced', { retryAfterMs: 1 });
+    h.replica.rejection = new RollcallError('MEMBER_FENCED', 'fenced', { retryAfterMs: 1 });
     h.create();
     h.create({ watchId: 2, consistency: 'stale' });
     await settled();
@@ -266,7 +266,7 @@ describe('a watch session', () => {
     }).toThrow(RollcallError);
     // The sink accepted one before it applied backpressure.
     expect(refused).toBe(1_001);
-    h.replica.refusal = new RollcallError('NO_LEADER', 'none', { retryAfterMs: 1 });
+    h.replica.rejection = new RollcallError('NO_LEADER', 'none', { retryAfterMs: 1 });
     h.replica.release();
     await settled();
     h.sink.credit = Infinity;

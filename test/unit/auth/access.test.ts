@@ -18,7 +18,7 @@ function setUp(
   const driver = new Driver();
   driver.raiseLevel(level);
   const nothing = (): void => undefined;
-  const options = { administrators: [], isBehind, isRemoved, wallMs: () => 1, onRefused: nothing, onChanged: nothing };
+  const options = { administrators: [], isBehind, isRemoved, wallMs: () => 1, onRejected: nothing, onChanged: nothing };
   const access = new Access({ permissions, ...options, state: () => driver.state });
   const change = (command: AccessCommand): void => {
     driver.apply({ kind: 'change-table', table: accessTableName, command: encodeAccessCommand(command) });

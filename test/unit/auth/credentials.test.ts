@@ -34,7 +34,7 @@ it('does not verify cluster tokens as JWTs, and denies no token while catching u
     administrators: [],
     isBehind: () => isBehind,
     wallMs: () => 1,
-    onRefused: nothing,
+    onRejected: nothing,
     onChanged: nothing,
   });
   const asked: string[] = [];

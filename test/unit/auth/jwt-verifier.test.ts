@@ -4,7 +4,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { jwtAlgorithms, jwtLimits, JwtVerifier } from '../../../src/registry/auth/jwt-verifier.ts';
 import { RollcallError } from '../../../src/domain/errors.ts';
 import { cases, firstSeed } from '../../kit/project/effort.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { inSeconds, issuerName, issuerWith, KeysDouble, newKey, setOf, signed } from '../../kit/support/auth/tokens.ts';
 
 const clock = new ManualClock();
@@ -12,11 +12,11 @@ const key = await newKey('first');
 const other = await newKey('second');
 const secret = 'planted-secret';
 
-async function verifierWith(keys: KeysDouble, bounds: Partial<typeof jwtLimits> = {}): Promise<JwtVerifier> {
-  return JwtVerifier.open([issuerWith(keys)], clock, { ...jwtLimits, ...bounds });
+async function verifierWith(keys: KeysDouble, limits: Partial<typeof jwtLimits> = {}): Promise<JwtVerifier> {
+  return JwtVerifier.open([issuerWith(keys)], clock, { ...jwtLimits, ...limits });
 }
 
-async function refusalOf(verifier: JwtVerifier, token: string): Promise<RollcallError> {
+async function rejectionOf(verifier: JwtVerifier, token: string): Promise<RollcallError> {
   const error: unknown = await verifier.verify(token).then(
     () => undefined,
     (reason: unknown) => reason,
@@ -55,7 +55,7 @@ describe('a valid token', () => {
   });
 });
 
-const refusals: readonly (readonly [string, () => Promise<string>, RegExp])[] = [
+const rejections: readonly (readonly [string, () => Promise<string>, RegExp])[] = [
   ['for another audience', () => signed(clock, key, { aud: 'vault' }), /not for the audience "rollcall"/],
   ['for no audience', () => signed(clock, key, { aud: undefined }), /no claim "aud"/],
   ['that expires now', () => signed(clock, key, { exp: inSeconds(clock, 0) }), /has expired/],
@@ -91,9 +91,9 @@ const refusals: readonly (readonly [string, () => Promise<string>, RegExp])[] = 
 ];
 
 describe('a token is rejected', () => {
-  it.each(refusals)('%s, without revealing the token', async (_name, make, problem) => {
+  it.each(rejections)('%s, without revealing the token', async (_name, make, problem) => {
     const token = await make();
-    const error = await refusalOf(await verifierWith(new KeysDouble(key)), token);
+    const error = await rejectionOf(await verifierWith(new KeysDouble(key)), token);
     expect([error.reason, error.cause]).toEqual(['UNAUTHENTICATED', undefined]);
     expect(error.message).toMatch(problem);
     for (const part of [...token.split('.'), secret].filter((text) => text !== '')) {
@@ -103,8 +103,8 @@ describe('a token is rejected', () => {
 
   it('if it is longer than the limit', async () => {
     const verifier = await verifierWith(new KeysDouble(key));
-    expect((await refusalOf(verifier, 'x'.repeat(jwtLimits.tokenUnitsMax))).message).toMatch(/not a JWT/);
-    expect((await refusalOf(verifier, 'x'.repeat(jwtLimits.tokenUnitsMax + 1))).message).toMatch(/more than 8192/);
+    expect((await rejectionOf(verifier, 'x'.repeat(jwtLimits.tokenUnitsMax))).message).toMatch(/not a JWT/);
+    expect((await rejectionOf(verifier, 'x'.repeat(jwtLimits.tokenUnitsMax + 1))).message).toMatch(/more than 8192/);
   });
 
   it('after any change of one character that alters its meaning', async () => {
@@ -137,7 +137,7 @@ describe('a verified token', () => {
     await verifier.verify(token);
     expect(signatures.count).toBe(1);
     own.advance(1);
-    expect((await refusalOf(verifier, token)).message).toMatch(/has expired/);
+    expect((await rejectionOf(verifier, token)).message).toMatch(/has expired/);
   });
 
   it('is rejected after its key was withdrawn', async () => {
@@ -146,7 +146,7 @@ describe('a verified token', () => {
     const token = await signed(clock, key);
     await verifier.verify(token);
     keys.current = keys.next = setOf(other);
-    expect((await refusalOf(verifier, token)).message).toMatch(/does not publish/);
+    expect((await rejectionOf(verifier, token)).message).toMatch(/does not publish/);
   });
 
   it('is evicted from a full cache by newer ones', async () => {
@@ -167,14 +167,14 @@ describe('many tokens at once', () => {
     const tokens = await Promise.all(Array.from({ length: 40 }, (_, i) => signed(clock, other, { sub: `${i}` })));
     const forged = await Promise.all(tokens.map((_, i) => signed(clock, { ...other, kid: 'first' }, { sub: `${i}` })));
     const signatures = watchedSignatures();
-    const all = await Promise.all(forged.map((token) => refusalOf(verifier, token)));
+    const all = await Promise.all(forged.map((token) => rejectionOf(verifier, token)));
     expect(new Set(all.map(({ message }) => message))).toEqual(new Set(['the token has an invalid signature']));
     expect(signatures).toEqual({ count: 40, most: jwtLimits.atOnceMax });
     expect(await verifier.verify(await signed(clock, key))).toMatchObject({ subject: 'web' });
   });
 
   it('are rejected beyond the limit, with a hint to retry', async () => {
-    const verifier = await verifierWith(new KeysDouble(key), { underWayMax: 2 });
+    const verifier = await verifierWith(new KeysDouble(key), { inFlightMax: 2 });
     const tokens = await Promise.all(['a', 'b', 'c'].map((sub) => signed(clock, key, { sub })));
     const results = await Promise.allSettled(tokens.map((token) => verifier.verify(token)));
     expect(results.map(({ status }) => status)).toEqual(['fulfilled', 'fulfilled', 'rejected']);
@@ -205,7 +205,7 @@ describe('the keys of an issuer', () => {
 
   it('cause a retryable error if they were never loaded', async () => {
     const verifier = await verifierWith(new KeysDouble());
-    expect(await refusalOf(verifier, await signed(clock, key))).toMatchObject({
+    expect(await rejectionOf(verifier, await signed(clock, key))).toMatchObject({
       reason: 'NOT_SERVING',
       retryable: true,
     });

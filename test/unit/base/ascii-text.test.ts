@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { asciiText, rememberedBytesMax } from '../../../src/base/encoding/wire-reader.ts';
+import { asciiText, cachedTextBytesMax } from '../../../src/base/encoding/wire-reader.ts';
 
 function read(text: string): string | undefined {
   const bytes = Uint8Array.from([0xff, 0xff, ...Buffer.from(text), 0xff]).subarray(1);
@@ -16,7 +16,7 @@ it('decodes more strings than its cache holds, twice', () => {
   expect(texts.map(read)).toEqual(texts);
 });
 
-it.each([rememberedBytesMax, rememberedBytesMax + 1])('reads %i bytes only if all are ASCII', (length) => {
+it.each([cachedTextBytesMax, cachedTextBytesMax + 1])('reads %i bytes only if all are ASCII', (length) => {
   const text = '\u007f'.repeat(length);
   expect([read(text), read(text), read(`${text.slice(2)}é`)]).toEqual([text, text, undefined]);
 });

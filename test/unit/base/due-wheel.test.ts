@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { type DueEntry, DueWheel } from '../../../src/base/due-wheel.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 class Entry implements DueEntry {
   slot: number | undefined;

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { timerMsMax } from '../../../src/base/clock.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 /** A clock and the labels of what fired, each with its time. */
 function recorded(): { clock: ManualClock; fired: string[]; note: (label: string) => () => void } {

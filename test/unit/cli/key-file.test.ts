@@ -267,7 +267,7 @@ describe('an export', () => {
     ['a\r', 'its value has more than one line'],
     ['a'.repeat(65_534), 'a line has at most 65536 bytes'],
   ])('for `docker run --env-file` rejects what Docker cannot read', (text, why) => {
-    const refusal = `A cannot be put in a file for \`docker run --env-file\`: ${why}`;
-    expect(() => exportText([entryOf('A', text)], 'docker', '')).toThrow(refusal);
+    const rejection = `A cannot be put in a file for \`docker run --env-file\`: ${why}`;
+    expect(() => exportText([entryOf('A', text)], 'docker', '')).toThrow(rejection);
   });
 });

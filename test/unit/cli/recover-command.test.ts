@@ -16,7 +16,7 @@ const says = (memberId: string, lastTerm: number, lastIndex: number, clusterId =
   ({ memberId, clusterId, lastTerm, lastIndex }) as MemberReport;
 
 /** Why recovering member a is rejected, given these reports and lost voters; '' if it is allowed. */
-function refusal(reports: readonly MemberReport[], ...gone: readonly string[]): string {
+function rejection(reports: readonly MemberReport[], ...gone: readonly string[]): string {
   try {
     checkAlone(own, reports, gone);
     return '';
@@ -27,23 +27,25 @@ function refusal(reports: readonly MemberReport[], ...gone: readonly string[]): 
 
 describe('rollcall cluster recover', () => {
   it('accepts only the most up-to-date survivor', () => {
-    expect(refusal([says('b', 7, 100)], 'c', 'd', 'e')).toBe('');
-    expect(refusal([says('b', 7, 101)], 'c', 'd', 'e')).toBe('b has newer data than this member');
+    expect(rejection([says('b', 7, 100)], 'c', 'd', 'e')).toBe('');
+    expect(rejection([says('b', 7, 101)], 'c', 'd', 'e')).toBe('b has newer data than this member');
     // A longer log of an older term can lack what was acknowledged.
-    expect(refusal([says('b', 6, 900)], 'c', 'd', 'e')).toBe('');
-    expect(refusal([says('b', 8, 1)], 'c', 'd', 'e')).toBe('b has newer data than this member');
+    expect(rejection([says('b', 6, 900)], 'c', 'd', 'e')).toBe('');
+    expect(rejection([says('b', 8, 1)], 'c', 'd', 'e')).toBe('b has newer data than this member');
     // Members of a released version do not report the term.
-    expect(refusal([says('b', 0, 101)], 'c', 'd', 'e')).toBe('b has newer data than this member');
+    expect(rejection([says('b', 0, 101)], 'c', 'd', 'e')).toBe('b has newer data than this member');
   });
 
   it('fails while a majority of the same cluster responds', () => {
-    expect(refusal([says('b', 7, 9), says('c', 7, 9)], 'd', 'e')).toBe('a majority is there: this member and b and c');
-    expect(refusal([says('b', 7, 9), says('c', 7, 9, 'beef')], 'c', 'd', 'e')).toBe('');
+    expect(rejection([says('b', 7, 9), says('c', 7, 9)], 'd', 'e')).toBe(
+      'a majority is there: this member and b and c',
+    );
+    expect(rejection([says('b', 7, 9), says('c', 7, 9, 'beef')], 'c', 'd', 'e')).toBe('');
   });
 
   it('requires --gone to list exactly the unresponsive voters', () => {
-    expect(refusal([says('b', 7, 9)], 'c', 'd')).toBe('no answer from e');
-    expect(refusal([says('b', 7, 9)], 'b', 'c', 'd', 'e')).toBe('--gone: b is running and still has its data');
-    expect(refusal([], 'x')).toBe('--gone: x is not a voter of the cluster');
+    expect(rejection([says('b', 7, 9)], 'c', 'd')).toBe('no answer from e');
+    expect(rejection([says('b', 7, 9)], 'b', 'c', 'd', 'e')).toBe('--gone: b is running and still has its data');
+    expect(rejection([], 'x')).toBe('--gone: x is not a voter of the cluster');
   });
 });

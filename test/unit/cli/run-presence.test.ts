@@ -3,7 +3,7 @@ import { Presence, type PresenceListener } from '../../../src/cli/run/run-presen
 import type { RollcallClient } from '../../../src/client/client.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 import type { SessionOptions } from '../../../src/client/session/session-types.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 it('reports why reconnecting fails, not why the last stream ended', async () => {
   const session = { register: () => new Promise(() => {}), abandon: () => {} };

@@ -37,9 +37,11 @@ const channel: Channel = {
 };
 const runtime = () => ({ clock: cluster.clock, random: cluster.random, connect: () => channel });
 
-async function cli(line: string, ask?: CliIo['ask']) {
+async function cli(line: string, prompt?: CliIo['prompt']) {
   const [stdout, stderr] = [new Captured(), new Captured()];
-  const exitCode = await cluster.outcome(runCli(line.split(' '), testIo({ stdout, stderr, ask, runtime: runtime() })));
+  const exitCode = await cluster.outcome(
+    runCli(line.split(' '), testIo({ stdout, stderr, prompt, runtime: runtime() })),
+  );
   return { exitCode, stdout: stdout.text, stderr: stderr.text };
 }
 

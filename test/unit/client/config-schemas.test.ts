@@ -3,7 +3,7 @@ import { ClientError } from '../../../src/client/client-error.ts';
 import { fromEntry } from '../../../src/client/config/config-entry.ts';
 import { ConfigSchemas } from '../../../src/client/config/config-schemas.ts';
 import { clientLimits } from '../../../src/client/limits.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 const header = { revision: 1, member: 'a', clusterId: 'c', consistency: 'linearizable', ageMs: 0 } as const;
 const clock = new ManualClock();

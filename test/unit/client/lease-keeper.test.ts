@@ -33,8 +33,8 @@ function member(statusOf: (leaseId: number, n: number) => Status | 'silent', ttl
         renewals.times.push(net.clock.monotonicMs());
         const results = leaseIds.map((leaseId) => ({ leaseId, status: statusOf(leaseId, n), ttlMs }));
         if (results.some(({ status }) => status === 'silent')) return;
-        const answer = { results: results.map((each) => ({ ...each, status: each.status as number })) };
-        stream.write(Buffer.from(v1.KeepAliveResponse.encode(answer).finish()));
+        const response = { results: results.map((each) => ({ ...each, status: each.status as number })) };
+        stream.write(Buffer.from(v1.KeepAliveResponse.encode(response).finish()));
       });
     },
   });

@@ -50,10 +50,10 @@ describe('a session whose stream breaks', () => {
     });
     const b = h.member();
     const session = h.session([a, b]);
-    const answer = await h.settled(session.register(web('1')), 'the registration');
-    expect(h.book.instances.get('default/web/1')).toMatchObject({ incarnation: answer.incarnation });
-    expect(h.book.revision).toBe(answer.incarnation);
-    expect(answer.replaced).toBe(false);
+    const response = await h.settled(session.register(web('1')), 'the registration');
+    expect(h.book.instances.get('default/web/1')).toMatchObject({ incarnation: response.incarnation });
+    expect(h.book.revision).toBe(response.incarnation);
+    expect(response.replaced).toBe(false);
     expect(h.book.writes.map(({ sequence }) => sequence)).toEqual([1, 1]);
     await h.settled(session.register(web('2')), 'the next registration');
     expect(h.book.writes.at(-1)?.sequence).toBe(2);
@@ -164,12 +164,12 @@ describe('a session whose stream breaks', () => {
 
   it('tries every member without delay, then backs off', async () => {
     const times: number[] = [];
-    const refuse: Script = (_, at) => {
+    const reject: Script = (_, at) => {
       times.push(h.clock.monotonicMs());
       cut(at);
       return true;
     };
-    const members = [h.member(refuse), h.member(refuse), h.member(refuse)];
+    const members = [h.member(reject), h.member(reject), h.member(reject)];
     h.session(members);
     await h.until(() => times.length >= 15, 'five rounds');
     expect(members.map(({ streams }) => streams).every((streams) => streams >= 4)).toBe(true);
@@ -225,10 +225,10 @@ describe('a session whose stream breaks', () => {
     ['another session', { opened: { sessionId: 9_999, ttlMs: 10_000 } }],
     ['no session', { opened: { sessionId: 0, ttlMs: 10_000 } }],
     ['writes that were never sent', { opened: { sessionId: 101, ttlMs: 10_000, lastSequence: 5 } }],
-  ])('fails over from a member that responds to open with %s', async (_, answer) => {
+  ])('fails over from a member that responds to open with %s', async (_, response) => {
     const a = h.member();
     const b = h.member((_request, at) => {
-      at.send(answer);
+      at.send(response);
       return true;
     });
     const c = h.member();
@@ -429,7 +429,7 @@ describe('a process that was stopped for longer than the time to live', () => {
     expect(h.clock.heldTurns).toBe(1);
     const before = session.remainingMs ?? 0;
     withholds = false;
-    for (const answer of withheld) answer();
+    for (const respond of withheld) respond();
     await h.until(() => (session.remainingMs ?? 0) > before, 'the answer');
     h.clock.releaseTurns();
     await h.until(() => (session.remainingMs ?? 0) > 2_000, 'the session goes on');

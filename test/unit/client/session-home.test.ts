@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { clientLimits } from '../../../src/client/limits.ts';
 import { SessionHome } from '../../../src/client/session/session-home.ts';

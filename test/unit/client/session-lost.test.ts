@@ -56,8 +56,8 @@ describe('a lost instance', () => {
       if (!isWrite(request) || seen++ !== 1) return false;
       // The second registration: something happened to the id right before or right after it.
       const before = isLater ? undefined : h.book.take('default/web/1', by);
-      const answers = at.carryOut(request);
-      at.send(before ?? h.book.take('default/web/1', by), ...answers);
+      const responses = at.carryOut(request);
+      at.send(before ?? h.book.take('default/web/1', by), ...responses);
       return true;
     });
     const session = h.session([a]);

@@ -88,8 +88,8 @@ describe('a session whose member is about to stop', () => {
     });
     const b = h.member();
     const session = h.session([a, b]);
-    const answer = await h.settled(session.register(web('1')), 'the registration');
-    expect([answer.replaced, h.book.revision, b.openStreams]).toEqual([false, answer.incarnation, 1]);
+    const response = await h.settled(session.register(web('1')), 'the registration');
+    expect([response.replaced, h.book.revision, b.openStreams]).toEqual([false, response.incarnation, 1]);
   });
 
   it('survives if the next member has taken over but not yet responded', async () => {

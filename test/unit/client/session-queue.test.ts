@@ -5,7 +5,7 @@ import { encodedWrite, operationOf } from '../../../src/client/session/session-o
 import { SessionQueue } from '../../../src/client/session/session-queue.ts';
 import { v1 } from '../../kit/doubles/fake-member.ts';
 
-const bounds = { operationsMax: 5, bytesMax: 200, writeOperationsMax: 3, writeBytesMax: 120 };
+const limits = { operationsMax: 5, bytesMax: 200, writeOperationsMax: 3, writeBytesMax: 120 };
 
 function operation(id: string, specBytes = 10): Operation {
   const name = { namespace: 'default', service: 'web', id };
@@ -15,20 +15,20 @@ function operation(id: string, specBytes = 10): Operation {
 
 describe('the queue of a session', () => {
   it('accepts operations up to its limits, counting those in flight', () => {
-    const queue = new SessionQueue(bounds);
+    const queue = new SessionQueue(limits);
     for (let i = 0; i < 3; i++) queue.push(operation(String(i)));
     expect(() => queue.assertRoom(10, 1)).not.toThrow();
     expect(() => queue.assertRoom(10, 2)).toThrow(/5 operations of this session have no answer yet/);
     const { bytes } = operation('1');
-    const left = bounds.bytesMax - 3 * bytes.length;
+    const left = limits.bytesMax - 3 * bytes.length;
     expect(() => queue.assertRoom(left, 0)).not.toThrow();
     expect(() => queue.assertRoom(left + 1, 0)).toThrow(/at most 200/);
     queue.takeWrite();
-    expect(() => queue.assertRoom(bounds.bytesMax, 0)).not.toThrow();
+    expect(() => queue.assertRoom(limits.bytesMax, 0)).not.toThrow();
   });
 
   it('fills a write up to its limits, and sends an oversized operation alone', () => {
-    const queue = new SessionQueue({ ...bounds, operationsMax: 100, bytesMax: 10_000 });
+    const queue = new SessionQueue({ ...limits, operationsMax: 100, bytesMax: 10_000 });
     for (let i = 0; i < 4; i++) queue.push(operation(`s${i}`));
     queue.push(operation('l1', 80));
     queue.push(operation('l2', 80));
@@ -62,13 +62,13 @@ describe('the queue of a session', () => {
     );
     fc.assert(
       fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
-        const queue = new SessionQueue({ ...bounds, operationsMax: 1_000, bytesMax: 1_000_000 });
+        const queue = new SessionQueue({ ...limits, operationsMax: 1_000, bytesMax: 1_000_000 });
         const expected = new Map<string, Operation[]>();
         const given: Operation[] = [];
         const pushed: Operation[] = [];
         const give = (taken: readonly Operation[]): void => {
           expect(new Set(taken.map(({ key }) => key)).size).toBe(taken.length);
-          expect(taken.length).toBeLessThanOrEqual(bounds.writeOperationsMax);
+          expect(taken.length).toBeLessThanOrEqual(limits.writeOperationsMax);
           for (const each of taken) {
             expect(expected.get(each.key)?.shift()).toBe(each);
             given.push(each);

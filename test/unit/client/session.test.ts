@@ -82,10 +82,10 @@ describe('a session', () => {
     const a = h.member((request, at) => {
       if (request.write === undefined || request.write === null) return false;
       most = Math.max(most, ++unanswered);
-      const answers = at.carryOut(request);
+      const responses = at.carryOut(request);
       h.net.clock.setTimer(5, () => {
         unanswered -= 1;
-        at.send(...answers);
+        at.send(...responses);
       });
       return true;
     });
@@ -301,12 +301,12 @@ describe('many sessions', () => {
     await h.until(() => held.length === 256, 'the first');
     await h.net.elapse(50);
     expect(held).toHaveLength(256);
-    for (const answer of held.slice(0, 20)) answer();
+    for (const respond of held.slice(0, 20)) respond();
     for (const session of sessions.slice(20, 30)) session.abandon();
     await h.until(() => held.length === 286, 'the next');
-    for (const answer of held.slice(30)) answer();
+    for (const respond of held.slice(30)) respond();
     await h.until(() => held.length === 300, 'the last');
-    for (const answer of held.slice(286)) answer();
+    for (const respond of held.slice(286)) respond();
     await h.until(() => sessions.filter(({ state }) => state === 'live').length === 290, 'all that were not abandoned');
   });
 

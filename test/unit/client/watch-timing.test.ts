@@ -60,10 +60,10 @@ describe('a watch', () => {
   });
 
   it("prefers a member's error to a refused connection when the first batch times out", async () => {
-    const refusal = { kind: K.WATCH_BATCH_KIND_ENDED, errorReason: 'NO_LEADER', errorMessage: 'none leads' };
+    const rejection = { kind: K.WATCH_BATCH_KIND_ENDED, errorReason: 'NO_LEADER', errorMessage: 'none leads' };
     const creates: Create[] = [];
     const a = member((_, send) => {
-      if (creates.length === 1) send(refusal);
+      if (creates.length === 1) send(rejection);
     }, creates);
     const trouble: string[] = [];
     const watch = client(a.address, net.newAddress()).watch({

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { indexOf, untilChanged, type Hold, type Subject } from '../../../src/frontends/consul/blocking.ts';
 import type { Registry } from '../../../src/core/state-machine/interfaces.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 /** A service that changes when the test says so. */
 class Changing implements Subject {

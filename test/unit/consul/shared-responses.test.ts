@@ -4,7 +4,7 @@ import { SharedQuota } from '../../../src/domain/limits/shared-quota.ts';
 import { ResponseWork } from '../../../src/frontends/consul/responses/response-work.ts';
 import { TimeSlices } from '../../../src/base/time-slices.ts';
 import { SharedResponses } from '../../../src/frontends/consul/responses/shared-responses.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 it('computes one response for equal queries of the same instances', async () => {
   const clock = new ManualClock();

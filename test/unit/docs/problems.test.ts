@@ -5,9 +5,9 @@ describe('the problems of a change in docs/reference/errors.md', () => {
   it('match those that members return, without duplicates', () => {
     const replica = repositoryPaths().filter((path) => /^src\/core\/replica\/.*\.ts$/.test(path));
     const given = replica.map(readText).flatMap((text) => [
-      ...[...text.matchAll(/\bmembershipRefused\(\s*'([\w-]+)'/g)].map(([, problem]) => problem),
+      ...[...text.matchAll(/\bmembershipRejected\(\s*'([\w-]+)'/g)].map(([, problem]) => problem),
       // These problems use the Raft core's names.
-      ...[...text.matchAll(/\bcase '([\w-]+)':\s+return membershipRefused\(\s*reason\b/g)].map(
+      ...[...text.matchAll(/\bcase '([\w-]+)':\s+return membershipRejected\(\s*reason\b/g)].map(
         ([, problem]) => problem,
       ),
     ]);

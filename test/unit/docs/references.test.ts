@@ -18,7 +18,7 @@ describe('docs/reference/errors.md', () => {
     .filter((path) => !betweenMembers.includes(path))
     .flatMap((path) => constructionsIn(readText(path)).map((construction) => ({ path, ...construction })));
   /** State machine rejections become errors with the same reason. */
-  const refusals = [...readText('src/core/state-machine/types.ts').matchAll(/^ {2}\| '([A-Z_]+)';?$/gm)].map(
+  const rejections = [...readText('src/core/state-machine/types.ts').matchAll(/^ {2}\| '([A-Z_]+)';?$/gm)].map(
     ([, name]) => name,
   );
 
@@ -35,7 +35,7 @@ describe('docs/reference/errors.md', () => {
   });
 
   it('marks the reasons that are unused or come only from gRPC', () => {
-    const names = [...given.map(({ reason }) => reason), ...refusals, 'INVALID_FIELD'];
+    const names = [...given.map(({ reason }) => reason), ...rejections, 'INVALID_FIELD'];
     const neverGiven = Object.keys(reasonCodes).filter((reason) => !names.includes(reason));
     const said = rows.filter(({ when }) => /^(?:Reserved|Without details, from gRPC): /.test(when));
     // The reason for an abandoned write is a variable, set where the replica gives up.

@@ -10,8 +10,8 @@ const { v1 } = rollcall;
 const header = { revision: 9, member: 'a', clusterId: 'c1', consistency: 'linearizable', ageMs: 0 } as const;
 const name = { namespace: 'default', service: 'cart', id: 'i' };
 
-function shown(answer: SessionResponse): object {
-  return sentFields(v1.SessionResponse.decode(Uint8Array.from(renderSessionResponse(answer))));
+function shown(response: SessionResponse): object {
+  return sentFields(v1.SessionResponse.decode(Uint8Array.from(renderSessionResponse(response))));
 }
 
 describe('a session response', () => {

@@ -12,7 +12,10 @@ const refused = { failure: CheckFailure.CHECK_FAILURE_REFUSED };
 let cluster = new CheckedCluster();
 afterEach(() => cluster.stop());
 
-async function start(options: Omit<MemoryClusterOptions, 'duties'> = {}, idle: readonly string[] = []): Promise<void> {
+async function start(
+  options: Omit<MemoryClusterOptions, 'leaderTasks'> = {},
+  idle: readonly string[] = [],
+): Promise<void> {
   cluster = new CheckedCluster(options);
   for (const id of idle) cluster.idle.add(id);
   await cluster.startAll();
@@ -62,13 +65,13 @@ describe('checks', () => {
 
   it('do not run with older members, and send no requests without checked instances', async () => {
     await start({ levels: { min: 1, max: 5 } });
-    const asked = cluster.members.map(({ id }) => vi.spyOn(cluster.replica(id), 'ask'));
+    const asked = cluster.members.map(({ id }) => vi.spyOn(cluster.replica(id), 'request'));
     await cluster.add('web', 8_000, tcp);
     await cluster.run(4_000);
     expect(cluster.probes).toEqual([]);
     await cluster.stop();
     await start();
-    asked.push(...cluster.members.map(({ id }) => vi.spyOn(cluster.replica(id), 'ask')));
+    asked.push(...cluster.members.map(({ id }) => vi.spyOn(cluster.replica(id), 'request')));
     await cluster.add('web', 8_000, undefined);
     await cluster.run(4_000);
     expect(asked.every(({ mock }) => mock.calls.length === 0)).toBe(true);
@@ -153,7 +156,9 @@ describe('an instance that waits for its first passed check', () => {
     await start();
     await cluster.run(10_000);
     cluster.answer = () => refused;
-    const reports = cluster.members.map(({ id }) => vi.spyOn(cluster.replica(id), 'ask').mockResolvedValue(undefined));
+    const reports = cluster.members.map(({ id }) =>
+      vi.spyOn(cluster.replica(id), 'request').mockResolvedValue(undefined),
+    );
     await register();
     await cluster.run(10_000);
     expect(isUp()).toBe(false);
@@ -169,14 +174,14 @@ describe('an instance that waits for its first passed check', () => {
     cluster.answer = () => refused;
     await register();
     await cluster.run(5_000);
-    vi.spyOn(cluster.replica('b'), 'ask').mockResolvedValue(undefined);
+    vi.spyOn(cluster.replica('b'), 'request').mockResolvedValue(undefined);
     await cluster.run(20_000);
     expect(isUp()).toBe(false);
   });
 
   it.each([[[]], [['c']]])('is up if checks are disabled on all members (silent: %j)', async (silent) => {
     await start({}, ['a', 'b', 'c']);
-    for (const id of silent) vi.spyOn(cluster.replica(id), 'ask').mockResolvedValue(undefined);
+    for (const id of silent) vi.spyOn(cluster.replica(id), 'request').mockResolvedValue(undefined);
     await register();
     await cluster.run(10_000);
     expect(isUp()).toBe(true);

@@ -24,7 +24,7 @@ function report(id: string, options: Partial<HealthReport> = {}, member = cluste
   return cluster.outcome(health.report({ name, failing: false, incarnation: 0, ...options }));
 }
 
-const refusal = (call: Promise<unknown>): Promise<unknown> =>
+const rejection = (call: Promise<unknown>): Promise<unknown> =>
   call.then(
     () => 'taken',
     (error: { reason: string; message: string }) => `${error.reason}: ${error.message}`,
@@ -64,11 +64,11 @@ it('the last of concurrent reports wins', async () => {
 it('invalid reports are rejected with the reason', async () => {
   await cluster.add('checked', 4, { kind: CheckKind.CHECK_KIND_TCP });
   await cluster.add('unchecked', 5, undefined);
-  expect(await refusal(report('absent'))).toBe('UNKNOWN_INSTANCE: default/web/absent is not registered');
-  expect(await refusal(report('checked'))).toMatch(/^INVALID_FIELD: key.id: .* has no TTL check/);
-  expect(await refusal(report('unchecked'))).toMatch(/^INVALID_FIELD: key.id: .* has no TTL check/);
+  expect(await rejection(report('absent'))).toBe('UNKNOWN_INSTANCE: default/web/absent is not registered');
+  expect(await rejection(report('checked'))).toMatch(/^INVALID_FIELD: key.id: .* has no TTL check/);
+  expect(await rejection(report('unchecked'))).toMatch(/^INVALID_FIELD: key.id: .* has no TTL check/);
   await cluster.add('replaced', 6, ttl);
-  expect(await refusal(report('replaced', { incarnation: 1 }))).toMatch(/^SUPERSEDED: .* is now incarnation \d+$/);
+  expect(await rejection(report('replaced', { incarnation: 1 }))).toMatch(/^SUPERSEDED: .* is now incarnation \d+$/);
 });
 
 it('a new or stalled leader restarts the TTL of each service', async () => {

@@ -6,7 +6,7 @@ import { TimeSlices } from '../../../src/base/time-slices.ts';
 import { fileDescriptors } from '../../../src/frontends/grpc/file-descriptors.ts';
 import { apiTypesOf } from '../../../src/frontends/http/api-types.ts';
 import { ConfigEvents } from '../../../src/frontends/http/config-events.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 it('a config stream builds the next batch only after the previous one is consumed', async () => {
   let made = 0;

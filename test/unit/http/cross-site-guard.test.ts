@@ -17,10 +17,10 @@ const strict = {};
 const credentials = new Credentials({ access: permissiveAccess(), connections: undefined, jwt: { verify } });
 const pages = new CrossSiteGuard({ credentials, isOwnName: (name) => name === 'own.example' });
 
-const refuse = (headers: IncomingHttpHeaders, route: Pick<Route, 'byAnyName'>): Promise<void> =>
-  pages.refuse({ headers, socket: {} } as IncomingMessage, route as Route);
+const reject = (headers: IncomingHttpHeaders, route: Pick<Route, 'byAnyName'>): Promise<void> =>
+  pages.reject({ headers, socket: {} } as IncomingMessage, route as Route);
 const answerTo = (headers: IncomingHttpHeaders, route: Pick<Route, 'byAnyName'> = released): Promise<string> =>
-  refuse(headers, route).then(
+  reject(headers, route).then(
     () => 'passes',
     (error: { readonly reason: string }) => error.reason,
   );
@@ -67,7 +67,7 @@ describe('a page', () => {
 it('programs may use any host name, but only on previously released routes', async () => {
   for (const headers of [{}, undici]) {
     expect(await answerTo({ ...headers, host: 'a.example:7403' })).toBe('passes');
-    await expect(refuse({ ...headers, host: 'a.example:7403' }, strict)).rejects.toThrow(
+    await expect(reject({ ...headers, host: 'a.example:7403' }, strict)).rejects.toThrow(
       'unknown host name "a.example:7403": use an address, add the name to listen.webNames, or send',
     );
     expect(await answerTo({ ...headers, host: 'own.example' }, strict)).toBe('passes');

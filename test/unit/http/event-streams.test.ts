@@ -8,7 +8,7 @@ import { JsonFrontEnd, type JsonFrontEndOptions } from '../../../src/frontends/h
 import type { Page } from '../../../src/daemon/http/routes.ts';
 import { textOf } from '../../kit/doubles/consul-cluster.ts';
 import { SmallQuotas } from '../../kit/doubles/small-quotas.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { Quotas } from '../../../src/domain/limits/shared-quota.ts';
 
 function watched(reason: Reason, accept: string): Promise<Page> {

@@ -8,7 +8,7 @@ import { fileDescriptors as files } from '../../../src/frontends/grpc/file-descr
 import { apiTypesOf, messageNamed } from '../../../src/frontends/http/api-types.ts';
 import { JsonApi } from '../../../src/frontends/http/json-api.ts';
 import { jsonText } from '../../../src/frontends/http/json-pieces.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 const instances = Array.from({ length: 200 }, (_, i) => ({ spec: { id: `${i}`, metadata: { a: 'é"'.repeat(300) } } }));
 const bytes = rollcall.v1.DiscoverResponse.encode({ header: { revision: 3 }, instances, firstRevision: 2 }).finish();
@@ -33,7 +33,7 @@ it('a large response counts against the quota until it is closed', async () => {
     files,
     slices,
   });
-  const get = () => api.answer({ method: 'GET', url: '/api/v1/registry/discover?service=web' } as IncomingMessage);
+  const get = () => api.respond({ method: 'GET', url: '/api/v1/registry/discover?service=web' } as IncomingMessage);
   const first = await get();
   expect([first.status, (await get()).status]).toEqual([200, 429]);
   first.onClosed?.();

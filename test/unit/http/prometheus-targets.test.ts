@@ -6,7 +6,7 @@ import { prometheusTargetsRoute } from '../../../src/frontends/http/prometheus-t
 import { ViewBench } from '../../kit/doubles/view-bench.ts';
 import { textOf } from '../../kit/doubles/consul-cluster.ts';
 import type { Page } from '../../../src/daemon/http/routes.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 function get({ cache: views }: ViewBench, query: string, bytesMax = Infinity): Page | Promise<Page> {
   return prometheusTargetsRoute({
@@ -15,7 +15,7 @@ function get({ cache: views }: ViewBench, query: string, bytesMax = Infinity): P
     hold: async () => new SharedQuota(bytesMax).acquire('a', () => undefined, 0),
     slices: new TimeSlices(new ManualClock()),
     views,
-  }).answer({ url: `/?${query}` } as IncomingMessage);
+  }).respond({ url: `/?${query}` } as IncomingMessage);
 }
 
 it('more than 100,000 targets cause an error, so that Prometheus keeps its current list', async () => {

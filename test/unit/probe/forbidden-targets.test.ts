@@ -79,8 +79,8 @@ describe('a prober', () => {
       ],
       allowsLoopback: false,
       networks: [],
-      lookUp: (name, answer) =>
-        answer(
+      lookUp: (name, respond) =>
+        respond(
           null,
           (forbidden[name] ?? []).map((address) => ({ address, family: isIP(address) })),
         ),

@@ -148,7 +148,7 @@ describe('boots', () => {
     core.step({ kind: 'vote-request', ...fromB, fromBoot: 2, term: 2, preVote: true, lastIndex: 0, lastTerm: 0 });
     const ready = core.ready();
     expect(core.leader).toBe('');
-    expect(ready.voidedReads).toEqual([context]);
+    expect(ready.abortedReads).toEqual([context]);
     expect(ready.messages).toMatchObject([{ kind: 'vote-reply', preVote: true, granted: true, toBoot: 2 }]);
   });
 

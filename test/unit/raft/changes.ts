@@ -1,6 +1,6 @@
 import type { MembershipChange } from '../../../src/core/raft/membership-plan.ts';
 import type { MemberId } from '../../../src/core/raft/types.ts';
-import { membershipText, recordOf } from '../../kit/twins/memberships.ts';
+import { membershipText, recordOf } from '../../kit/fakes/memberships.ts';
 import type { Network } from './network.ts';
 
 export const add = (id: MemberId, autoPromote = false): MembershipChange => {

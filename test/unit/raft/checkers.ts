@@ -3,7 +3,7 @@ import { holds, isJoint, leaveJoint } from '../../../src/core/raft/membership.ts
 import type { Membership } from '../../../src/core/raft/membership.ts';
 import { decodeMembership, isMembershipData } from '../../../src/core/raft/system-entries.ts';
 import type { ConfirmedRead, Entry, MemberId, Message, ReadContext, SoftState } from '../../../src/core/raft/types.ts';
-import { mayHaveVote, membershipText } from '../../kit/twins/memberships.ts';
+import { mayHaveVote, membershipText } from '../../kit/fakes/memberships.ts';
 import type { Member, Observer } from './member.ts';
 
 interface Known {

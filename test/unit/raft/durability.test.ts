@@ -48,12 +48,12 @@ describe('Durability', () => {
     durability.restartAt(22, 7);
     expect(durability.durableIndex).toBe(7);
     const snapshot = durability.handOut(24, true);
-    expect(durability.snapshotUnderWay).toBe(true);
+    expect(durability.snapshotInFlight).toBe(true);
     durability.check(24);
     durability.report(before);
     expect(durability.durableIndex).toBe(7);
     durability.report(snapshot);
-    expect([durability.durableIndex, durability.snapshotUnderWay]).toEqual([24, false]);
+    expect([durability.durableIndex, durability.snapshotInFlight]).toEqual([24, false]);
   });
 
   it('follows the version of term and vote', () => {

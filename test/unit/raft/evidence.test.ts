@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { abandonedCandidaciesMax, yieldTicks, yieldsMax } from '../../../src/core/raft/elections.ts';
-import { learnerOf, membershipOf } from '../../kit/twins/memberships.ts';
+import { learnerOf, membershipOf } from '../../kit/fakes/memberships.ts';
 import { Network } from './network.ts';
 import { appendFrom, coreWith, drain, emptyBase, entriesOf, fromB, fromC, makeLeader } from './single.ts';
 
@@ -169,7 +169,7 @@ describe('a suspected leader', () => {
     net.lose();
     net.member('b').raft.suspectLeader();
     net.collect();
-    expect(net.member('b').voided).toEqual([context]);
+    expect(net.member('b').aborted).toEqual([context]);
   });
 });
 

@@ -1,7 +1,7 @@
 import { unreachable } from '../../../src/base/assert.ts';
 import { decodeMembership, isMembershipData } from '../../../src/core/raft/system-entries.ts';
 import type { Entry, Message, Persist, ReadContext, VoteRequest } from '../../../src/core/raft/types.ts';
-import { membershipText } from '../../kit/twins/memberships.ts';
+import { membershipText } from '../../kit/fakes/memberships.ts';
 
 /** `3/2 "x"` is entry 3 of term 2 with data x; an empty entry has no data. */
 export function entryText(entry: Entry): string {

@@ -40,8 +40,8 @@ describe('JointQuorum', () => {
     const seen = new Set<VoteResult>();
     fc.assert(
       fc.property(halves, numbers, (both, reached) => {
-        const answers = [true, true, true, false, false, undefined];
-        const of = (id: string): boolean | undefined => answers[reached[names.indexOf(id)] ?? 0];
+        const responses = [true, true, true, false, false, undefined];
+        const of = (id: string): boolean | undefined => responses[reached[names.indexOf(id)] ?? 0];
         const sets = decidingSets(both);
         let dumb: VoteResult = 'pending';
         if (sets.some((set) => set.every((id) => of(id) === true))) dumb = 'won';

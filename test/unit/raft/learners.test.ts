@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { raftDefaults } from '../../../src/core/raft/config.ts';
 import { promotedSilenceHeartbeatsMax } from '../../../src/core/raft/reconfigure.ts';
 import { add, committed, demote, inForce, promote } from './changes.ts';
-import { learnerOf, membershipOf } from '../../kit/twins/memberships.ts';
+import { learnerOf, membershipOf } from '../../kit/fakes/memberships.ts';
 import { Network } from './network.ts';
 import { ackFromB, appendFrom, coreWith, drain, emptyBase, entriesOf, fromB, fromC, makeLeader } from './single.ts';
 
@@ -88,7 +88,7 @@ describe('a learner', () => {
     net.isolate('d');
     net.member('d').read();
     net.run(25);
-    expect([net.member('d').raft.leader, net.member('d').voided.length]).toEqual(['', 1]);
+    expect([net.member('d').raft.leader, net.member('d').aborted.length]).toEqual(['', 1]);
     expect(net.member('d').raft.status()).toMatchObject({ role: 'follower', term: 1, pendingReads: 0 });
     net.heal();
     net.run(3);

@@ -3,7 +3,7 @@ import { InvariantError } from '../../../src/base/assert.ts';
 import { heldMessagesMax } from '../../../src/core/raft/outbox.ts';
 import type { Message } from '../../../src/core/raft/types.ts';
 import { bytesOf } from './network.ts';
-import { membershipOf } from '../../kit/twins/memberships.ts';
+import { membershipOf } from '../../kit/fakes/memberships.ts';
 import {
   ackFromB,
   appendFrom,

@@ -27,7 +27,7 @@ export interface Observer {
   wrote?(member: Member, step?: Persist): void;
   applied?(member: Member, entry: Entry): void;
   confirmed?(member: Member, read: ConfirmedRead): void;
-  voided?(member: Member, context: ReadContext): void;
+  aborted?(member: Member, context: ReadContext): void;
   wanted?(member: Member, peer: MemberId): void;
   changed?(member: Member, state: SoftState): void;
 }
@@ -43,7 +43,7 @@ export class Member {
   /** Data of the entries applied in this boot, empty ones left out. */
   applied: Entry[] = [];
   confirmed: ConfirmedRead[] = [];
-  voided: ReadContext[] = [];
+  aborted: ReadContext[] = [];
   snapshotsWanted: MemberId[] = [];
   /** The last membership that the core reported. */
   membership: Membership | undefined;
@@ -86,7 +86,7 @@ export class Member {
     this.unwritten = [];
     this.applied = [];
     this.confirmed = [];
-    this.voided = [];
+    this.aborted = [];
     this.snapshotsWanted = [];
     this.membership = undefined;
     this.committedMembership = undefined;
@@ -131,8 +131,8 @@ export class Member {
     this.committedMembership = ready.committedMembership ?? this.committedMembership;
     this.transfersEnded.push(...ready.transfersEnded);
     this.#apply(ready);
-    this.voided.push(...ready.voidedReads);
-    for (const observer of this.#observers) for (const read of ready.voidedReads) observer.voided?.(this, read);
+    this.aborted.push(...ready.abortedReads);
+    for (const observer of this.#observers) for (const read of ready.abortedReads) observer.aborted?.(this, read);
     this.snapshotsWanted.push(...ready.snapshotsWanted);
     for (const observer of this.#observers) for (const peer of ready.snapshotsWanted) observer.wanted?.(this, peer);
     for (const read of ready.confirmedReads) {
@@ -189,8 +189,8 @@ export class Member {
 
 /** A Ready must be empty if hasReady() was false, or a real host would miss its contents. */
 function mustBeEmpty(ready: Ready): void {
-  const { messages, committed, confirmedReads, voidedReads, snapshotsWanted, transfersEnded } = ready;
-  const lists = [messages, committed, confirmedReads, voidedReads, snapshotsWanted, transfersEnded];
+  const { messages, committed, confirmedReads, abortedReads, snapshotsWanted, transfersEnded } = ready;
+  const lists = [messages, committed, confirmedReads, abortedReads, snapshotsWanted, transfersEnded];
   const empty = lists.every((list) => list.length === 0) && ready.persist === undefined;
   const news = [ready.softState, ready.membership, ready.committedMembership].some((part) => part !== undefined);
   if (!empty || news) throw new Error(`hasReady() missed ${JSON.stringify(ready)}`);

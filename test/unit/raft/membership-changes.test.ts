@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { MembershipChange } from '../../../src/core/raft/membership-plan.ts';
 import { add, committed, demote, inForce, promote, remove, replace } from './changes.ts';
-import { learnerOf, membershipOf, membershipText, recordOf } from '../../kit/twins/memberships.ts';
+import { learnerOf, membershipOf, membershipText, recordOf } from '../../kit/fakes/memberships.ts';
 import { Network } from './network.ts';
 
 /** Voters a, b and c under leader a; d and e wait with empty disks. */
@@ -407,7 +407,7 @@ describe('a joint state', () => {
     net.run(9);
     expect(net.member('a').raft.role).toBe('leader');
     net.run(1);
-    expect([net.member('a').raft.role, net.member('a').voided]).toEqual(['follower', [context]]);
+    expect([net.member('a').raft.role, net.member('a').aborted]).toEqual(['follower', [context]]);
   });
 
   it('confirms waiting reads as soon as the voters that are left have answered', () => {

@@ -5,7 +5,7 @@ import type { Membership } from '../../../src/core/raft/membership.ts';
 import { MembershipLog } from '../../../src/core/raft/membership-log.ts';
 import { encodeFeatureLevel, encodeMembership } from '../../../src/core/raft/system-entries.ts';
 import type { Entry } from '../../../src/core/raft/types.ts';
-import { membershipOf } from '../../kit/twins/memberships.ts';
+import { membershipOf } from '../../kit/fakes/memberships.ts';
 import { bytesOf } from './network.ts';
 import { cases } from '../../kit/project/effort.ts';
 

@@ -5,7 +5,7 @@ import type { Membership } from '../../../src/core/raft/membership.ts';
 import { planMembershipChange } from '../../../src/core/raft/membership-plan.ts';
 import type { MembershipChange } from '../../../src/core/raft/membership-plan.ts';
 import { decodeMembership, encodeMembership } from '../../../src/core/raft/system-entries.ts';
-import { membershipOf, recordOf } from '../../kit/twins/memberships.ts';
+import { membershipOf, recordOf } from '../../kit/fakes/memberships.ts';
 import { cases } from '../../kit/project/effort.ts';
 
 const numRuns = cases(500);

@@ -15,7 +15,7 @@ import {
 import type { Membership } from '../../../src/core/raft/membership.ts';
 import { planMembershipChange } from '../../../src/core/raft/membership-plan.ts';
 import type { MembershipChange } from '../../../src/core/raft/membership-plan.ts';
-import { learnerOf, membershipOf, membershipText, recordOf } from '../../kit/twins/memberships.ts';
+import { learnerOf, membershipOf, membershipText, recordOf } from '../../kit/fakes/memberships.ts';
 
 const add = (id: string, autoPromote = false): MembershipChange => {
   return { kind: 'add-learner', member: recordOf(id), autoPromote };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { add, committed, demote, inForce, promote, remove } from './changes.ts';
-import { learnerOf, membershipOf, membershipText, recordOf } from '../../kit/twins/memberships.ts';
+import { learnerOf, membershipOf, membershipText, recordOf } from '../../kit/fakes/memberships.ts';
 import type { Settings } from './member.ts';
 import { bytesOf, Network } from './network.ts';
 import { appendFrom, coreWith, drain, emptyBase, entriesOf, fromB } from './single.ts';

@@ -5,7 +5,7 @@ import { isWellFormed, peerNumberMax } from '../../../src/core/raft/message-chec
 import { contextsPerMessageMax } from '../../../src/core/raft/read-forwards.ts';
 import { noMembership } from '../../../src/core/raft/membership.ts';
 import type { Message } from '../../../src/core/raft/types.ts';
-import { learnerOf, membershipOf } from '../../kit/twins/memberships.ts';
+import { learnerOf, membershipOf } from '../../kit/fakes/memberships.ts';
 import { ackFromB, appendFrom, coreWith, drain, emptyBase, entriesOf, fromB, makeLeader } from './single.ts';
 
 const membership = membershipOf(['a', 'b'], { learners: [learnerOf('c')] });

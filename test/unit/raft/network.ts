@@ -7,7 +7,7 @@ import type { MembershipChangeResult } from '../../../src/core/raft/reconfigure.
 import type { MemberId, Message, ProposeResult } from '../../../src/core/raft/types.ts';
 import { Checkers } from './checkers.ts';
 import { Member } from './member.ts';
-import { membershipOf } from '../../kit/twins/memberships.ts';
+import { membershipOf } from '../../kit/fakes/memberships.ts';
 import type { Observer, Settings } from './member.ts';
 
 export const bytesOf = (text: string): Uint8Array => new Uint8Array(Buffer.from(text));

@@ -7,7 +7,7 @@ const limits = { inflightMessagesMax: 2, inflightBytesMax: 1000 };
 /** In `replicate`, the follower holding 5 of the leader's 10 entries. */
 function replicating(): Progress {
   const progress = new Progress(limits, 11, 0);
-  progress.refused(10, 5);
+  progress.rejected(10, 5);
   progress.sent(1, 1, 0);
   progress.acknowledged(5, 0);
   return progress;
@@ -20,21 +20,21 @@ describe('Progress', () => {
     progress.sent(3, 30, 0);
     expect([progress.paused, progress.next, progress.inflights.count]).toEqual([true, 11, 0]);
     expect(() => progress.sent(1, 1, 0)).toThrow(InvariantError);
-    progress.answered(20);
+    progress.responded(20);
     expect([progress.paused, progress.emptyAppendDue(0)]).toEqual([false, true]);
   });
 
   it('backs up to the hint on a rejection, and ignores stale rejections', () => {
     const progress = new Progress(limits, 11, 0);
     progress.sent(0, 0, 0);
-    expect(progress.refused(9, 3)).toBe(false);
+    expect(progress.rejected(9, 3)).toBe(false);
     expect([progress.next, progress.paused]).toEqual([11, true]);
-    expect(progress.refused(10, 3)).toBe(true);
+    expect(progress.rejected(10, 3)).toBe(true);
     expect([progress.next, progress.paused]).toEqual([4, false]);
     // The index drops by one even if the hint is not lower.
-    expect(progress.refused(3, 3)).toBe(true);
+    expect(progress.rejected(3, 3)).toBe(true);
     expect(progress.next).toBe(3);
-    expect(progress.refused(2, 0)).toBe(true);
+    expect(progress.rejected(2, 0)).toBe(true);
     expect(progress.next).toBe(1);
   });
 
@@ -42,7 +42,7 @@ describe('Progress', () => {
     const progress = replicating();
     progress.becomeProbe();
     expect(progress.next).toBe(6);
-    expect(progress.refused(5, 0)).toBe(true);
+    expect(progress.rejected(5, 0)).toBe(true);
     expect([progress.match, progress.next]).toEqual([5, 6]);
   });
 
@@ -62,9 +62,9 @@ describe('Progress', () => {
   it('falls back to the match index when a pipelined append is rejected', () => {
     const progress = replicating();
     progress.sent(2, 20, 0);
-    expect(progress.refused(4, 0)).toBe(false);
-    expect(progress.refused(5, 0)).toBe(false);
-    expect(progress.refused(7, 2)).toBe(true);
+    expect(progress.rejected(4, 0)).toBe(false);
+    expect(progress.rejected(5, 0)).toBe(false);
+    expect(progress.rejected(7, 2)).toBe(true);
     expect([progress.state, progress.next, progress.inflights.count]).toEqual(['probe', 6, 0]);
   });
 
@@ -108,13 +108,13 @@ describe('Progress', () => {
     const progress = replicating();
     progress.becomeSnapshot();
     expect([progress.paused, progress.emptyAppendDue(9)]).toEqual([true, false]);
-    progress.answered(10);
+    progress.responded(10);
     progress.unreachable();
-    expect(progress.refused(5, 0)).toBe(false);
+    expect(progress.rejected(5, 0)).toBe(false);
     expect(progress.state).toBe('snapshot');
     progress.snapshotInstalled(8);
     expect([progress.state, progress.next, progress.paused]).toEqual(['probe', 9, true]);
-    progress.answered(10);
+    progress.responded(10);
     expect([progress.paused, progress.emptyAppendDue(0)]).toEqual([false, true]);
   });
 
@@ -138,7 +138,7 @@ describe('Progress', () => {
 
   it('resets when the follower restarts', () => {
     const progress = replicating();
-    progress.roundAnswered(4);
+    progress.roundAcknowledged(4);
     progress.sent(1, 1, 3);
     progress.restart(11);
     expect([progress.state, progress.match, progress.next, progress.roundAcked]).toEqual(['probe', 0, 11, 0]);
@@ -147,8 +147,8 @@ describe('Progress', () => {
 
   it('keeps the greatest round that was answered', () => {
     const progress = replicating();
-    progress.roundAnswered(4);
-    progress.roundAnswered(2);
+    progress.roundAcknowledged(4);
+    progress.roundAcknowledged(2);
     expect(progress.roundAcked).toBe(4);
   });
 });

@@ -42,8 +42,8 @@ describe('Quorum', () => {
   it('is won when some majority granted, lost when none can any more', () => {
     fc.assert(
       fc.property(reachedByVoters, ([voters, numbers]) => {
-        const answers = [true, false, undefined];
-        const votes = new Map(voters.map((voter, at) => [voter, answers[(numbers[at] ?? 0) % 3]]));
+        const responses = [true, false, undefined];
+        const votes = new Map(voters.map((voter, at) => [voter, responses[(numbers[at] ?? 0) % 3]]));
         const majorities = majoritiesOf(voters);
         let dumb: VoteResult = 'pending';
         if (majorities.some((majority) => majority.every((voter) => votes.get(voter) === true))) dumb = 'won';

@@ -8,7 +8,7 @@ import { bytesOf } from './network.ts';
 import { emptyBase, entriesOf } from './single.ts';
 
 /** The reference model: one array with every entry, never compacted. */
-class Twin {
+class Model {
   entries: Entry[] = [];
   base = 0;
   commit = 0;
@@ -55,27 +55,27 @@ const action: fc.Arbitrary<Action> = fc.oneof(
 /** A point of [low, high], chosen by `at`. */
 const within = (low: number, high: number, at: number): number => low + (at % (high - low + 1));
 
-function entryAfter(twin: Twin, index: number, term: number, data: Uint8Array): Entry {
-  return { index, term, hash: extendPrefixHash(twin.prefix(index - 1).hash, index, term, data), data };
+function entryAfter(model: Model, index: number, term: number, data: Uint8Array): Entry {
+  return { index, term, hash: extendPrefixHash(model.prefix(index - 1).hash, index, term, data), data };
 }
 
-function act(log: RaftLog, twin: Twin, step: Action): void {
+function act(log: RaftLog, model: Model, step: Action): void {
   switch (step.kind) {
     case 'append': {
-      const term = Math.max(1, twin.prefix(twin.last).term) + step.raise;
+      const term = Math.max(1, model.prefix(model.last).term) + step.raise;
       const data = bytesOf('x'.repeat(step.size));
-      twin.entries.push(entryAfter(twin, twin.last + 1, term, data));
-      expect(log.append(term, data)).toEqual(twin.entries.at(-1));
+      model.entries.push(entryAfter(model, model.last + 1, term, data));
+      expect(log.append(term, data)).toEqual(model.entries.at(-1));
       return;
     }
     case 'replace': {
-      const first = within(twin.commit + 1, twin.last + 1, step.at);
-      const term = twin.prefix(twin.last).term + 1;
-      twin.entries.length = first - 1;
+      const first = within(model.commit + 1, model.last + 1, step.at);
+      const term = model.prefix(model.last).term + 1;
+      model.entries.length = first - 1;
       const fresh: Entry[] = [];
       for (let index = first; index < first + step.count; index++) {
-        const entry = entryAfter(twin, index, term, bytesOf(`r${index}`));
-        twin.entries.push(entry);
+        const entry = entryAfter(model, index, term, bytesOf(`r${index}`));
+        model.entries.push(entry);
         fresh.push(entry);
       }
       log.replaceFrom(fresh);
@@ -83,56 +83,56 @@ function act(log: RaftLog, twin: Twin, step: Action): void {
     }
     case 'commit':
       // A lower index than the present one must change nothing.
-      twin.commit = Math.max(twin.commit, within(0, twin.last, step.at));
-      log.commitTo(within(0, twin.last, step.at));
+      model.commit = Math.max(model.commit, within(0, model.last, step.at));
+      log.commitTo(within(0, model.last, step.at));
       return;
     case 'take':
-      take(log, twin, step.bytes);
+      take(log, model, step.bytes);
       return;
     case 'apply':
-      twin.applied = Math.max(twin.applied, within(0, twin.handed, step.at));
-      log.appliedTo(within(0, twin.handed, step.at));
+      model.applied = Math.max(model.applied, within(0, model.handed, step.at));
+      log.appliedTo(within(0, model.handed, step.at));
       return;
     case 'compact':
-      twin.base = within(twin.base, twin.applied, step.at);
-      log.compact(twin.base);
+      model.base = within(model.base, model.applied, step.at);
+      log.compact(model.base);
       return;
     case 'restart':
-      restart(log, twin, step.beyond);
+      restart(log, model, step.beyond);
       return;
     default:
       step satisfies never;
   }
 }
 
-function take(log: RaftLog, twin: Twin, bytesMax: number): void {
+function take(log: RaftLog, model: Model, bytesMax: number): void {
   const expected: Entry[] = [];
   let bytes = 0;
-  for (const entry of twin.entries.slice(twin.handed, twin.commit)) {
+  for (const entry of model.entries.slice(model.handed, model.commit)) {
     bytes += entry.data.length;
     if (expected.length > 0 && bytes > bytesMax) break;
     expected.push(entry);
   }
   expect(log.takeCommitted(bytesMax)).toEqual(expected);
-  twin.handed += expected.length;
+  model.handed += expected.length;
 }
 
-function restart(log: RaftLog, twin: Twin, beyond: number): void {
-  const index = twin.commit + beyond;
-  const term = twin.prefix(twin.last).term + 1;
+function restart(log: RaftLog, model: Model, beyond: number): void {
+  const index = model.commit + beyond;
+  const term = model.prefix(model.last).term + 1;
   // The entries that the snapshot covers beyond the model's are unknown; any will do.
-  twin.entries.length = twin.commit;
-  while (twin.entries.length < index) {
-    twin.entries.push(entryAfter(twin, twin.entries.length + 1, term, bytesOf('s')));
+  model.entries.length = model.commit;
+  while (model.entries.length < index) {
+    model.entries.push(entryAfter(model, model.entries.length + 1, term, bytesOf('s')));
   }
-  twin.base = index;
-  twin.commit = index;
-  twin.handed = index;
-  twin.applied = index;
-  log.restartAt({ index, term, hash: twin.prefix(index).hash });
+  model.base = index;
+  model.commit = index;
+  model.handed = index;
+  model.applied = index;
+  log.restartAt({ index, term, hash: model.prefix(index).hash });
 }
 
-function compare(log: RaftLog, twin: Twin): void {
+function compare(log: RaftLog, model: Model): void {
   const sum = (entries: readonly Entry[]): number => entries.reduce((bytes, entry) => bytes + entry.data.length, 0);
   log.check();
   expect({
@@ -147,22 +147,22 @@ function compare(log: RaftLog, twin: Twin): void {
     uncommitted: log.uncommittedBytes,
     entries: log.between(log.base.index + 1, log.lastIndex + 1),
   }).toEqual({
-    base: twin.base,
-    last: twin.last,
-    lastTerm: twin.prefix(twin.last).term,
-    lastHash: twin.prefix(twin.last).hash,
-    commit: twin.commit,
-    applied: twin.applied,
-    waits: twin.handed < twin.commit,
-    bytes: sum(twin.kept()),
-    uncommitted: sum(twin.entries.slice(twin.commit)),
-    entries: twin.kept(),
+    base: model.base,
+    last: model.last,
+    lastTerm: model.prefix(model.last).term,
+    lastHash: model.prefix(model.last).hash,
+    commit: model.commit,
+    applied: model.applied,
+    waits: model.handed < model.commit,
+    bytes: sum(model.kept()),
+    uncommitted: sum(model.entries.slice(model.commit)),
+    entries: model.kept(),
   });
-  for (const index of [0, twin.base - 1, twin.base, twin.base + 1, twin.last, twin.last + 1]) {
-    const held = twin.base <= index && index <= twin.last;
-    expect(log.prefixAt(index)?.hash).toBe(held ? twin.prefix(index).hash : undefined);
+  for (const index of [0, model.base - 1, model.base, model.base + 1, model.last, model.last + 1]) {
+    const held = model.base <= index && index <= model.last;
+    expect(log.prefixAt(index)?.hash).toBe(held ? model.prefix(index).hash : undefined);
     for (const term of [0, 1, 2, 3, 100]) {
-      if (index >= 0) expect(log.agreementBelow(index, term)).toEqual(twin.agreementBelow(index, term));
+      if (index >= 0) expect(log.agreementBelow(index, term)).toEqual(model.agreementBelow(index, term));
     }
   }
 }
@@ -172,10 +172,10 @@ describe('RaftLog', () => {
     fc.assert(
       fc.property(fc.array(action, { maxLength: 40 }), (actions) => {
         const log = new RaftLog(emptyBase, [], 0, 0);
-        const twin = new Twin();
+        const model = new Model();
         for (const step of actions) {
-          act(log, twin, step);
-          compare(log, twin);
+          act(log, model, step);
+          compare(log, model);
         }
       }),
       { numRuns: 300 },

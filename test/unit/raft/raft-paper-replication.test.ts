@@ -146,8 +146,8 @@ describe('section 5.3, log replication', () => {
     expect(follower.lastIndex).toBe(leader.lastIndex);
     expect(follower.entriesBetween(1, 12)).toEqual(leader.entriesBetween(1, 12));
     // End of 5.3: "one AppendEntries RPC will be required for each term with conflicting entries".
-    const refusals = exchange.filter((message) => message.kind === 'append-reply' && !message.accepted).length;
-    expect(refusals).toBeLessThanOrEqual(2);
+    const rejections = exchange.filter((message) => message.kind === 'append-reply' && !message.accepted).length;
+    expect(rejections).toBeLessThanOrEqual(2);
   });
 
   // 5.3: "When a leader first comes to power, it initializes all nextIndex values to the index just after the last

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Message } from '../../../src/core/raft/types.ts';
 import { entryText } from './format.ts';
 import { Network } from './network.ts';
-import { membershipOf } from '../../kit/twins/memberships.ts';
+import { membershipOf } from '../../kit/fakes/memberships.ts';
 import { ackFromB, appendFrom, coreWith, drain, entriesOf, fromB, makeLeader, servingLeader } from './single.ts';
 
 const membership = membershipOf(['a', 'b', 'c']);
@@ -162,7 +162,7 @@ describe('section 8, client interaction', () => {
     net.settle();
     net.run(20);
     expect(net.member('a').confirmed).toEqual([]);
-    expect(net.member('a').voided).toEqual([context]);
+    expect(net.member('a').aborted).toEqual([context]);
   });
 
   // 8: "Raft as described so far can execute a command multiple times": the core does not inspect commands. It delivers

@@ -14,7 +14,7 @@ describe('ReadRounds', () => {
     rounds.add(read(2));
     rounds.start(5);
     rounds.add(read(3));
-    expect([rounds.newest, rounds.underWay, rounds.size]).toEqual([1, 1, 3]);
+    expect([rounds.newest, rounds.inFlight, rounds.size]).toEqual([1, 1, 3]);
     expect(rounds.confirm(1)).toEqual([
       { context: read(1), index: 5 },
       { context: read(2), index: 5 },
@@ -32,7 +32,7 @@ describe('ReadRounds', () => {
       rounds.start(commit);
     }
     expect(rounds.confirm(2).map((confirmed) => confirmed.index)).toEqual([5, 7]);
-    expect(rounds.underWay).toBe(1);
+    expect(rounds.inFlight).toBe(1);
   });
 
   it('starts no more rounds than its limit', () => {
@@ -41,7 +41,7 @@ describe('ReadRounds', () => {
       rounds.add(read(counter));
       if (rounds.canStart) rounds.start(0);
     }
-    expect([rounds.underWay, rounds.canStart]).toEqual([2, false]);
+    expect([rounds.inFlight, rounds.canStart]).toEqual([2, false]);
     expect(() => rounds.start(0)).toThrow(InvariantError);
     rounds.confirm(1);
     expect(rounds.canStart).toBe(true);
@@ -59,7 +59,7 @@ describe('ReadRounds', () => {
 
   it('starts no round for piggybacked reads, but includes them in any other', () => {
     const rounds = new ReadRounds(100, 2);
-    const patient: ReadContext = { ...read(1), patient: true };
+    const patient: ReadContext = { ...read(1), piggybacked: true };
     rounds.add(patient);
     expect([rounds.canStart, rounds.canJoin]).toEqual([false, true]);
     rounds.add(read(2));
@@ -71,7 +71,7 @@ describe('ReadRounds', () => {
 
   it('remembers after a restart which of its reads are piggybacked', () => {
     const rounds = new ReadRounds(100, 2);
-    rounds.add({ ...read(1), patient: true });
+    rounds.add({ ...read(1), piggybacked: true });
     rounds.start(4);
     rounds.restart();
     expect([rounds.canStart, rounds.canJoin]).toEqual([false, true]);
@@ -121,7 +121,7 @@ describe('ReadRounds', () => {
     rounds.start(5);
     rounds.add(read(2));
     expect(counters(rounds.clear())).toEqual([1, 2]);
-    expect([rounds.size, rounds.newest, rounds.underWay]).toEqual([0, 0, 0]);
+    expect([rounds.size, rounds.newest, rounds.inFlight]).toEqual([0, 0, 0]);
   });
 });
 
@@ -132,9 +132,9 @@ describe('ReadForwards', () => {
     forwards.add(read(2));
     expect(forwards.send(0).map(counters)).toEqual([[1, 2]]);
     expect(forwards.send(0)).toEqual([]);
-    expect(forwards.answered(read(1))).toBe(true);
-    expect(forwards.answered(read(1))).toBe(false);
-    expect(forwards.answered(read(7))).toBe(false);
+    expect(forwards.responded(read(1))).toBe(true);
+    expect(forwards.responded(read(1))).toBe(false);
+    expect(forwards.responded(read(7))).toBe(false);
     expect(forwards.size).toBe(1);
   });
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { RaftCore } from '../../../src/core/raft/raft-core.ts';
 import type { ReadContext } from '../../../src/core/raft/types.ts';
-import { recordOf } from '../../kit/twins/memberships.ts';
+import { recordOf } from '../../kit/fakes/memberships.ts';
 import { Network } from './network.ts';
 import { ackFromB, coreWith, drain, fromB, fromC, leaderOfFive, makeLeader, servingLeader } from './single.ts';
 
@@ -23,7 +23,7 @@ describe('reads on a leader', () => {
     core.step({ kind: 'read-index', ...fromB, term: 1, contexts: [read(1, 'b'), read(2, 'b')] });
     core.readIndex(read(2));
     const ready = core.ready();
-    expect(ready.voidedReads).toEqual([read(2)]);
+    expect(ready.abortedReads).toEqual([read(2)]);
     expect(ready.messages.filter((message) => message.kind === 'read-index-reply')).toMatchObject([
       { to: 'b', index: 0, contexts: [read(2, 'b')] },
     ]);
@@ -44,7 +44,7 @@ describe('reads on a leader', () => {
 
   it('confirms a piggybacked read with the next heartbeat', () => {
     const core = servingLeader({ heartbeatTicks: 2 });
-    core.readIndex({ ...read(1), patient: true });
+    core.readIndex({ ...read(1), piggybacked: true });
     expect(drain(core)).toEqual([]);
     core.tick();
     expect(drain(core)).toEqual([]);
@@ -59,7 +59,7 @@ describe('reads on a leader', () => {
 
   it('includes a piggybacked read from a peer in the next round', () => {
     const core = servingLeader();
-    core.step({ kind: 'read-index', ...fromB, term: 1, contexts: [{ ...read(1, 'b'), patient: true }] });
+    core.step({ kind: 'read-index', ...fromB, term: 1, contexts: [{ ...read(1, 'b'), piggybacked: true }] });
     expect(drain(core)).toEqual([]);
     core.readIndex(read(1));
     expect(drain(core)).toHaveLength(2);
@@ -114,7 +114,7 @@ describe('reads on a leader', () => {
     drain(core);
     core.setEligible(false);
     const ready = core.ready();
-    expect(ready.voidedReads).toEqual([read(1)]);
+    expect(ready.abortedReads).toEqual([read(1)]);
     expect(ready.messages).toMatchObject([
       { kind: 'timeout-now', to: 'b' },
       { kind: 'read-index-reply', to: 'b', index: 0, term: 1 },
@@ -176,14 +176,14 @@ describe('a subsequent read round', () => {
     core.readIndex(read(++counter));
     return drain(core).flatMap(({ kind, to }) => (kind === 'heartbeat' ? [to] : []));
   }
-  function answer(core: RaftCore, round: number, ...peers: readonly string[]): void {
+  function respond(core: RaftCore, round: number, ...peers: readonly string[]): void {
     for (const from of peers) core.step({ kind: 'heartbeat-reply', ...fromB, from, term: 1, round });
   }
   /** c has confirmed round 1, and b has answered later. */
   function afterOneRound(): RaftCore {
     const core = servingLeader({ heartbeatTicks: 2 });
     expect(askedBy(core)).toEqual(['b', 'c']);
-    answer(core, 1, 'c', 'b');
+    respond(core, 1, 'c', 'b');
     return core;
   }
 
@@ -191,7 +191,7 @@ describe('a subsequent read round', () => {
     expect(askedBy(afterOneRound())).toEqual(['c']);
     const five = leaderOfFive();
     askedBy(five);
-    answer(five, 1, 'e', 'c', 'b');
+    respond(five, 1, 'e', 'c', 'b');
     expect(askedBy(five)).toEqual(['c', 'e']);
   });
 
@@ -210,7 +210,7 @@ describe('a subsequent read round', () => {
       { kind: 'heartbeat', to: 'b', round: 2 },
       { kind: 'heartbeat', to: 'c', round: 2 },
     ]);
-    answer(core, 2, 'b');
+    respond(core, 2, 'b');
     expect(core.ready().confirmedReads).toHaveLength(1);
     expect(askedBy(core)).toEqual(['b']);
   });
@@ -242,20 +242,20 @@ describe('reads on a follower', () => {
     core.step({ kind: 'read-index-reply', ...fromB, term: 1, contexts: [read(2)], index: 0 });
     const ready = core.ready();
     expect(ready.confirmedReads).toEqual([{ context: read(1), index: 4 }]);
-    expect(ready.voidedReads).toEqual([read(2)]);
+    expect(ready.abortedReads).toEqual([read(2)]);
   });
 
   it('are aborted at once if no leader is known', () => {
     const core = coreWith();
     core.readIndex(read(1));
-    expect(core.ready().voidedReads).toEqual([read(1)]);
+    expect(core.ready().abortedReads).toEqual([read(1)]);
   });
 
   it('are aborted at once beyond the limit', () => {
     const core = follower({ pendingReadsMax: 1 });
     core.readIndex(read(1));
     core.readIndex(read(2));
-    expect(core.ready().voidedReads).toEqual([read(2)]);
+    expect(core.ready().abortedReads).toEqual([read(2)]);
   });
 
   it.each([
@@ -266,7 +266,7 @@ describe('reads on a follower', () => {
     core.readIndex(read(1));
     drain(core);
     core.step(message);
-    expect(core.ready().voidedReads).toEqual([read(1)]);
+    expect(core.ready().abortedReads).toEqual([read(1)]);
     core.step({ kind: 'read-index-reply', ...fromB, term: 1, contexts: [read(1)], index: 4 });
     expect(core.ready().confirmedReads).toEqual([]);
   });
@@ -275,7 +275,7 @@ describe('reads on a follower', () => {
     const core = follower();
     core.readIndex(read(1));
     while (core.role === 'follower') core.tick();
-    expect(core.ready().voidedReads).toEqual([read(1)]);
+    expect(core.ready().abortedReads).toEqual([read(1)]);
   });
 
   it('are confirmed only by the leader', () => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { add, committed, demote, inForce, promote, remove, replace } from './changes.ts';
-import { learnerOf, membershipOf } from '../../kit/twins/memberships.ts';
+import { learnerOf, membershipOf } from '../../kit/fakes/memberships.ts';
 import { Network } from './network.ts';
 import { coreWith, drain, fromB, fromC } from './single.ts';
 

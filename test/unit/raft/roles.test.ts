@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { learnerOf, membershipOf, recordOf } from '../../kit/twins/memberships.ts';
+import { learnerOf, membershipOf, recordOf } from '../../kit/fakes/memberships.ts';
 import { bytesOf, Network } from './network.ts';
 import { ackFromB, appendFrom, coreWith, drain, emptyBase, entriesOf, fromB, fromC, makeLeader } from './single.ts';
 

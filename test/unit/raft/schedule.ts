@@ -4,7 +4,7 @@ import { holds, isJoint, isVoter, membersOf } from '../../../src/core/raft/membe
 import type { Membership } from '../../../src/core/raft/membership.ts';
 import type { MembershipChange } from '../../../src/core/raft/membership-plan.ts';
 import type { Member } from './member.ts';
-import { learnerOf, membershipOf, membershipText, recordOf } from '../../kit/twins/memberships.ts';
+import { learnerOf, membershipOf, membershipText, recordOf } from '../../kit/fakes/memberships.ts';
 import { bytesOf, Network } from './network.ts';
 
 export interface ScheduleResult {
@@ -347,7 +347,7 @@ class Schedule {
     for (const { id } of membersOf(membership)) this.#mustEqual(net.member(id), leader);
     for (const context of asked) {
       const member = net.member(context.member);
-      const answered = [...member.confirmed.map((read) => read.context), ...member.voided];
+      const answered = [...member.confirmed.map((read) => read.context), ...member.aborted];
       if (!answered.includes(context) && !answered.some((other) => other.counter === context.counter)) {
         throw new Error(`read ${context.counter} of ${member.id} is not answered after the faults ended`);
       }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { add, inForce, promote, remove } from './changes.ts';
-import { learnerOf, membershipOf, membershipText } from '../../kit/twins/memberships.ts';
+import { learnerOf, membershipOf, membershipText } from '../../kit/fakes/memberships.ts';
 import { Network } from './network.ts';
 
 // The published schedules by which changes of one server at a time lost committed entries (raft-dev, 10 July 2015,

@@ -4,7 +4,7 @@ import { raftDefaults } from '../../../src/core/raft/config.ts';
 import type { RaftConfig, RaftInitial } from '../../../src/core/raft/config.ts';
 import { RaftCore } from '../../../src/core/raft/raft-core.ts';
 import type { AppendRequest, Entry, LogBase, Message } from '../../../src/core/raft/types.ts';
-import { membershipOf } from '../../kit/twins/memberships.ts';
+import { membershipOf } from '../../kit/fakes/memberships.ts';
 import { bytesOf } from './network.ts';
 
 export const emptyBase: LogBase = { index: 0, term: 0, hash: emptyPrefixHash };

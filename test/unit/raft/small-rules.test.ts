@@ -6,7 +6,7 @@ import { Inflights } from '../../../src/core/raft/inflights.ts';
 import { ReadForwards } from '../../../src/core/raft/read-forwards.ts';
 import type { Message, ReadContext } from '../../../src/core/raft/types.ts';
 import { promote, remove } from './changes.ts';
-import { learnerOf, membershipOf } from '../../kit/twins/memberships.ts';
+import { learnerOf, membershipOf } from '../../kit/fakes/memberships.ts';
 import { bytesOf, Network } from './network.ts';
 import {
   ackFromB,
@@ -117,8 +117,8 @@ describe('a leader', () => {
     core.step({ kind: 'read-index', ...fromB, term: 1, contexts });
     drain(core);
     for (const peer of [fromB, fromC]) core.step({ kind: 'heartbeat-reply', ...peer, term: 1, round: 1 });
-    const answers = drain(core).filter(({ kind }) => kind === 'read-index-reply');
-    expect(answers).toMatchObject([{ to: 'b', index: 1, contexts }]);
+    const responses = drain(core).filter(({ kind }) => kind === 'read-index-reply');
+    expect(responses).toMatchObject([{ to: 'b', index: 1, contexts }]);
   });
 
   it('probes a follower immediately after message loss', () => {
@@ -200,8 +200,8 @@ describe('a leader', () => {
     const core = coreWith([], { base, hardState, commit: 5, applied: 5 });
     makeLeader(core);
     drain(core);
-    const refusal = { ...ackFromB(2, 0), accepted: false, rejectedIndex: 5, hintIndex: 0, hintTerm: 0 } as Message;
-    core.step(refusal);
+    const rejection = { ...ackFromB(2, 0), accepted: false, rejectedIndex: 5, hintIndex: 0, hintTerm: 0 } as Message;
+    core.step(rejection);
     drain(core);
     expect(core.status().peers[0]).toMatchObject({ id: 'b', state: 'snapshot' });
     core.reportSnapshot('b', { ok: true, index: 5 });

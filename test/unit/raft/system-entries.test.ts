@@ -13,7 +13,7 @@ import {
   isMembershipData,
   isSystemData,
 } from '../../../src/core/raft/system-entries.ts';
-import { learnerOf, membershipOf, recordOf } from '../../kit/twins/memberships.ts';
+import { learnerOf, membershipOf, recordOf } from '../../kit/fakes/memberships.ts';
 
 const full = membershipOf(['a', 'e'], {
   outgoing: ['a', 'b', 'c'].map(recordOf),

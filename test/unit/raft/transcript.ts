@@ -229,7 +229,7 @@ class Session {
       },
       applied: (member, entry) => this.#print(`  ${member.id} applies ${entryText(entry)}`),
       confirmed: (member, read) => this.#print(`  ${member.id} may read ${contextText(read.context)} at ${read.index}`),
-      voided: (member, context) => this.#print(`  ${member.id} gives up ${contextText(context)}`),
+      aborted: (member, context) => this.#print(`  ${member.id} gives up ${contextText(context)}`),
       wanted: (member, peer) => this.#print(`  ${member.id} wants a snapshot for ${peer}`),
       changed: (member, state) => {
         const reads = state.ownTermCommitted ? ' serves reads' : '';

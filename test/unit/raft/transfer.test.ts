@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { demote, inForce, remove } from './changes.ts';
-import { learnerOf, membershipOf, recordOf } from '../../kit/twins/memberships.ts';
+import { learnerOf, membershipOf, recordOf } from '../../kit/fakes/memberships.ts';
 import { Network } from './network.ts';
 import { ackFromB, appendFrom, coreWith, drain, entriesOf, fromB, fromC, makeLeader, servingLeader } from './single.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { followerOf, othersOf, refusalOf, started } from './cluster-helpers.ts';
+import { followerOf, othersOf, rejectionOf, started } from './cluster-helpers.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 
 /** Cuts or heals the links between a member and these peers, in both directions. */
@@ -22,10 +22,10 @@ describe('admin operations while members are down', () => {
       const leader = await cluster.leader();
       const third = followerOf(cluster, leader);
       const order = { kind: 'remove', memberId: third } as const;
-      expect(await refusalOf(cluster, cluster.replica(leader).admin.changeMembership(order, false))).toContain(
+      expect(await rejectionOf(cluster, cluster.replica(leader).admin.changeMembership(order, false))).toContain(
         'QUORUM_AT_RISK',
       );
-      expect(await refusalOf(cluster, cluster.register(leader, 'x'))).toBe('no refusal');
+      expect(await rejectionOf(cluster, cluster.register(leader, 'x'))).toBe('no refusal');
     }
   });
 
@@ -38,10 +38,10 @@ describe('admin operations while members are down', () => {
     cluster.kill(followerOf(cluster, leader));
     const order = { kind: 'promote', memberId: 'd' } as const;
     for (const force of [true, false]) {
-      const refusal = await refusalOf(cluster, cluster.replica(leader).admin.changeMembership(order, force));
-      expect(refusal).toContain('QUORUM_AT_RISK');
+      const rejection = await rejectionOf(cluster, cluster.replica(leader).admin.changeMembership(order, force));
+      expect(rejection).toContain('QUORUM_AT_RISK');
     }
-    expect(await refusalOf(cluster, cluster.register(leader, 'x'))).toBe('no refusal');
+    expect(await rejectionOf(cluster, cluster.register(leader, 'x'))).toBe('no refusal');
   });
 
   it('does not transfer leadership to a dead member, and keeps accepting writes', async () => {
@@ -49,9 +49,9 @@ describe('admin operations while members are down', () => {
     const leader = await started(cluster);
     const [dead = '', third = ''] = othersOf(cluster, leader);
     cluster.kill(dead);
-    const order = refusalOf(cluster, cluster.replica(leader).admin.transferLeadership(dead));
+    const order = rejectionOf(cluster, cluster.replica(leader).admin.transferLeadership(dead));
     const beganMs = cluster.clock.monotonicMs();
-    expect(await refusalOf(cluster, cluster.register(leader, 'x'))).toBe('no refusal');
+    expect(await rejectionOf(cluster, cluster.register(leader, 'x'))).toBe('no refusal');
     expect(cluster.clock.monotonicMs() - beganMs).toBeLessThan(100);
     expect(await order).toContain('TRANSFER_FAILED');
     // Without a target, leadership goes to a live member.
@@ -67,9 +67,9 @@ describe('admin operations while members are down', () => {
     apart(cluster, leader, 'cut');
     const order = { kind: 'remove', memberId: 'd' } as const;
     const { admin } = cluster.replica(leader);
-    const first = refusalOf(cluster, admin.changeMembership(order, false));
+    const first = rejectionOf(cluster, admin.changeMembership(order, false));
     await cluster.run(20);
-    expect(await refusalOf(cluster, admin.changeMembership(order, false))).not.toBe('no refusal');
+    expect(await rejectionOf(cluster, admin.changeMembership(order, false))).not.toBe('no refusal');
     expect(await first).not.toBe('no refusal');
   });
 });
@@ -107,7 +107,7 @@ describe('a member that stops', () => {
     const follower = followerOf(cluster, leader);
     cluster.network.cut(leader, follower);
     await cluster.run(5);
-    const write = refusalOf(cluster, cluster.execute(follower, { kind: 'grant-lease', ttlMs: 10_000 }, 'r1'));
+    const write = rejectionOf(cluster, cluster.execute(follower, { kind: 'grant-lease', ttlMs: 10_000 }, 'r1'));
     await cluster.run(10);
     await cluster.outcome(cluster.replica(follower).stop(100));
     expect(await write).toContain('OUTCOME_UNKNOWN');

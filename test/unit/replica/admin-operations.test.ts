@@ -44,7 +44,7 @@ class Bench {
   soft: SoftState = { role: 'leader', term: 1, leader: 'a', ownTermCommitted: true };
   asked: Uint8Array[] = [];
   readonly proposed: MembershipChange[] = [];
-  /** The response to `askForm`. */
+  /** The response to `requestBootstrapState`. */
   found: FormState | undefined;
   connected: string[] = [];
   /** Peers were heard at 1. */
@@ -66,7 +66,8 @@ class Bench {
       formState: () => formOf('a', 'formed'),
       ownAddress,
       consensus: {
-        askForm: () => (this.found === undefined ? Promise.reject(nobody()) : Promise.resolve(this.found)),
+        requestBootstrapState: () =>
+          this.found === undefined ? Promise.reject(nobody()) : Promise.resolve(this.found),
         changeMembership: (changes) => {
           this.proposed.push(...changes);
           return Promise.resolve({ outcome: 'accepted', index: ++this.index, term: 1 });
@@ -75,8 +76,8 @@ class Bench {
         transferLeadership: () => Promise.resolve({ accepted: true }),
         status: () => ({ core: undefined, logBytes: 0, peers: this.connected.map(connectedPeer) }),
       },
-      ask: (_to, request) => {
-        if (request.kind === 'order') this.asked.push(request.order);
+      request: (_to, request) => {
+        if (request.kind === 'admin') this.asked.push(request.operation);
         return true;
       },
       timeoutTicks: 39,
@@ -141,10 +142,10 @@ describe('AdminOperations', () => {
     // None of them has reached the core.
     expect(await told(promote())).toBe('OVERLOADED');
     expect(await told(bench.orders.transferLeadership('c'))).toBe('OVERLOADED');
-    const answers: ExecuteOutcome[] = [];
-    bench.orders.handle('b', encodeOperation({ kind: 'transfer', to: 'b' }), (outcome) => answers.push(outcome));
+    const responses: ExecuteOutcome[] = [];
+    bench.orders.handle('b', encodeOperation({ kind: 'transfer', to: 'b' }), (outcome) => responses.push(outcome));
     await settled();
-    expect(answers).toMatchObject([{ ok: false, error: { reason: 'OVERLOADED' } }]);
+    expect(responses).toMatchObject([{ ok: false, error: { reason: 'OVERLOADED' } }]);
     bench.orders.stop(new RollcallError('NOT_SERVING', 'stops'));
     expect(new Set(await Promise.all(waiting))).toEqual(new Set(['NOT_SERVING']));
     promote().catch(() => undefined);
@@ -286,10 +287,10 @@ describe('AdminOperations', () => {
 
   it('rejects a forwarded operation on a follower', async () => {
     bench.soft = { role: 'follower', term: 2, leader: 'b', ownTermCommitted: false };
-    const answers: ExecuteOutcome[] = [];
-    bench.orders.handle('b', encodeOperation({ kind: 'transfer', to: 'b' }), (outcome) => answers.push(outcome));
+    const responses: ExecuteOutcome[] = [];
+    bench.orders.handle('b', encodeOperation({ kind: 'transfer', to: 'b' }), (outcome) => responses.push(outcome));
     await settled();
-    expect(answers).toMatchObject([{ ok: false, error: { reason: 'NOT_PROPOSED' } }]);
+    expect(responses).toMatchObject([{ ok: false, error: { reason: 'NOT_PROPOSED' } }]);
   });
 
   it('forwards an operation to the leader', async () => {

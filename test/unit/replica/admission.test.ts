@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Admission } from '../../../src/core/replica/serving/admission.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import type { Command } from '../../../src/core/state-machine/types.ts';
-import { refusalOf } from '../../kit/support/api/requests.ts';
+import { rejectionOf } from '../../kit/support/api/requests.ts';
 import { command } from '../../kit/support/state-machine/driver.ts';
 
 function leader() {
@@ -24,7 +24,7 @@ function leader() {
   const admission = new Admission({
     clock: { monotonicMs: () => now.ms },
     calls: { pendingBytes: 0 },
-    fullDisk: { refusal: undefined },
+    fullDisk: { rejection: undefined },
     memory: {
       get limitedBy() {
         return now.limitedBy;
@@ -39,7 +39,7 @@ function leader() {
   const accepted = (sender: Partial<Command>, countMax: number): number => {
     const grant = command({ kind: 'grant-lease', ttlMs: 60_000 }, sender);
     let count = 0;
-    while (count < countMax && refusalOf(() => admission.admit(grant, true)) === '') count++;
+    while (count < countMax && rejectionOf(() => admission.admit(grant, true)) === '') count++;
     return count;
   };
   return { accepted, now };

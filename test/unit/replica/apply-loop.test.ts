@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { ApplyLoop } from '../../../src/core/replica/serving/apply-loop.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import type { Entry } from '../../../src/core/raft/types.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 function entry(index: number): Entry {
   return { index, term: 1, hash: '0'.repeat(16), data: new Uint8Array() };

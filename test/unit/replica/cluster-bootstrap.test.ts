@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { votersOnly } from '../../../src/core/raft/membership.ts';
 import { supportedLevels } from '../../../src/domain/feature-levels.ts';
@@ -22,7 +22,7 @@ class Forming {
   readonly written: Identity[] = [];
   stopping = false;
   /** Why it has given up. */
-  refusal = '';
+  rejection = '';
   /** How it ended otherwise. */
   found: unknown;
   readonly #end: Promise<unknown>;
@@ -42,9 +42,9 @@ class Forming {
     this.#end = bootstrapCluster({
       identityFile,
       consensus: {
-        askForm: (address) => {
-          const answer = this.says.get(address.slice(0, 1));
-          return answer === undefined ? Promise.reject(new Error('silent')) : Promise.resolve(answer);
+        requestBootstrapState: (address) => {
+          const response = this.says.get(address.slice(0, 1));
+          return response === undefined ? Promise.reject(new Error('silent')) : Promise.resolve(response);
         },
       },
       clock: this.clock,
@@ -61,7 +61,7 @@ class Forming {
         this.found = found;
       },
       (error: unknown) => {
-        this.refusal = String(error);
+        this.rejection = String(error);
       },
     );
   }
@@ -129,10 +129,12 @@ describe('a wrong address in initialMembers', () => {
     const forming = new Forming();
     forming.says.set('b', formedElsewhere('b', ids));
     await forming.pass(300);
-    expect(forming.refusal).toMatch(/: b:1, which initialMembers gives for b, belongs to cluster f00d already, which/);
-    expect(forming.refusal).toMatch(advice);
-    expect(forming.refusal).toContain('correct that address in initialMembers');
-    expect(forming.refusal).not.toMatch(/empty|delete|remove/);
+    expect(forming.rejection).toMatch(
+      /: b:1, which initialMembers gives for b, belongs to cluster f00d already, which/,
+    );
+    expect(forming.rejection).toMatch(advice);
+    expect(forming.rejection).toContain('correct that address in initialMembers');
+    expect(forming.rejection).not.toMatch(/empty|delete|remove/);
     await forming.stop();
   });
 
@@ -151,7 +153,7 @@ describe('a member with an empty directory', () => {
     const forming = new Forming();
     forming.says.set('b', { ...formedElsewhere('b', ['b']), replaces: 'beef' });
     await forming.pass(300);
-    expect([forming.found, forming.refusal, forming.written]).toEqual(['restored', '', []]);
+    expect([forming.found, forming.rejection, forming.written]).toEqual(['restored', '', []]);
   });
 });
 

@@ -20,7 +20,7 @@ export function followerOf(cluster: MemoryCluster, leader: string): string {
 }
 
 /** Returns the reason and problem of a rejected call, or 'no refusal' if it succeeds. */
-export async function refusalOf(cluster: MemoryCluster, call: Promise<unknown>): Promise<string> {
+export async function rejectionOf(cluster: MemoryCluster, call: Promise<unknown>): Promise<string> {
   try {
     await cluster.outcome(call);
     return 'no refusal';

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { unknownAgeMs } from '../../../src/core/replica/serving/freshness.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
-import { othersOf, refusalOf, started } from './cluster-helpers.ts';
+import { othersOf, rejectionOf, started } from './cluster-helpers.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 
 describe('a cluster of replicas', () => {
@@ -36,7 +36,7 @@ describe('a cluster of replicas', () => {
     await cluster.run(2_000);
     const waitingFor = expect.stringMatching(/^an answer from c \(.+\)$/) as string;
     expect(cluster.replica('a').status()).toMatchObject({ phase: 'forming', waitingFor });
-    expect(await refusalOf(cluster, cluster.register('a', 'one'))).toBe('NOT_SERVING');
+    expect(await rejectionOf(cluster, cluster.register('a', 'one'))).toBe('NOT_SERVING');
     await cluster.start('c');
     await cluster.leader();
     await cluster.stop();
@@ -122,12 +122,12 @@ describe('a cluster of replicas', () => {
     const startMs = cluster.clock.monotonicMs();
     const replica = cluster.replica(leader);
     const reasons = await Promise.all([
-      refusalOf(cluster, cluster.register(leader, 'one')),
-      refusalOf(cluster, replica.readBarrier()),
+      rejectionOf(cluster, cluster.register(leader, 'one')),
+      rejectionOf(cluster, replica.readBarrier()),
     ]);
     expect(cluster.clock.monotonicMs() - startMs).toBeLessThanOrEqual(2 * replica.electionTimeoutMs);
     expect(reasons).toEqual(['OUTCOME_UNKNOWN', 'NO_LEADER']);
-    expect(await refusalOf(cluster, cluster.register(leader, 'two'))).toBe('NO_LEADER');
+    expect(await rejectionOf(cluster, cluster.register(leader, 'two'))).toBe('NO_LEADER');
     expect(await cluster.outcome(replica.renew([1]))).toEqual([{ leaseId: 1, status: 'unavailable', ttlMs: 0 }]);
   });
 
@@ -138,7 +138,7 @@ describe('a cluster of replicas', () => {
       cluster.network.cut(leader, id);
       cluster.network.cut(id, leader);
     }
-    const lost = refusalOf(cluster, cluster.register(leader, 'lost'));
+    const lost = rejectionOf(cluster, cluster.register(leader, 'lost'));
     await cluster.run(3_000);
     expect(await lost).toBe('OUTCOME_UNKNOWN');
     const majority = must(othersOf(cluster, leader)[0], 'a member of the majority');
@@ -192,8 +192,8 @@ describe('a cluster of replicas', () => {
     await cluster.until('the odd member to fence itself', () =>
       cluster.replica(leader).status().fenced ? true : undefined,
     );
-    expect(await refusalOf(cluster, cluster.register(leader, 'three'))).toBe('MEMBER_FENCED');
-    expect(await refusalOf(cluster, cluster.replica(leader).readBarrier())).toBe('MEMBER_FENCED');
+    expect(await rejectionOf(cluster, cluster.register(leader, 'three'))).toBe('MEMBER_FENCED');
+    expect(await rejectionOf(cluster, cluster.replica(leader).readBarrier())).toBe('MEMBER_FENCED');
     const sound = must(othersOf(cluster, leader)[0], 'a sound member');
     await cluster.until('another leader', () => {
       const { leader: now } = cluster.replica(sound).status();
@@ -207,7 +207,7 @@ describe('a cluster of replicas', () => {
     const cluster = new MemoryCluster({ createState: (id) => new FlippedState(() => true, id) });
     const leader = await started(cluster);
     await cluster.run(5_000);
-    expect(await refusalOf(cluster, cluster.register(leader, 'one'))).toBe('MEMBER_FENCED');
+    expect(await rejectionOf(cluster, cluster.register(leader, 'one'))).toBe('MEMBER_FENCED');
     await cluster.outcome(cluster.replica(leader).readBarrier());
   });
 

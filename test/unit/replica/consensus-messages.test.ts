@@ -12,7 +12,7 @@ const full: ConsensusTurn = {
   committed: [{ index: 7, term: 3, hash: '0123456789abcdef', data: Uint8Array.of(1, 2) }],
   commit: 7,
   confirmedReads: [{ context, index: 7 }],
-  voidedReads: [context],
+  abortedReads: [context],
   snapshotsWanted: ['b'],
   membership: { inForce: members, committed: members, committedIndex: 5, cause: undefined },
   transfersEnded: [{ to: 'c', outcome: 'timed-out' }],

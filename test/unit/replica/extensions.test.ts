@@ -57,7 +57,7 @@ it('an external table, leader task and reader survive a leader change, a restart
     logKeepBytes: 4 * 1024,
     segmentBytes: 64 * 1024,
     createState: () => new RegistryState(stateMachineLimits, levels, [sums]),
-    duties: (parts) => [new CountLeaders(parts)],
+    leaderTasks: (parts) => [new CountLeaders(parts)],
   });
   const sumAt = (id: string, key: string): number =>
     Number(Buffer.from(cluster.replica(id).state.table('sums').get('all', key)?.value ?? '').toString());

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { Failover } from '../../../src/core/replica/consensus/failover.ts';
 import type { ProbeResult } from '../../../src/core/transport/types.ts';

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { ApplyLoop } from '../../../src/core/replica/serving/apply-loop.ts';
 import { StorageError } from '../../../src/domain/errors.ts';
 import { Flusher } from '../../../src/core/replica/serving/flusher.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
-import { MemoryStateStore } from '../../kit/twins/memory-state-store.ts';
+import { MemoryStateStore } from '../../kit/fakes/memory-state-store.ts';
 
 const hash = '0'.repeat(16);
 
@@ -47,7 +47,7 @@ function bench(durableIndex: number) {
     flushIntervalMs: 100,
     logKeepBytes: 1_000,
     neededFrom: () => needed.from,
-    hasRoom: (work) => {
+    hasCapacity: (work) => {
       room.asked();
       return Promise.resolve(room[work]);
     },
@@ -138,7 +138,7 @@ describe('Flusher', () => {
     await pass(clock, 100);
     expect([flusher.flushedIndex, reopened.length, cuts]).toEqual([0, 1, []]);
     await pass(clock, 500);
-    expect([flusher.flushedIndex, next.mark.index, reopened.length, failures]).toEqual([2, 2, 2, []]);
+    expect([flusher.flushedIndex, next.checkpoint.index, reopened.length, failures]).toEqual([2, 2, 2, []]);
     expect(cuts).toEqual([1, 2]);
     await flusher.stop();
   });

@@ -3,7 +3,7 @@ import { RollcallError } from '../../../src/domain/errors.ts';
 import { WireError } from '../../../src/base/encoding/wire-reader.ts';
 import {
   decodeResponse,
-  decodeRequest,
+  decodeForwardRequest,
   encodeResponse,
   encodeRequest,
   type ForwardResponse,
@@ -22,7 +22,7 @@ const requests: ForwardRequest[] = [
   { kind: 'renew', leaseIds: [1, 2 ** 40, 3] },
   { kind: 'hash-query', index: 12 },
   {
-    kind: 'hash-verdict',
+    kind: 'hash-report',
     index: 12,
     hashes: new Map([
       ['a', '00'],
@@ -31,7 +31,7 @@ const requests: ForwardRequest[] = [
   },
 ];
 
-const answers: ForwardResponse[] = [
+const responses: ForwardResponse[] = [
   {
     kind: 'executed',
     outcomes: [
@@ -53,15 +53,15 @@ const answers: ForwardResponse[] = [
 
 describe('forwarded calls', () => {
   it.each(requests)('round-trips a $kind request', (request) => {
-    expect(decodeRequest(encodeRequest(request))).toEqual(request);
+    expect(decodeForwardRequest(encodeRequest(request))).toEqual(request);
   });
 
-  it.each(answers)('round-trips a $kind response', (answer) => {
-    expect(decodeResponse(encodeResponse(answer))).toEqual(answer);
+  it.each(responses)('round-trips a $kind response', (response) => {
+    expect(decodeResponse(encodeResponse(response))).toEqual(response);
   });
 
   it('preserves the reason, message and retry hint of an error', () => {
-    const decoded = decodeResponse(encodeResponse(answers[0] as ForwardResponse));
+    const decoded = decodeResponse(encodeResponse(responses[0] as ForwardResponse));
     const outcome = decoded.kind === 'executed' ? decoded.outcomes[1] : undefined;
     expect(outcome?.ok === false && [outcome.error.reason, outcome.error.message, outcome.error.retryAfterMs]).toEqual([
       'NOT_PROPOSED',
@@ -71,11 +71,11 @@ describe('forwarded calls', () => {
   });
 
   it.each([
-    ['an unknown kind', decodeRequest, '4200'],
-    ['two kinds', decodeRequest, '32003200'],
-    ['an unknown field', decodeRequest, '1a021001'],
-    ['an unknown topic', decodeRequest, '3a02087f'],
-    ['a timeout without a command', decodeRequest, '0a021001'],
+    ['an unknown kind', decodeForwardRequest, '4200'],
+    ['two kinds', decodeForwardRequest, '32003200'],
+    ['an unknown field', decodeForwardRequest, '1a021001'],
+    ['an unknown topic', decodeForwardRequest, '3a02087f'],
+    ['a timeout without a command', decodeForwardRequest, '0a021001'],
     ['an unknown renewal status', decodeResponse, '12040a021003'],
     ['an outcome without a result or reason', decodeResponse, '0a020a00'],
     ['an admin response without an outcome', decodeResponse, '2200'],
@@ -84,7 +84,7 @@ describe('forwarded calls', () => {
   });
 
   it('rejects every truncation, and every bit flip that does not yield another valid message', () => {
-    for (const bytes of [...requests.map(encodeRequest), ...answers.map(encodeResponse)]) {
+    for (const bytes of [...requests.map(encodeRequest), ...responses.map(encodeResponse)]) {
       for (let length = 0; length < bytes.length; length++) expectTypedRefusal(bytes.subarray(0, length), true);
       for (let bit = 0; bit < bytes.length * 8; bit++) {
         const flipped = Uint8Array.from(bytes);
@@ -96,7 +96,7 @@ describe('forwarded calls', () => {
 });
 
 function expectTypedRefusal(bytes: Uint8Array, must: boolean): void {
-  for (const decode of [decodeRequest, decodeResponse]) {
+  for (const decode of [decodeForwardRequest, decodeResponse]) {
     let error: unknown;
     try {
       decode(bytes);

@@ -20,7 +20,7 @@ class Wire {
 function asking(): Forwarder {
   return new Forwarder({
     forward: new Wire().forward,
-    askTimeoutTicks: 10,
+    requestTimeoutTicks: 10,
     onRequest: () => undefined,
     onMalformed: () => undefined,
   });
@@ -29,53 +29,53 @@ function asking(): Forwarder {
 describe('Forwarder', () => {
   it('drops the response to a request from an earlier boot, whose id may be reused', () => {
     const wire = new Wire();
-    const answers: ((answer: ForwardResponse) => void)[] = [];
+    const responses: ((response: ForwardResponse) => void)[] = [];
     const forwarder = new Forwarder({
       forward: wire.forward,
-      askTimeoutTicks: 10,
-      onRequest: (_from, _request, answer) => answers.push(answer),
+      requestTimeoutTicks: 10,
+      onRequest: (_from, _request, respond) => responses.push(respond),
       onMalformed: () => undefined,
     });
     const body = encodeRequest({ kind: 'hash-query', index: 1 });
-    forwarder.receive('b', 3, [{ id: 7, answer: false, body }]);
-    forwarder.receive('b', 3, [{ id: 8, answer: false, body }]);
-    answers[0]?.({ kind: 'hash', hash: 'x' });
+    forwarder.receive('b', 3, [{ id: 7, isResponse: false, body }]);
+    forwarder.receive('b', 3, [{ id: 8, isResponse: false, body }]);
+    responses[0]?.({ kind: 'hash', hash: 'x' });
     wire.boot = 4;
-    answers[1]?.({ kind: 'hash', hash: 'y' });
+    responses[1]?.({ kind: 'hash', hash: 'y' });
     expect(wire.sent.map(({ id }) => id)).toEqual([7]);
   });
 
   it('fails requests to the old leader as soon as the leader changes', () => {
     const forwarder = asking();
-    const answers: (ForwardResponse | undefined)[] = [];
+    const responses: (ForwardResponse | undefined)[] = [];
     const ask = (to: string): boolean =>
-      forwarder.ask(to, { kind: 'hash-query', index: 1 }, (answer) => answers.push(answer));
+      forwarder.request(to, { kind: 'hash-query', index: 1 }, (response) => responses.push(response));
     forwarder.leaderChanged('b');
     ask('b');
     ask('c');
     forwarder.leaderChanged('');
     forwarder.leaderChanged('b');
-    expect(answers).toEqual([]);
+    expect(responses).toEqual([]);
     forwarder.leaderChanged('c');
-    expect(answers).toEqual([undefined]);
-    forwarder.receive('b', 3, [{ id: 1, answer: true, body: new Uint8Array() }]);
-    expect(answers).toEqual([undefined]);
+    expect(responses).toEqual([undefined]);
+    forwarder.receive('b', 3, [{ id: 1, isResponse: true, body: new Uint8Array() }]);
+    expect(responses).toEqual([undefined]);
   });
 
   it('waits briefly for the old leader to answer non-idempotent requests', () => {
     const forwarder = asking();
-    const answers: (ForwardResponse | undefined)[] = [];
+    const responses: (ForwardResponse | undefined)[] = [];
     forwarder.leaderChanged('b');
     for (let question = 0; question < 2; question++) {
-      forwarder.ask('b', { kind: 'hash-query', index: 1 }, (answer) => answers.push(answer), false);
+      forwarder.request('b', { kind: 'hash-query', index: 1 }, (response) => responses.push(response), false);
     }
     forwarder.leaderChanged('c');
-    const answer: ForwardResponse = { kind: 'hash', hash: 'x' };
-    forwarder.receive('b', 3, [{ id: 1, answer: true, body: encodeResponse(answer) }]);
+    const reply: ForwardResponse = { kind: 'hash', hash: 'x' };
+    forwarder.receive('b', 3, [{ id: 1, isResponse: true, body: encodeResponse(reply) }]);
     forwarder.tick(lateResponseTicks - 1);
-    expect(answers).toEqual([answer]);
+    expect(responses).toEqual([reply]);
     forwarder.tick(lateResponseTicks);
-    expect(answers).toEqual([answer, undefined]);
+    expect(responses).toEqual([reply, undefined]);
   });
 
   it('executes a duplicate request once, and resets the ids when the peer restarts', () => {
@@ -83,12 +83,12 @@ describe('Forwarder', () => {
     const asked: number[] = [];
     const forwarder = new Forwarder({
       forward: wire.forward,
-      askTimeoutTicks: 10,
+      requestTimeoutTicks: 10,
       onRequest: (_from, request) => void (request.kind === 'hash-query' && asked.push(request.index)),
       onMalformed: () => undefined,
     });
     const ask = (from: string, boot: number, id: number, index: number): void =>
-      forwarder.receive(from, boot, [{ id, answer: false, body: encodeRequest({ kind: 'hash-query', index }) }]);
+      forwarder.receive(from, boot, [{ id, isResponse: false, body: encodeRequest({ kind: 'hash-query', index }) }]);
     ask('b', 3, 7, 1);
     ask('b', 3, 9, 2);
     ask('b', 3, 7, 1);
@@ -104,10 +104,11 @@ describe('Forwarder', () => {
   it('fails all pending requests when it stops, and accepts no more', () => {
     const forwarder = asking();
     const heard: (ForwardResponse | undefined)[] = [];
-    for (let i = 0; i < 3; i++) forwarder.ask('b', { kind: 'hash-query', index: i }, (answer) => heard.push(answer));
+    for (let i = 0; i < 3; i++)
+      forwarder.request('b', { kind: 'hash-query', index: i }, (response) => heard.push(response));
     forwarder.stop();
     expect(heard).toEqual([undefined, undefined, undefined]);
-    expect(forwarder.ask('b', { kind: 'hash-query', index: 9 }, () => heard.push(undefined))).toBe(false);
+    expect(forwarder.request('b', { kind: 'hash-query', index: 9 }, () => heard.push(undefined))).toBe(false);
     forwarder.tick(100);
     expect(heard).toHaveLength(3);
   });

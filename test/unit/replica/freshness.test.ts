@@ -13,7 +13,7 @@ it('starts a barrier at every heartbeat while the age is being read, and at ever
     const before = barriers;
     for (let i = 0; i < count; i++) {
       nowMs += 100;
-      freshness.ask();
+      freshness.request();
       await Promise.resolve();
     }
     return barriers - before;

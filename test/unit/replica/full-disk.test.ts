@@ -2,7 +2,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { CommandBody } from '../../../src/core/state-machine/types.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
-import { othersOf, refusalOf, started } from './cluster-helpers.ts';
+import { othersOf, rejectionOf, started } from './cluster-helpers.ts';
 
 const mib = 1_024 * 1_024;
 /** Disk sizes above the recovery threshold, and between it and the low-space threshold. */
@@ -54,7 +54,7 @@ describe('a disk that is nearly full', () => {
     await cluster.run(5_000);
     const next = await cluster.leader();
     expect([next === leader, isLimited(cluster)]).toEqual([false, false]);
-    expect(await refusalOf(cluster, cluster.register(leader, 'second'))).toBe('no refusal');
+    expect(await rejectionOf(cluster, cluster.register(leader, 'second'))).toBe('no refusal');
     await end(cluster);
   });
 
@@ -74,7 +74,7 @@ describe('a disk that is nearly full', () => {
     expect(isLimited(cluster)).toBe(true);
     sizes.set(other, ample);
     await cluster.until('all writes', () => (isLimited(cluster) ? undefined : true));
-    expect(await refusalOf(cluster, cluster.register(one, 'second'))).toBe('no refusal');
+    expect(await rejectionOf(cluster, cluster.register(one, 'second'))).toBe('no refusal');
     await end(cluster);
   });
 
@@ -89,8 +89,8 @@ describe('a disk that is nearly full', () => {
       { kind: 'grant-lease', ttlMs: 60_000 },
       { kind: 'open-session', ttlMs: 60_000 },
     ];
-    for (const body of refused) expect(await refusalOf(cluster, cluster.execute(leader, body))).toBe('OVERLOADED');
-    expect(await refusalOf(cluster, cluster.register(leader, 'second'))).toBe('OVERLOADED');
+    for (const body of refused) expect(await rejectionOf(cluster, cluster.execute(leader, body))).toBe('OVERLOADED');
+    expect(await rejectionOf(cluster, cluster.register(leader, 'second'))).toBe('OVERLOADED');
     expect(await cluster.outcome(cluster.replica(leader).renew([leaseId]))).toEqual([
       { leaseId, status: 'renewed', ttlMs: 600_000 },
     ]);
@@ -98,7 +98,7 @@ describe('a disk that is nearly full', () => {
       { kind: 'deregister', name, incarnation: 0 },
       { kind: 'revoke-lease', leaseId },
     ];
-    for (const body of taken) expect(await refusalOf(cluster, cluster.execute(leader, body))).toBe('no refusal');
+    for (const body of taken) expect(await rejectionOf(cluster, cluster.execute(leader, body))).toBe('no refusal');
     for (const { id } of cluster.members) await cluster.outcome(cluster.replica(id).readBarrier());
     await end(cluster);
   });

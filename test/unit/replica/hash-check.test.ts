@@ -21,7 +21,7 @@ describe('a leader that compares the hashes of states', () => {
         for (const { id } of items) asked.push({ to, id });
         return true;
       },
-      askTimeoutTicks: 100,
+      requestTimeoutTicks: 100,
       onRequest: () => undefined,
       onMalformed: (from, error) => {
         throw new Error(`${from}: ${error.message}`);
@@ -37,33 +37,33 @@ describe('a leader that compares the hashes of states', () => {
       stateHashes,
       forwarder,
       appliedIndex: () => 7,
-      onOdd: (index) => told.push(`odd at ${index}`),
+      onDiverged: (index) => told.push(`odd at ${index}`),
       onSplit: (index) => told.push(`split at ${index}`),
-      onCompared: (_index, answers) => told.push(`${answers} answers`),
+      onCompared: (_index, responses) => told.push(`${responses} answers`),
     });
     check.lead();
     check.tick(0);
   });
 
-  function answer(from: string, hash: string): void {
+  function respond(from: string, hash: string): void {
     const question = asked.find(({ to }) => to === from);
     if (question === undefined) throw new Error(`${from} was not asked`);
-    forwarder.receive(from, 1, [{ id: question.id, answer: true, body: encodeResponse({ kind: 'hash', hash }) }]);
+    forwarder.receive(from, 1, [{ id: question.id, isResponse: true, body: encodeResponse({ kind: 'hash', hash }) }]);
   }
 
   it('queries all members, and detects its own divergence once a majority has another hash', () => {
     expect(asked.map(({ to }) => to)).toEqual(['b', 'c', 'd', 'e', 'learner']);
-    for (const from of ['b', 'c', 'd']) answer(from, right);
+    for (const from of ['b', 'c', 'd']) respond(from, right);
     expect(told).toEqual(['2 answers', '3 answers', '4 answers', 'odd at 7']);
   });
 
   it('ignores members that were removed meanwhile', () => {
-    answer('e', right);
+    respond('e', right);
     voters = ['a', 'b', 'c', 'd'];
-    answer('b', right);
-    answer('c', right);
+    respond('b', right);
+    respond('c', right);
     expect(told).toEqual(['2 answers', '2 answers', '3 answers']);
-    answer('d', right);
+    respond('d', right);
     expect(told.slice(3)).toEqual(['4 answers', 'odd at 7']);
   });
 });
@@ -81,7 +81,7 @@ describe('a learner', () => {
       stateHashes,
       forwarder: {} as Forwarder,
       appliedIndex: () => 7,
-      onOdd: (index) => told.push(`odd at ${index}`),
+      onDiverged: (index) => told.push(`odd at ${index}`),
       onSplit: (index) => told.push(`split at ${index}`),
       onCompared: () => undefined,
     });

@@ -7,7 +7,7 @@ import { WriteCalls } from '../../../src/core/replica/serving/write-calls.ts';
 import { encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
 import { transportDefaults } from '../../../src/core/transport/transport-limits.ts';
 import { ConsulCluster, kv } from '../../kit/doubles/consul-cluster.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 const mib = 1024 * 1024;
 const command = encodeCommand({
@@ -28,13 +28,13 @@ it('a follower returns the results of transactions that together exceed a peer m
 });
 
 it('large writes wait for the forwarding window while small ones pass, and time out as overloaded', () => {
-  const ask = vi.fn<() => boolean>(() => true);
+  const request = vi.fn<() => boolean>(() => true);
   const calls = new WriteCalls({
     clock: new ManualClock(),
     memberId: 'a',
     timeoutTicks: 5,
     propose: () => undefined,
-    ask,
+    request,
   });
   calls.leaderChanged('b');
   const outcomes: string[] = [];
@@ -45,7 +45,7 @@ it('large writes wait for the forwarding window while small ones pass, and time 
     });
   }
   calls.dispatch();
-  expect(ask).toHaveBeenCalledTimes(3);
+  expect(request).toHaveBeenCalledTimes(3);
   calls.tick(10);
   expect(outcomes).toEqual(['OUTCOME_UNKNOWN', 'OUTCOME_UNKNOWN', 'OVERLOADED', 'OUTCOME_UNKNOWN']);
 });
@@ -71,9 +71,9 @@ it('an oversized or failed peer message fails only its request', async () => {
     .fn<() => Promise<Uint8Array>>(async () => Uint8Array.of(7))
     .mockResolvedValueOnce(huge)
     .mockRejectedValueOnce(new Error('bug'));
-  cluster.replica('b').onQuestion('map', respond);
+  cluster.replica('b').onQuery('map', respond);
   const ask = async (question = Uint8Array.of(1)) =>
-    (await cluster.outcome(cluster.replica('a').ask('b', 'map', question)))?.length;
+    (await cluster.outcome(cluster.replica('a').request('b', 'map', question)))?.length;
   expect([await ask(huge), await ask(), await ask(), await ask()]).toEqual([undefined, undefined, undefined, 1]);
   expect(cluster.members.flatMap(({ fatal }) => fatal)).toEqual([]);
 });

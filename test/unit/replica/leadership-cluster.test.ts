@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { followerOf, othersOf, refusalOf, started } from './cluster-helpers.ts';
+import { followerOf, othersOf, rejectionOf, started } from './cluster-helpers.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 
 /** How long it takes until one of these leads, in virtual ms. */
@@ -30,7 +30,7 @@ describe('leadership', () => {
     const leader = await started(cluster);
     const dead = followerOf(cluster, leader);
     cluster.kill(dead);
-    expect(await refusalOf(cluster, cluster.replica(leader).admin.transferLeadership(dead))).toBe('TRANSFER_FAILED');
+    expect(await rejectionOf(cluster, cluster.replica(leader).admin.transferLeadership(dead))).toBe('TRANSFER_FAILED');
     await cluster.outcome(cluster.register(leader, 'after'));
     await cluster.stop();
   });

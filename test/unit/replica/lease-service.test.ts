@@ -116,7 +116,11 @@ describe('LeaseService', () => {
 
   it('gives many renewals within one tick a round of their own', () => {
     const renew = (count: number): void => void bench.leases.renew(Array.from({ length: count }, () => 99));
-    for (const count of [leaseServiceLimits.patientRenewalsMax - 1, 1, leaseServiceLimits.patientRenewalsMax - 1])
+    for (const count of [
+      leaseServiceLimits.piggybackedRenewalsMax - 1,
+      1,
+      leaseServiceLimits.piggybackedRenewalsMax - 1,
+    ])
       renew(count);
     bench.ticks(1);
     renew(1);
@@ -153,12 +157,12 @@ describe('LeaseService', () => {
   it('acknowledges a renewal after a fresh quorum round, and counts the TTL from its arrival', async () => {
     bench.ticks(10);
     const renewal = bench.leases.renew([1]);
-    let answer: RenewResult[] | undefined;
+    let response: RenewResult[] | undefined;
     void renewal.then((results) => {
-      answer = results;
+      response = results;
     });
     await Promise.resolve();
-    expect(answer).toBeUndefined();
+    expect(response).toBeUndefined();
     expect(bench.rounds).toHaveLength(1);
     bench.ticks(5);
     bench.rounds[0]?.confirm();

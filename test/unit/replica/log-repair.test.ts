@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
-import type { MemoryDisk } from '../../kit/twins/memory-disk.ts';
+import type { MemoryDisk } from '../../kit/fakes/memory-disk.ts';
 import { followerOf, othersOf, started } from './cluster-helpers.ts';
 
 const pageBytes = 4_096;

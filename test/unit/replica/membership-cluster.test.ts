@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import type { RecordedMembership } from '../../../src/core/replica/membership/cluster-admin.ts';
-import { followerOf, refusalOf, started } from './cluster-helpers.ts';
+import { followerOf, rejectionOf, started } from './cluster-helpers.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
 
 function kinds({ members }: RecordedMembership): string {
@@ -23,7 +23,7 @@ async function untilKinds(cluster: MemoryCluster, id: string, wanted: string): P
 async function removed(cluster: MemoryCluster, through: string, memberId: string): Promise<void> {
   for (;;) {
     const order = { kind: 'remove', memberId } as const;
-    const told = await refusalOf(cluster, cluster.replica(through).admin.changeMembership(order, false));
+    const told = await rejectionOf(cluster, cluster.replica(through).admin.changeMembership(order, false));
     if (told === 'no refusal') return;
     expect(['CHANGE_UNDER_WAY', 'NO_LEADER', 'OUTCOME_UNKNOWN']).toContain(told);
     await cluster.run(100);
@@ -126,7 +126,7 @@ describe('a membership change', () => {
     const leader = await started(cluster);
     const open = new Set<string>();
     const removal = cluster.replica(leader).admin.changeMembership({ kind: 'remove', memberId: leader }, false);
-    const told = refusalOf(cluster, removal);
+    const told = rejectionOf(cluster, removal);
     for (let i = 0; !cluster.member(leader).events.some(({ kind }) => kind === 'removed'); i++) {
       const id = `one-${i}`;
       open.add(id);
@@ -184,7 +184,7 @@ describe('a membership change', () => {
     await cluster.join('d', { learner: true, sponsor: leader });
     const order = { kind: 'replace', memberId: dead, by: 'd' } as const;
     for (let told = ''; told !== 'no refusal'; await cluster.run(50)) {
-      told = await refusalOf(cluster, cluster.replica(leader).admin.changeMembership(order, false));
+      told = await rejectionOf(cluster, cluster.replica(leader).admin.changeMembership(order, false));
       expect(['no refusal', 'MEMBERSHIP_REFUSED unknown-id', 'MEMBERSHIP_REFUSED not-caught-up']).toContain(told);
     }
     const after = await cluster.outcome(cluster.replica(leader).admin.changeMembership(order, false));
@@ -204,7 +204,7 @@ describe('a membership change', () => {
     await cluster.run(2_000);
     const { admin } = cluster.replica(leader);
     const order = { kind: 'remove', memberId: live } as const;
-    expect(await refusalOf(cluster, admin.changeMembership(order, false))).toBe('QUORUM_AT_RISK');
+    expect(await rejectionOf(cluster, admin.changeMembership(order, false))).toBe('QUORUM_AT_RISK');
     expect(kinds(admin.membership())).toBe(threeVoters);
     await cluster.outcome(admin.changeMembership({ kind: 'remove', memberId: dead }, false));
     await cluster.stop();
@@ -252,7 +252,7 @@ describe('a membership change', () => {
     const leader = await started(cluster);
     const { admin } = cluster.replica(followerOf(cluster, leader));
     const asked = async (order: Parameters<typeof admin.changeMembership>[0]): Promise<string> =>
-      refusalOf(cluster, admin.changeMembership(order, false));
+      rejectionOf(cluster, admin.changeMembership(order, false));
     expect(await asked({ kind: 'promote', memberId: 'x' })).toBe('MEMBERSHIP_REFUSED unknown-id');
     expect(await asked({ kind: 'remove', memberId: 'x' })).toBe('MEMBERSHIP_REFUSED unknown-id');
     expect(await asked({ kind: 'replace', memberId: 'a', by: 'b' })).toBe('MEMBERSHIP_REFUSED is-voter');

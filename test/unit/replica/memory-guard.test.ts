@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { retainedBytesMax, retentionTableName } from '../../../src/core/state-machine/tables/retention-table.ts';
 import { MemoryCluster, type MemoryClusterOptions } from '../../kit/doubles/memory-cluster.ts';
-import { othersOf, refusalOf, started } from './cluster-helpers.ts';
+import { othersOf, rejectionOf, started } from './cluster-helpers.ts';
 
 const mib = 1024 * 1024;
 let next = 0;
@@ -25,7 +25,7 @@ async function budgeted(budgetMib: number = 384, options: MemoryClusterOptions =
     const isFirst = used.size === 0;
     used.set(id, usedMib);
     await cluster.run(4_500);
-    return refusalOf(cluster, cluster.register(one, isFirst ? 'x' : `x${next++}`));
+    return rejectionOf(cluster, cluster.register(one, isFirst ? 'x' : `x${next++}`));
   };
   const events = (id: string): string[] =>
     cluster.member(id).events.flatMap(({ kind }) => (kind.startsWith('memory-') ? kind : []));

@@ -9,14 +9,14 @@ it('a query reaches the handler on another member, and gets no response if there
   const leader = await started(cluster);
   const [follower = '', silent = ''] = othersOf(cluster, leader);
   for (const id of [leader, follower]) {
-    cluster.replica(id).onQuestion('explain', async (from, question) => {
+    cluster.replica(id).onQuery('explain', async (from, question) => {
       if (question.length === 0) throw new RollcallError('NO_LEADER', 'not now');
       return Buffer.from(`${id} to ${from}: ${Buffer.from(question).toString()}`);
     });
   }
   const ask = async (to: string, question: string): Promise<string | undefined> => {
-    const answer = cluster.replica(follower).ask(to, 'explain', Buffer.from(question));
-    const bytes = await cluster.outcome(answer);
+    const response = cluster.replica(follower).request(to, 'explain', Buffer.from(question));
+    const bytes = await cluster.outcome(response);
     return bytes === undefined ? undefined : Buffer.from(bytes).toString();
   };
   expect(await ask(leader, 'why?')).toBe(`${leader} to ${follower}: why?`);

@@ -41,11 +41,11 @@ describe('ReadBarriers', () => {
   });
 
   it('piggybacks if all waiting barriers allow it, one context at a time', async () => {
-    const one = watch('one', barriers.patientBarrier());
+    const one = watch('one', barriers.piggybackedBarrier());
     barriers.dispatch();
-    const two = watch('two', barriers.patientBarrier());
+    const two = watch('two', barriers.piggybackedBarrier());
     barriers.dispatch();
-    expect(contexts).toEqual([{ member: 'a', boot: 3, counter: 1, patient: true }]);
+    expect(contexts).toEqual([{ member: 'a', boot: 3, counter: 1, piggybacked: true }]);
     // A regular barrier starts a round at once, which includes the piggybacked one.
     const three = watch('three', barriers.barrier());
     barriers.dispatch();
@@ -53,13 +53,13 @@ describe('ReadBarriers', () => {
     barriers.confirmed({ context: { member: 'a', boot: 3, counter: 2 }, index: 0 });
     await Promise.all([two, three]);
     expect(done).toEqual(['three: ok', 'two: ok']);
-    barriers.confirmed({ context: { member: 'a', boot: 3, counter: 1, patient: true }, index: 0 });
+    barriers.confirmed({ context: { member: 'a', boot: 3, counter: 1, piggybacked: true }, index: 0 });
     await one;
     expect(done).toEqual(['three: ok', 'two: ok', 'one: ok']);
   });
 
   it('does not count a piggybacked round toward the in-flight limit', () => {
-    barriers.patientBarrier().catch(() => undefined);
+    barriers.piggybackedBarrier().catch(() => undefined);
     barriers.dispatch();
     for (let i = 0; i < 6; i++) {
       barriers.barrier().catch(() => undefined);
@@ -96,7 +96,7 @@ describe('ReadBarriers', () => {
   it('retries with a new context after an aborted round', () => {
     void watch('one', barriers.barrier());
     barriers.dispatch();
-    barriers.voided({ member: 'a', boot: 3, counter: 1 });
+    barriers.aborted({ member: 'a', boot: 3, counter: 1 });
     barriers.tick(1);
     expect(contexts.map(({ counter }) => counter)).toEqual([1, 2]);
   });

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { loadRegistry } from '../../../src/core/replica/recovery.ts';
 import { encodeBatch, encodeCommand } from '../../../src/core/state-machine/codecs/command-codec.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import type { CommandBody } from '../../../src/core/state-machine/types.ts';
-import { MemoryStateMedium, type StoredPair } from '../../kit/twins/memory-state-medium.ts';
-import { MemoryStagedState, MemoryStateStore } from '../../kit/twins/memory-state-store.ts';
+import { MemoryStateMedium, type StoredPair } from '../../kit/fakes/memory-state-medium.ts';
+import { MemoryStagedState, MemoryStateStore } from '../../kit/fakes/memory-state-store.ts';
 import { firstStateKey } from '../../../src/core/storage/state/state-envelope.ts';
 
 const clock = new ManualClock();

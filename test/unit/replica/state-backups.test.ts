@@ -5,7 +5,7 @@ import { FullDisk } from '../../../src/core/replica/serving/full-disk.ts';
 import type { BackupPart } from '../../../src/core/replica/types.ts';
 import { type BackupHeader, readBackup } from '../../../src/core/storage/snapshots/backup-file.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
-import { followerOf, refusalOf, started } from './cluster-helpers.ts';
+import { followerOf, rejectionOf, started } from './cluster-helpers.ts';
 
 const version = '9.9.9';
 
@@ -23,14 +23,16 @@ async function readAll(cluster: MemoryCluster, member: string, isStale = false):
   }
 }
 
-async function contentOf(parts: readonly BackupPart[]): Promise<{ head: BackupHeader; keys: string[]; mark: unknown }> {
-  let mark: unknown;
+async function contentOf(
+  parts: readonly BackupPart[],
+): Promise<{ head: BackupHeader; keys: string[]; checkpoint: unknown }> {
+  let checkpoint: unknown;
   let head: BackupHeader | undefined;
   const keys: string[] = [];
-  for await (const pairs of readBackup(chunksOf(parts), (found, state) => ([head, mark] = [found, state.mark]))) {
+  for await (const pairs of readBackup(chunksOf(parts), (found, state) => ([head, checkpoint] = [found, state.mark]))) {
     keys.push(...pairs.map(({ key }) => key));
   }
-  return { head: must(head, 'head of a backup'), keys, mark };
+  return { head: must(head, 'head of a backup'), keys, checkpoint };
 }
 
 describe('a backup of a follower', () => {
@@ -86,7 +88,7 @@ describe('a backup in an emergency', () => {
     const replica = cluster.replica(leader);
     for (const id of ['b', 'd', 'f']) await cluster.outcome(cluster.register(leader, id));
     await readAll(cluster, leader);
-    const hasRoom = vi.spyOn(FullDisk.prototype, 'hasRoom').mockResolvedValue(false);
+    const hasRoom = vi.spyOn(FullDisk.prototype, 'hasCapacity').mockResolvedValue(false);
     onTestFinished(() => hasRoom.mockRestore());
     for (const id of ['g', 'a', 'd']) await cluster.outcome(cluster.register(leader, id, 500));
     const body = { kind: 'deregister', name: { namespace: 'default', service: 's', id: 'b' }, incarnation: 0 } as const;
@@ -95,8 +97,8 @@ describe('a backup in an emergency', () => {
     expect(replica.state.unflushedBytes).toBeGreaterThan(0);
     expect(unflushed.keys.filter((key) => key.startsWith('c/')).map((key) => key.at(-1))).toEqual(['a', 'd', 'f', 'g']);
     hasRoom.mockRestore();
-    const { keys, mark } = await contentOf(await readAll(cluster, leader));
-    expect(unflushed).toMatchObject({ keys, mark });
+    const { keys, checkpoint } = await contentOf(await readAll(cluster, leader));
+    expect(unflushed).toMatchObject({ keys, checkpoint });
     await cluster.stop();
   });
 });
@@ -120,7 +122,7 @@ describe('a member rejects a backup', () => {
     const leader = await started(cluster);
     const follower = followerOf(cluster, leader);
     for (const { id } of cluster.members) if (id !== follower) cluster.crash(id);
-    expect(await refusalOf(cluster, cluster.replica(follower).backup(version).next())).toBe('NO_LEADER');
+    expect(await rejectionOf(cluster, cluster.replica(follower).backup(version).next())).toBe('NO_LEADER');
     await cluster.stop();
   });
 
@@ -132,6 +134,6 @@ describe('a member rejects a backup', () => {
     const open = replica.backup(version);
     await cluster.outcome(open.next());
     await cluster.stop();
-    expect(await refusalOf(cluster, open.next())).toBe('NOT_SERVING');
+    expect(await rejectionOf(cluster, open.next())).toBe('NOT_SERVING');
   });
 });

@@ -5,7 +5,7 @@ import type { Registry } from '../../../src/core/state-machine/interfaces.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import type { CommandBody } from '../../../src/core/state-machine/types.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
-import { followerOf, refusalOf, started } from './cluster-helpers.ts';
+import { followerOf, rejectionOf, started } from './cluster-helpers.ts';
 
 it('a full registry rejects growth on every member, but accepts removals', async () => {
   const stateBytesMax = 64 * 1024;
@@ -14,11 +14,11 @@ it('a full registry rejects growth on every member, but accepts removals', async
   const follower = followerOf(cluster, leader);
   let registered = 0;
   const isTaken = async (): Promise<boolean> =>
-    (await refusalOf(cluster, cluster.register(follower, `i-${registered}`, 1_000))) === 'no refusal';
+    (await rejectionOf(cluster, cluster.register(follower, `i-${registered}`, 1_000))) === 'no refusal';
   while (registered < 100 && (await isTaken())) registered++;
   const bytes = cluster.replica(leader).state.storedBytes;
   expect([registered > 10, bytes >= stateBytesMax, bytes < stateBytesMax + 10_000]).toEqual([true, true, true]);
-  expect(await refusalOf(cluster, cluster.register(leader, 'further'))).toBe('OVERLOADED');
+  expect(await rejectionOf(cluster, cluster.register(leader, 'further'))).toBe('OVERLOADED');
   await expect(cluster.outcome(cluster.register(leader, 'further'))).rejects.toThrow(/storage.stateBytesMax is 65536/);
   const name = { namespace: 'default', service: 's', id: 'i-0' };
   await cluster.outcome(cluster.execute(follower, { kind: 'deregister', name, incarnation: 0 }));
@@ -65,7 +65,7 @@ it('a registry with leasesMax leases grants further ones only to small users, an
   ];
   const outcomes = async (member: string): Promise<string[]> => {
     const found: string[] = [];
-    for (const body of granting) found.push(await refusalOf(cluster, cluster.execute(member, body)));
+    for (const body of granting) found.push(await rejectionOf(cluster, cluster.execute(member, body)));
     return found;
   };
   for (const member of [leader, followerOf(cluster, leader)]) {
@@ -73,12 +73,12 @@ it('a registry with leasesMax leases grants further ones only to small users, an
     expect(await outcomes(member)).toEqual(granting.map(() => 'no refusal'));
     said.leases = growthLimits.leasesMax;
     expect(await outcomes(member)).toEqual(granting.map(() => 'OVERLOADED'));
-    expect(await refusalOf(cluster, cluster.register(member, 'persistent'))).toBe('no refusal');
+    expect(await rejectionOf(cluster, cluster.register(member, 'persistent'))).toBe('no refusal');
     const body = { kind: 'grant-lease', ttlMs: 60_000 } as const;
     const small = cluster
       .replica(member)
       .execute({ actor: 'token:small', origin: '', reason: '', requestId: '', body });
-    expect(await refusalOf(cluster, small)).toBe('no refusal');
+    expect(await rejectionOf(cluster, small)).toBe('no refusal');
   }
   expect(cluster.replica(leader).state.leasesOf('token:small')).toBe(2);
   await cluster.stop();
@@ -92,7 +92,7 @@ it('a registry with servicesMax services rejects instances of a new service', as
     const name = { namespace, service, id: 'i' };
     const instance = { name, spec: new Uint8Array(1), ifAbsent: false, ifIncarnation: 0, keepEqual: false };
     const body = { kind: 'batch-register', items: [instance], lifetime: { kind: 'persistent' } } as const;
-    return refusalOf(cluster, cluster.execute(leader, body));
+    return rejectionOf(cluster, cluster.execute(leader, body));
   };
   expect(await register('last')).toBe('no refusal');
   said.services = growthLimits.servicesMax;

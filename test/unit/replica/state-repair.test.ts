@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
-import type { MemoryStateMedium } from '../../kit/twins/memory-state-medium.ts';
-import { followerOf, othersOf, refusalOf, started } from './cluster-helpers.ts';
+import type { MemoryStateMedium } from '../../kit/fakes/memory-state-medium.ts';
+import { followerOf, othersOf, rejectionOf, started } from './cluster-helpers.ts';
 
 const shortLog = { logKeepBytes: 4 * 1024, segmentBytes: 64 * 1024 };
 
@@ -38,7 +38,7 @@ describe.each(damages)('a member with %s', (_name, damage) => {
     damage(await killed(cluster, follower, 300));
     await cluster.start(follower);
     await cluster.until('its log is read', () => cluster.replica(follower).phase === 'serving' || undefined);
-    expect(await refusalOf(cluster, cluster.replica(follower).readBarrier())).toBe('NOT_SERVING');
+    expect(await rejectionOf(cluster, cluster.replica(follower).readBarrier())).toBe('NOT_SERVING');
     expect(() => cluster.replica(follower).assertServing()).toThrow(
       /waits for its state, which the disk has lost; ask another/,
     );
@@ -109,7 +109,7 @@ describe('a member whose state differs from the majority', () => {
 
   it('serves again once it has the state of the leader', async () => {
     const { cluster, follower, lie } = await odd();
-    expect(await refusalOf(cluster, cluster.replica(follower).readBarrier())).toBe('MEMBER_FENCED');
+    expect(await rejectionOf(cluster, cluster.replica(follower).readBarrier())).toBe('MEMBER_FENCED');
     lie.index = Number.POSITIVE_INFINITY;
     await cluster.until('it serves', () => !cluster.replica(follower).status().fenced || undefined);
     await cluster.outcome(cluster.replica(follower).readBarrier());
@@ -125,7 +125,7 @@ describe('a member whose state differs from the majority', () => {
     await cluster.outcome(removal.reached);
     await cluster.run(100);
     expect(isBack(cluster, follower)()).toBeUndefined();
-    expect(await refusalOf(cluster, cluster.replica(follower).readBarrier())).toBe('MEMBER_FENCED');
+    expect(await rejectionOf(cluster, cluster.replica(follower).readBarrier())).toBe('MEMBER_FENCED');
     removal.release();
     await cluster.until('it serves', isBack(cluster, follower));
     await cluster.outcome(cluster.replica(follower).readBarrier());
@@ -159,7 +159,7 @@ it('a learner whose state differs from the voters fences itself, and then takes 
   from = cluster.replica(leader).state.position.index;
   await cluster.outcome(cluster.register(leader, 'one'));
   await cluster.until('its fence', () => cluster.replica('d').status().fenced || undefined);
-  expect(await refusalOf(cluster, cluster.replica('d').readBarrier())).toBe('MEMBER_FENCED');
+  expect(await rejectionOf(cluster, cluster.replica('d').readBarrier())).toBe('MEMBER_FENCED');
   from = Number.POSITIVE_INFINITY;
   await cluster.until('it serves again', () => !cluster.replica('d').status().fenced || undefined);
   expect(new Set(await cluster.hashes()).size).toBe(1);

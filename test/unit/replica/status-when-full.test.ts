@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { checkGrowthLimits, rejectOnFullDisk, rejectOnFullMemory } from '../../../src/core/replica/rejections.ts';
 import type { CommandBody } from '../../../src/core/state-machine/types.ts';
-import { refusalOf, specBytes } from '../../kit/support/api/requests.ts';
+import { rejectionOf, specBytes } from '../../kit/support/api/requests.ts';
 import { command, Driver, nameOf } from '../../kit/support/state-machine/driver.ts';
 
 const up = { status: 2 };
@@ -36,7 +36,7 @@ it.each([
       () => rejectOnFullMemory(write, driver.state, ['a']),
       () => rejectOnFullDisk(write, driver.state, [{ memberId: 'a', freeBytes: 0 }]),
       () => checkGrowthLimits(write, driver.state, 1),
-    ].map(refusalOf);
+    ].map(rejectionOf);
     expect(rejections.map((reason) => reason === '')).toEqual([isAccepted, isAccepted, isAccepted]);
   }
 });

@@ -3,7 +3,7 @@ import { supportedLevels } from '../../../src/domain/feature-levels.ts';
 import type { ReplicaEvent } from '../../../src/core/replica/events.ts';
 import { watchForSuccessor } from '../../../src/core/replica/membership/successor.ts';
 import type { FormState } from '../../../src/core/transport/types.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 const electionTimeoutMs = 1_000;
 const members = ['a', 'b', 'c'].map((id) => ({ id, directoryId: id.repeat(32), peerAddress: `${id}:1` }));
@@ -29,9 +29,9 @@ class Watching {
     watchForSuccessor({
       clock: this.clock,
       consensus: {
-        askForm: (address) => {
-          const answer = this.says.get(address.slice(0, 1));
-          return answer === undefined ? Promise.reject(new Error('silent')) : Promise.resolve(answer);
+        requestBootstrapState: (address) => {
+          const response = this.says.get(address.slice(0, 1));
+          return response === undefined ? Promise.reject(new Error('silent')) : Promise.resolve(response);
         },
       },
       memberId: own.memberId,

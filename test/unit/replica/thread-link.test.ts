@@ -24,11 +24,11 @@ class Side {
   constructor(port: MessageChannel['port1']) {
     this.link = new ThreadLink({
       endpoint: portEndpoint(port, () => port.close()),
-      onTells: (tells, bytes) => {
+      onNotifications: (tells, bytes) => {
         this.batches.push(tells.length);
         for (const { name, data } of tells) this.heard.push(`${name}=${Buffer.from(bytesOf(bytes, data)).toString()}`);
       },
-      onAsk: (ask) => {
+      onRequest: (ask) => {
         this.heard.push(`asked ${ask}`);
         return this.answer(ask);
       },
@@ -38,7 +38,7 @@ class Side {
 
   tell(name: string, data: string): void {
     const bytes = Buffer.from(data);
-    this.link.tell((batch) => ({ name, data: batch.add(bytes) }));
+    this.link.notify((batch) => ({ name, data: batch.add(bytes) }));
   }
 }
 
@@ -75,17 +75,17 @@ describe('ThreadLink', () => {
     here.tell('a', 'one');
     here.tell('b', '');
     here.tell('c', 'three');
-    await here.link.ask('done');
+    await here.link.request('done');
     expect(there.heard).toEqual(['a=one', 'b=', 'c=three', 'asked done']);
     expect(there.batches).toEqual([3]);
   });
 
   it('preserves the order of notifications and requests in both directions', async () => {
     here.tell('a', '1');
-    const first = here.link.ask('first');
+    const first = here.link.request('first');
     there.tell('x', '9');
     here.tell('b', '2');
-    const second = here.link.ask('second');
+    const second = here.link.request('second');
     expect(await Promise.all([first, second])).toEqual(['first!', 'second!']);
     expect(there.heard).toEqual(['a=1', 'asked first', 'b=2', 'asked second']);
     expect(here.heard).toEqual(['x=9']);
@@ -93,8 +93,8 @@ describe('ThreadLink', () => {
 
   it('leaves the bytes of the sender as they are', async () => {
     const whole = Buffer.from('before|told|after');
-    here.link.tell((batch) => ({ name: 'a', data: batch.add(whole.subarray(7, 11)) }));
-    await here.link.ask('done');
+    here.link.notify((batch) => ({ name: 'a', data: batch.add(whole.subarray(7, 11)) }));
+    await here.link.request('done');
     expect(there.heard[0]).toBe('a=told');
     expect(whole.toString()).toBe('before|told|after');
   });
@@ -107,7 +107,7 @@ describe('ThreadLink', () => {
     [Object.assign(new Error('listen EADDRINUSE'), { code: 'EADDRINUSE', syscall: 'listen' }), Error],
   ])('preserves the class of an error: %s', async (error, type) => {
     there.answer = () => Promise.reject(error);
-    const failure: unknown = await here.link.ask('x').catch((thrown: unknown) => thrown);
+    const failure: unknown = await here.link.request('x').catch((thrown: unknown) => thrown);
     expect(failure).toBeInstanceOf(type);
     const { message, name, stack } = error;
     expect(failure).toMatchObject({ ...Object.fromEntries(Object.entries(error)), message, name, stack });
@@ -138,7 +138,7 @@ describe('ThreadLink', () => {
     const left = there.link.body(here.link.offer(pieces(['one', 'two'], () => ended++)));
     await left.next();
     await left.return(undefined);
-    await there.link.ask('behind it');
+    await there.link.request('behind it');
     expect(ended).toBe(1);
     async function* broken(): AsyncGenerator<Uint8Array> {
       yield* pieces(['one']);
@@ -160,16 +160,16 @@ describe('ThreadLink', () => {
 
   it('rejects pending and later requests when closed', async () => {
     there.answer = () => new Promise(() => undefined);
-    const open = here.link.ask('x');
+    const open = here.link.request('x');
     here.link.close(new Error('the thread ended'));
     await expect(open).rejects.toThrow('the thread ended');
-    await expect(here.link.ask('y')).rejects.toThrow('gone');
+    await expect(here.link.request('y')).rejects.toThrow('gone');
     here.tell('a', 'lost');
   });
 
   it('reports handler errors to its owner', async () => {
-    here.link.tell(() => ({ name: 'bad', data: { at: 5, length: 5 } }));
-    await here.link.ask('behind it');
+    here.link.notify(() => ({ name: 'bad', data: { at: 5, length: 5 } }));
+    await here.link.request('behind it');
     expect(there.fatal).toMatchObject([{ name: 'InvariantError', message: 'bytes 5+5 of a batch of 0' }]);
   });
 });

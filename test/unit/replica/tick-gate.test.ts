@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { TickGate } from '../../../src/core/replica/consensus/tick-gate.ts';
 
 let clock: ManualClock;

@@ -5,8 +5,8 @@ import type { ConsensusEvents } from '../../../src/core/replica/consensus/consen
 import type { LocalConsensus } from '../../../src/core/replica/consensus/local-consensus.ts';
 import { replicaTimes } from '../../../src/core/replica/times.ts';
 import { MemoryCluster } from '../../kit/doubles/memory-cluster.ts';
-import { behindThread } from '../../kit/twins/behind-thread.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { behindThread } from '../../kit/fakes/behind-thread.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 async function started(cluster: MemoryCluster): Promise<{ leader: string; follower: string }> {
   await cluster.startAll();
@@ -162,15 +162,15 @@ describe('members on two threads', () => {
 });
 
 it('both sides release a snapshot that the other rejects unread', async () => {
-  const refuse = () => Promise.reject(new Error('refused'));
+  const reject = () => Promise.reject(new Error('refused'));
   let inner: ConsensusEvents | undefined;
-  const local = { attach: (events: ConsensusEvents) => (inner = events), sendSnapshot: refuse };
+  const local = { attach: (events: ConsensusEvents) => (inner = events), sendSnapshot: reject };
   const clock = new ManualClock();
   const port = behindThread(local as unknown as LocalConsensus, clock, clock, replicaTimes(50, 2, 10, 20));
-  port.attach({ onSnapshot: refuse } as unknown as ConsensusEvents);
+  port.attach({ onSnapshot: reject } as unknown as ConsensusEvents);
   const left: string[] = [];
   const bodyOf = (name: string) => ({
-    [Symbol.asyncIterator]: () => ({ next: refuse, return: () => (left.push(name), refuse()) }),
+    [Symbol.asyncIterator]: () => ({ next: reject, return: () => (left.push(name), reject()) }),
   });
   const base = { index: 7, term: 1, hash: '' };
   const sent = port.sendSnapshot('b', 1, base, bodyOf('sent'));

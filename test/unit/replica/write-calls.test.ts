@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { RollcallError } from '../../../src/domain/errors.ts';
 import type { ForwardResponse, ForwardRequest } from '../../../src/core/replica/forwarding/forward-codec.ts';
 import { entryWeightMax } from '../../../src/core/replica/entry-weight.ts';
@@ -28,7 +28,7 @@ describe('WriteCalls', () => {
   let asks: {
     to: string;
     request: ForwardRequest;
-    onAnswer: (answer: ForwardResponse | undefined) => void;
+    onResponse: (response: ForwardResponse | undefined) => void;
     isRepeatable: boolean;
   }[];
   let connected: boolean;
@@ -46,8 +46,8 @@ describe('WriteCalls', () => {
       memberId: 'a',
       timeoutTicks,
       propose: (id, data) => proposals.push({ id, data }),
-      ask: (to, request, onAnswer, isRepeatable) => {
-        if (connected) asks.push({ to, request, onAnswer, isRepeatable });
+      request: (to, request, onResponse, isRepeatable) => {
+        if (connected) asks.push({ to, request, onResponse, isRepeatable });
         return connected;
       },
     });
@@ -110,7 +110,7 @@ describe('WriteCalls', () => {
     expect(request.commands.map(({ remainingMs }) => remainingMs)).toEqual([60, Number.POSITIVE_INFINITY]);
     clock.advance(60);
     const late = { ok: false, error: new RollcallError('NOT_PROPOSED', 'too late', { retryAfterMs: 50 }) } as const;
-    asks[0]?.onAnswer({ kind: 'executed', outcomes: [late, late] });
+    asks[0]?.onResponse({ kind: 'executed', outcomes: [late, late] });
     calls.tick(1);
     // The other call has no deadline, so it is retried.
     expect(outcomes).toEqual(['a: NOT_PROPOSED']);
@@ -158,7 +158,7 @@ describe('WriteCalls', () => {
     calls.add(command(1_000), 'client', record('one'));
     calls.dispatch();
     expect(asks).toMatchObject([{ to: 'b', request: { kind: 'execute' } }]);
-    asks[0]?.onAnswer({ kind: 'executed', outcomes: [toExecuteOutcome({ ok: true, result })] });
+    asks[0]?.onResponse({ kind: 'executed', outcomes: [toExecuteOutcome({ ok: true, result })] });
     expect(outcomes).toEqual(['one: lease-granted']);
   });
 
@@ -166,7 +166,7 @@ describe('WriteCalls', () => {
     calls.leaderChanged('b');
     calls.add(command(1_000), 'client', record('one'));
     calls.dispatch();
-    asks[0]?.onAnswer(undefined);
+    asks[0]?.onResponse(undefined);
     expect(outcomes).toEqual(['one: OUTCOME_UNKNOWN']);
   });
 
@@ -174,14 +174,14 @@ describe('WriteCalls', () => {
     calls.leaderChanged('b');
     calls.add(command(1_000), 'client', record('one'), { isRepeatable: true });
     calls.dispatch();
-    asks[0]?.onAnswer(undefined);
+    asks[0]?.onResponse(undefined);
     calls.leaderChanged('');
     calls.dispatch();
     expect([asks.length, outcomes.length]).toEqual([1, 0]);
     calls.leaderChanged('c');
     calls.dispatch();
     expect(asks[1]?.to).toBe('c');
-    asks[1]?.onAnswer({ kind: 'executed', outcomes: [toExecuteOutcome({ ok: true, result })] });
+    asks[1]?.onResponse({ kind: 'executed', outcomes: [toExecuteOutcome({ ok: true, result })] });
     expect(outcomes).toEqual(['one: lease-granted']);
   });
 
@@ -193,10 +193,10 @@ describe('WriteCalls', () => {
     calls.dispatch();
     // Idempotent writes are batched separately, so that they need not wait for a lost leader's late response.
     expect(asks.map(({ isRepeatable }) => isRepeatable)).toEqual([true, false]);
-    for (const { onAnswer } of asks) onAnswer({ kind: 'executed', outcomes: [{ ok: false, error: unknown }] });
+    for (const { onResponse } of asks) onResponse({ kind: 'executed', outcomes: [{ ok: false, error: unknown }] });
     expect(outcomes).toEqual(['plain: OUTCOME_UNKNOWN']);
     calls.tick(1);
-    asks[2]?.onAnswer({ kind: 'executed', outcomes: [toExecuteOutcome({ ok: true, result })] });
+    asks[2]?.onResponse({ kind: 'executed', outcomes: [toExecuteOutcome({ ok: true, result })] });
     expect(outcomes.slice(1)).toEqual(['once: lease-granted']);
   });
 
@@ -212,7 +212,7 @@ describe('WriteCalls', () => {
       'the next leader refuses it': () => {
         calls.leaderChanged('c');
         calls.dispatch();
-        asks.at(-1)?.onAnswer({ kind: 'executed', outcomes: [{ ok: false, error: overloaded }] });
+        asks.at(-1)?.onResponse({ kind: 'executed', outcomes: [{ ok: false, error: overloaded }] });
       },
       'the member stops': () => calls.endAll(stopping()),
     };
@@ -220,7 +220,7 @@ describe('WriteCalls', () => {
       calls.leaderChanged('b');
       calls.add(command(1_000), 'client', record(how), { isRepeatable: true, deadlineMs: clock.monotonicMs() + 100 });
       calls.dispatch();
-      asks.at(-1)?.onAnswer(undefined);
+      asks.at(-1)?.onResponse(undefined);
       calls.leaderChanged('');
       end();
     }
@@ -232,7 +232,7 @@ describe('WriteCalls', () => {
     calls.leaderChanged('b');
     calls.add(command(1_000), 'client', record('one'));
     calls.dispatch();
-    asks[0]?.onAnswer({ kind: 'executed', outcomes: [notProposed()] });
+    asks[0]?.onResponse({ kind: 'executed', outcomes: [notProposed()] });
     calls.dispatch();
     expect(asks).toHaveLength(1);
     expect(outcomes).toEqual([]);
@@ -337,7 +337,7 @@ describe('WriteCalls', () => {
     calls.leaderChanged('b');
     calls.add(command(1_000), 'client', record('one'));
     calls.dispatch();
-    asks[0]?.onAnswer({ kind: 'executed', outcomes: [{ ok: false, error: stopping() }] });
+    asks[0]?.onResponse({ kind: 'executed', outcomes: [{ ok: false, error: stopping() }] });
     calls.tick(1);
     expect(asks).toHaveLength(2);
     expect(outcomes).toEqual([]);
@@ -347,7 +347,7 @@ describe('WriteCalls', () => {
     calls.leaderChanged('b');
     calls.add(command(1_000), 'client', record('one'));
     calls.dispatch();
-    asks[0]?.onAnswer({ kind: 'executed', outcomes: [{ ok: true, result: new Uint8Array([250, 1, 2]) }] });
+    asks[0]?.onResponse({ kind: 'executed', outcomes: [{ ok: true, result: new Uint8Array([250, 1, 2]) }] });
     expect(outcomes).toEqual(['one: OUTCOME_UNKNOWN']);
   });
 
@@ -358,7 +358,7 @@ describe('WriteCalls', () => {
     calls.dispatch();
     calls.add(new Uint8Array(1), 'client', record('above'));
     expect(outcomes).toEqual(['above: OVERLOADED']);
-    asks[0]?.onAnswer(undefined);
+    asks[0]?.onResponse(undefined);
     calls.add(new Uint8Array(1), 'client', record('after'));
     expect(outcomes).toEqual(['above: OVERLOADED', 'large: OUTCOME_UNKNOWN']);
   });
@@ -402,7 +402,7 @@ function notProposed(): Extract<ForwardResponse, { kind: 'executed' }>['outcomes
     memberId: 'b',
     timeoutTicks,
     propose: () => undefined,
-    ask: () => false,
+    request: () => false,
   });
   other.leaderChanged('c');
   other.add(command(1_000), 'peer', (outcome) => {

@@ -2,8 +2,8 @@ import { expect, it } from 'vitest';
 import type { ReplicaStorage } from '../../../src/core/replica/storage.ts';
 import { withOwnState } from '../../../src/server/former-state.ts';
 import { emptyBase, entriesAfter, membership } from '../../kit/doubles/log-entries.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
-import { MemoryStateStore } from '../../kit/twins/memory-state-store.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
+import { MemoryStateStore } from '../../kit/fakes/memory-state-store.ts';
 
 it('reports an entry that a stopped member cannot apply, and loads the state if it is skipped', async () => {
   const entries = entriesAfter(emptyBase, 2, 1, 20);

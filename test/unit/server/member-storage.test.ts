@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { votersOnly } from '../../../src/core/raft/membership.ts';
 import { openMemberStorage } from '../../../src/server/member-storage.ts';
 import type { MembershipRecord } from '../../../src/core/storage/log/entry-log.ts';
-import { MemoryDisk } from '../../kit/twins/memory-disk.ts';
-import { MemoryStateEngine } from '../../kit/twins/memory-state-engine.ts';
+import { MemoryDisk } from '../../kit/fakes/memory-disk.ts';
+import { MemoryStateEngine } from '../../kit/fakes/memory-state-engine.ts';
 
 function membership(directoryIdOfB: string): MembershipRecord {
   return votersOnly([

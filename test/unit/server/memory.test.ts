@@ -6,7 +6,7 @@ import { containerLimit } from '../../../src/server/memory/container-limit.ts';
 import type { Heap } from '../../../src/server/memory/heap-limiter.ts';
 import { ProcessMemory } from '../../../src/server/memory/process-memory.ts';
 import { memoryShares } from '../../../src/server/memory/shares.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 const mib = 1024 * 1024;
 

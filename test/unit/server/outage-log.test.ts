@@ -8,7 +8,7 @@ function logged(...seen: readonly (readonly [ms: number, changes: Partial<Replic
   const lines: string[] = [];
   const log = new OutageLog({
     afterMs: 2_000,
-    tell: ({ level, message, fields }) => lines.push(`${level} ${message} ${JSON.stringify(fields)}`),
+    log: ({ level, message, fields }) => lines.push(`${level} ${message} ${JSON.stringify(fields)}`),
   });
   const replica = new ReplicaDouble();
   for (const [ms, changes] of seen) {

@@ -102,8 +102,8 @@ function readsOf(state: RegistryState): unknown {
   };
 }
 
-function expectBounds({ bounds, state }: Driver): void {
-  const { deletedKeysMax, keyVersionsMax } = bounds;
+function expectBounds({ limits, state }: Driver): void {
+  const { deletedKeysMax, keyVersionsMax } = limits;
   const config = state.table('config');
   expect(config.count('deleted')).toBeLessThanOrEqual(deletedKeysMax);
   for (const { key } of configKeysIn(config, 'default', '', '')) {
@@ -123,7 +123,7 @@ function expectIdentical(
   list: readonly Entry[],
   onApplied: (results: readonly CommandResult[]) => void,
 ): void {
-  let loaded = reload(driver.flush(), driver.state.position, driver.bounds).state;
+  let loaded = reload(driver.flush(), driver.state.position, driver.limits).state;
   let term = 1;
   for (const { elapsedMs, isLoaded, isNewTerm, steps: drawn } of list) {
     term += Number(isNewTerm);
@@ -134,7 +134,7 @@ function expectIdentical(
     expect(loaded.stateHash()).toBe(driver.state.stateHash());
     onApplied(outcome.results);
     if (!isLoaded) continue;
-    const { state, stateHash } = reload(driver.flush(), driver.state.position, driver.bounds);
+    const { state, stateHash } = reload(driver.flush(), driver.state.position, driver.limits);
     expect(stateHash).toBe(driver.state.stateHash());
     expect(digested(readsOf(state))).toEqual(digested(readsOf(driver.state)));
     loaded = state;

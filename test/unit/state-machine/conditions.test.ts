@@ -161,7 +161,7 @@ describe('drains', () => {
     driver.apply(drain({ kind: 'id', value: 'a' }));
     markAll(driver);
     driver.apply(judge(1, ['a', 1, 4]));
-    const { state, stateHash } = reload(driver.flush(), driver.state.position, driver.bounds);
+    const { state, stateHash } = reload(driver.flush(), driver.state.position, driver.limits);
     expect(stateHash).toBe(driver.state.stateHash());
     const view = must(state.view('default', 'web', 'a'), 'a');
     expect(conditionOf(view)).toMatchObject({ failure: 4, drain: { selector: { kind: 'id', value: 'a' } } });

@@ -51,13 +51,13 @@ it('golden files for Consul sessions (feature level 8)', () => {
   const driver = new Driver();
   driver.raiseLevel(8);
   for (let i = 0; i < 2; i++) driver.apply({ kind: 'grant-lease', ttlMs: 20_000 });
-  const answers = new Map<string, Uint8Array>();
+  const responses = new Map<string, Uint8Array>();
   for (const [key, bytes] of kept) {
     if (key === 'end') driver.apply({ kind: 'revoke-lease', leaseId: 1 });
     const { result } = driver.apply({ kind: 'change-table', table: 'config', command: bytes });
-    if (result.kind === 'table-changed') answers.set(key, result.result);
+    if (result.kind === 'table-changed') responses.set(key, result.result);
   }
-  const results = golden('key-results-v8.hex', answers);
+  const results = golden('key-results-v8.hex', responses);
   expect([...results.keys()]).toEqual(Object.keys(changes));
   expect([...results.values()].map((each) => decodeStepsResult(each).failures.length)).toEqual([0, 0, 0, 5, 0]);
   const records = [...driver.flush()].toSorted(([a], [b]) => (a < b ? -1 : 1));

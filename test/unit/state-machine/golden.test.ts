@@ -218,12 +218,12 @@ describe('golden files', () => {
   });
 
   it('rejections that store facts instead of messages', () => {
-    const refusals = problems.map((problem, i): [string, CommandResult] => {
+    const rejections = problems.map((problem, i): [string, CommandResult] => {
       const numbers = { revision: 300, found: i * 100, item: i };
       return [problem, { kind: 'refused', reason: 'SUPERSEDED', field: 'if_incarnation', problem, ...numbers }];
     });
-    const kept = golden('result-v2.hex', encoded(Object.fromEntries(refusals), encodeResult));
-    expect([...kept].map(([key, bytes]) => [key, decodeResult(bytes)])).toEqual(refusals);
+    const kept = golden('result-v2.hex', encoded(Object.fromEntries(rejections), encodeResult));
+    expect([...kept].map(([key, bytes]) => [key, decodeResult(bytes)])).toEqual(rejections);
   });
 
   it('the state, which loads with its original hash', () => {

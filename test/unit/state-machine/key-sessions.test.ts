@@ -23,8 +23,8 @@ import { Driver, reload, specBytes } from '../../kit/support/state-machine/drive
 const namespace = 'default';
 const none = new Uint8Array(0);
 
-function started(bounds: ConstructorParameters<typeof Driver>[0] = {}): Driver {
-  const driver = new Driver(bounds);
+function started(limits: ConstructorParameters<typeof Driver>[0] = {}): Driver {
+  const driver = new Driver(limits);
   driver.raiseLevel(8);
   return driver;
 }

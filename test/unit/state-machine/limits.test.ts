@@ -102,7 +102,7 @@ describe('request ids', () => {
       'e/00000000000001',
       'e/00000000000002',
     ]);
-    const { state } = reload(contents, position, driver.bounds);
+    const { state } = reload(contents, position, driver.limits);
     driver.applyAll([write('2'), write('1')], { elapsedMs: 94 });
     const entry = must(driver.entries.at(-1), 'entry');
     expect(state.apply(entry).results).toMatchObject([{ leaseId: 2 }, { leaseId: 4 }]);
@@ -134,7 +134,7 @@ describe('history', () => {
     driver.apply({ kind: 'batch-register', lifetime: persistent, items });
     driver.apply(register(nameOf('later')));
     expect(driver.state.historyFloor).toBe(1);
-    const { state } = reload(driver.flush(), driver.state.position, driver.bounds);
+    const { state } = reload(driver.flush(), driver.state.position, driver.limits);
     expect(state.historyFloor).toBe(1);
     expect([...state.changes('default', 'web', 1, 2)].map((event) => event.name.id)).toEqual(['later']);
     expect(() => state.changes('default', 'web', 0, 2)).toThrow(InvariantError);
@@ -177,7 +177,7 @@ describe('history', () => {
     for (const id of ['a', 'b', 'c', 'a', 'd']) driver.apply(register(nameOf(id)));
     driver.apply({ kind: 'deregister', name: nameOf('b'), incarnation: 0 }, { reason: 'scaled down' });
     const contents = driver.flush();
-    const { state } = reload(contents, driver.state.position, driver.bounds);
+    const { state } = reload(contents, driver.state.position, driver.limits);
     expect(state.historyFloor).toBe(3);
     const changes = [...state.changes('default', '', 3, 6)];
     expect(changes).toEqual([...driver.state.changes('default', '', 3, 6)]);
@@ -199,7 +199,7 @@ describe('history', () => {
     driver.apply(register(nameOf('b')));
     const contents = driver.flush();
     expect([...contents.keys()].filter((key) => key.startsWith('f/'))).toEqual([]);
-    const { state } = reload(contents, driver.state.position, driver.bounds);
+    const { state } = reload(contents, driver.state.position, driver.limits);
     expect(state.historyFloor).toBe(2);
     driver.apply(register(nameOf('c')));
     state.apply(must(driver.entries.at(-1), 'entry'));

@@ -23,11 +23,11 @@ function stored(): { readonly driver: Driver; readonly contents: Map<string, Uin
 }
 
 describe.each(['packed', 'by-key'] as const)('loading, %s', (way) => {
-  const load: typeof reload = (contents, position, bounds) => reload(contents, position, bounds, way);
+  const load: typeof reload = (contents, position, limits) => reload(contents, position, limits, way);
 
   it('restores the frozen state, which then behaves like the original', () => {
     const { driver, contents } = stored();
-    const { state, stateHash } = load(contents, driver.state.position, driver.bounds);
+    const { state, stateHash } = load(contents, driver.state.position, driver.limits);
     expect(stateHash).toBe(driver.state.stateHash());
     expect(state.position).toEqual(driver.state.position);
     expect([...state.endedLeases()]).toEqual([...driver.state.endedLeases()]);
@@ -57,7 +57,7 @@ describe.each(['packed', 'by-key'] as const)('loading, %s', (way) => {
     const differs = (changed: Map<string, Uint8Array>): void => {
       let stateHash: string;
       try {
-        ({ stateHash } = load(changed, position, driver.bounds));
+        ({ stateHash } = load(changed, position, driver.limits));
       } catch (thrown) {
         // A record that replaces the counters may look like a future feature level.
         if (!(thrown instanceof StorageError)) expect(thrown).toBeInstanceOf(InvariantError);
@@ -99,7 +99,7 @@ describe('loading', () => {
   /** The hash, or why the load halts. */
   function outcome(driver: Driver, contents: Map<string, Uint8Array>, way: Parameters<typeof reload>[3]): string {
     try {
-      return reload(contents, driver.state.position, driver.bounds, way).stateHash;
+      return reload(contents, driver.state.position, driver.limits, way).stateHash;
     } catch (thrown) {
       return String(thrown);
     }
@@ -123,7 +123,7 @@ describe('loading', () => {
   it('rejects a packed instance that comes twice or out of order', () => {
     const { driver, contents } = stored();
     for (const last of ['c/default/web/c', 'c/default/web/b0']) {
-      const state = new RegistryState(driver.bounds);
+      const state = new RegistryState(driver.limits);
       state.beginLoad(driver.state.position);
       const add = (key: string, from = key): void => {
         const bytes = Buffer.concat([Buffer.of(0, 0, 0, key.length), Buffer.from(key), must(contents.get(from), from)]);

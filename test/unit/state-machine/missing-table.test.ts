@@ -137,7 +137,7 @@ it('drops an instance 15 minutes after its last passed check, or after an hour, 
     },
     replica: {
       leaseAgeMs: () => undefined,
-      ask: async (_member, _topic, request) =>
+      request: async (_member, _topic, request) =>
         missingResponse.encode(
           missingRequest
             .decode(request)

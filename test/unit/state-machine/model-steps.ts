@@ -12,7 +12,7 @@ import { specRevisionOf } from './reference-checks.ts';
 import type { ReferenceInstance } from './reference-encodings.ts';
 
 /** Small, so that each limit is reached often. */
-export const bounds = {
+export const limits = {
   eventsPerRevisionMax: 3,
   revisionBytesMax: 150,
   lostPerSessionMax: 1,
@@ -85,7 +85,7 @@ const parts: fc.Arbitrary<Part[]> = fc.uniqueArray(
     keepEqual: fc.boolean(),
     ifAbsent: often(false, true),
   }),
-  { minLength: 1, maxLength: bounds.eventsPerRevisionMax, selector: ({ id, service }) => `${service}/${id}` },
+  { minLength: 1, maxLength: limits.eventsPerRevisionMax, selector: ({ id, service }) => `${service}/${id}` },
 );
 
 export const steps: fc.Arbitrary<Step> = fc.record({

@@ -73,7 +73,7 @@ describe('a state from runs', () => {
       }
     };
     registerAll();
-    const state = reloadFromCache(driver.state, driver.flush(), driver.bounds);
+    const state = reloadFromCache(driver.state, driver.flush(), driver.limits);
     expect(state.counts().instances).toBe(5);
     registerAll();
     for (const entry of driver.entries.slice(5)) state.apply(entry);
@@ -84,7 +84,7 @@ describe('a state from runs', () => {
     'with %i instances in a service equals the original and behaves like it',
     (count) => {
       const driver = filled(count);
-      const state = reloadFromCache(driver.state, driver.flush(), driver.bounds);
+      const state = reloadFromCache(driver.state, driver.flush(), driver.limits);
       const seen = (one: RegistryState): unknown => ({
         sizes: [one.counts(), one.storedBytes, one.historyFloor, one.stateHash()],
         services: one.services('default', '', '', 9),
@@ -101,7 +101,7 @@ describe('a state from runs', () => {
       }
       for (const entry of driver.entries.slice(applied)) state.apply(entry);
       expect(seen(state)).toEqual(seen(driver.state));
-      expect(seen(reloadFromCache(state, driver.flush(), driver.bounds))).toEqual(seen(driver.state));
+      expect(seen(reloadFromCache(state, driver.flush(), driver.limits))).toEqual(seen(driver.state));
     },
   );
 });

@@ -29,13 +29,13 @@ export function leaseRejected(dumb: ReferenceRegistry, lifetime: Lifetime): Comm
 
 /** Returns as many of these as fit in one revision, but at least one. */
 export function fittingOf(
-  { bounds, featureLevel }: ReferenceRegistry,
+  { limits, featureLevel }: ReferenceRegistry,
   members: readonly ReferenceInstance[],
 ): ReferenceInstance[] {
   const sizes = members.map((member) => viewOf(member).length);
-  return members.slice(0, bounds.eventsPerRevisionMax).filter((_, i) => {
+  return members.slice(0, limits.eventsPerRevisionMax).filter((_, i) => {
     const sum = sizes.slice(0, i + 1).reduce((before, size) => before + size, 0);
-    return featureLevel < 8 || i === 0 || sum <= bounds.revisionBytesMax;
+    return featureLevel < 8 || i === 0 || sum <= limits.revisionBytesMax;
   });
 }
 

@@ -10,7 +10,7 @@ import { reloadFromCache } from '../../kit/support/state-machine/cache-load.ts';
 import { viewOf } from './reference-encodings.ts';
 import { recordsOf, stateHashOf } from './reference-records.ts';
 import { ReferenceRegistry } from './reference-registry.ts';
-import { bounds, entries, resolve } from './model-steps.ts';
+import { limits, entries, resolve } from './model-steps.ts';
 
 function raiseLevel(driver: Driver, dumb: ReferenceRegistry): void {
   driver.raiseLevel(supportedLevels.max);
@@ -107,9 +107,9 @@ describe('RegistryState and its reference model', () => {
     const seen = new Set<string>();
     fc.assert(
       fc.property(entries, fc.nat(100), fc.constantFrom(0, 0, 10, 40), (list, share, raisedAt) => {
-        const driver = new Driver(bounds);
+        const driver = new Driver(limits);
         const { state } = driver;
-        const dumb = new ReferenceRegistry(driver.bounds);
+        const dumb = new ReferenceRegistry(driver.limits);
         const store = new Map<string, Uint8Array>();
         let held: { frozen: FrozenChanges; expected: Map<string, Buffer> } | undefined;
         let stored: FrozenChanges['position'] = { index: 0, term: 0, revision: 0, replicatedTimeMs: 0 };
@@ -146,7 +146,7 @@ describe('RegistryState and its reference model', () => {
           expect(outcome.sessions).toEqual(dumb.sessionChanges);
           for (const sort of sortsOf(outcome)) seen.add(sort);
           if (dumb.sessions.some(({ moreLost }) => moreLost)) seen.add('more lost');
-          if (dumb.floor > 0 && dumb.revision - dumb.floor < bounds.historyRevisionsMax) seen.add('history by bytes');
+          if (dumb.floor > 0 && dumb.revision - dumb.floor < limits.historyRevisionsMax) seen.add('history by bytes');
           if ((dumb.history[0]?.index ?? 0) > 0) seen.add('history with part of a revision');
           expect(state.position).toMatchObject({ revision: dumb.revision, replicatedTimeMs: dumb.replicatedTimeMs });
           expect(state.stateHash()).toBe(stateHashOf(dumb));
@@ -165,9 +165,9 @@ describe('RegistryState and its reference model', () => {
         release();
 
         // Any flushed state plus the later entries must give the same state.
-        const packed = reload(store, stored, driver.bounds).state;
+        const packed = reload(store, stored, driver.limits).state;
         const tail = driver.entries.filter((entry) => entry.index > stored.index);
-        for (const loaded of [packed, reloadFromCache(packed, store, driver.bounds)]) {
+        for (const loaded of [packed, reloadFromCache(packed, store, driver.limits)]) {
           for (const entry of tail) loaded.apply(entry);
           expect(loaded.stateHash()).toBe(state.stateHash());
           expectReads(loaded, dumb);
@@ -237,9 +237,9 @@ describe('RegistryState and its reference model', () => {
   it('gives equal results and hashes to two members fed with the same entries', () => {
     fc.assert(
       fc.property(entries, (list) => {
-        const driver = new Driver(bounds);
-        const dumb = new ReferenceRegistry(driver.bounds);
-        const second = new RegistryState(driver.bounds);
+        const driver = new Driver(limits);
+        const dumb = new ReferenceRegistry(driver.limits);
+        const second = new RegistryState(driver.limits);
         for (const [i, { commands, elapsedMs }] of list.entries()) {
           dumb.beginEntry(1, i, elapsedMs);
           const resolved = commands.map((step) => {

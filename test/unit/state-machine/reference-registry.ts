@@ -42,7 +42,7 @@ type Body<Kind extends CommandBody['kind']> = Extract<CommandBody, { kind: Kind 
  * byte by byte.
  */
 export class ReferenceRegistry {
-  readonly bounds: StateMachineLimits;
+  readonly limits: StateMachineLimits;
   featureLevel = 1;
   revision = 0;
   replicatedTimeMs = 0;
@@ -65,8 +65,8 @@ export class ReferenceRegistry {
   #term = 0;
   #command: Command | undefined;
 
-  constructor(bounds: StateMachineLimits) {
-    this.bounds = bounds;
+  constructor(limits: StateMachineLimits) {
+    this.limits = limits;
   }
 
   beginEntry(term: number, wallMs: number, elapsedMs: number): void {
@@ -78,7 +78,7 @@ export class ReferenceRegistry {
     this.#wallMs = wallMs;
     this.replicatedTimeMs += elapsedMs;
     this.requests = this.requests.filter(
-      (request) => this.replicatedTimeMs - request.timeMs < this.bounds.requestIdTtlMs,
+      (request) => this.replicatedTimeMs - request.timeMs < this.limits.requestIdTtlMs,
     );
   }
 
@@ -116,7 +116,7 @@ export class ReferenceRegistry {
     if (requestId === '') return this.#run(command);
     if (first?.identity === identity) return first.result;
     if (first !== undefined) return this.refused('REQUEST_ID_REUSED', 'request_id', 'request-id-reused');
-    if (this.requests.length >= this.bounds.requestIdsMax) {
+    if (this.requests.length >= this.limits.requestIdsMax) {
       return this.refused('OVERLOADED', 'request_id', 'request-ids-full');
     }
     const result = this.#run(command);
@@ -205,8 +205,8 @@ export class ReferenceRegistry {
   #register(body: Body<'register' | 'register-chosen'>): CommandResult {
     const { name } = body;
     const old = this.find(name);
-    const refusal = rejectedBy(this, { ...body, keepEqual: false }, '', 0) ?? leaseRejected(this, body.lifetime);
-    if (refusal !== undefined) return refusal;
+    const rejection = rejectedBy(this, { ...body, keepEqual: false }, '', 0) ?? leaseRejected(this, body.lifetime);
+    if (rejection !== undefined) return rejection;
     const leaseId = this.#take(body.lifetime);
     const ttlMs = leaseId === 0 ? 0 : must(this.lease(leaseId), 'lease').ttlMs;
     this.revision += 1;
@@ -219,11 +219,11 @@ export class ReferenceRegistry {
 
   #batch({ lifetime, items }: Body<'batch-register'>): CommandResult {
     for (const [i, item] of items.entries()) {
-      const refusal = rejectedBy(this, item, `items[${i}].`, i);
-      if (refusal !== undefined) return refusal;
+      const rejection = rejectedBy(this, item, `items[${i}].`, i);
+      if (rejection !== undefined) return rejection;
     }
-    const refusal = leaseRejected(this, lifetime);
-    if (refusal !== undefined) return refusal;
+    const denial = leaseRejected(this, lifetime);
+    if (denial !== undefined) return denial;
     const leaseId = this.#take(lifetime);
     const ttlMs = leaseId === 0 ? 0 : must(this.lease(leaseId), 'lease').ttlMs;
     const isKept = ({ name, spec, keepEqual }: BatchItem): boolean => {
@@ -276,7 +276,7 @@ export class ReferenceRegistry {
   #lose({ leaseId, name }: ReferenceInstance, incarnation: number): void {
     const session = this.session(leaseId);
     if (session === undefined) return;
-    if (session.lost.size < this.bounds.lostPerSessionMax) session.lost.set(keyOf(name), { name, incarnation });
+    if (session.lost.size < this.limits.lostPerSessionMax) session.lost.set(keyOf(name), { name, incarnation });
     else session.moreLost = true;
     const cause = incarnation === 0 ? 'deregistered' : 'superseded';
     this.sessionChanges.push({ kind: 'lost', sessionId: leaseId, lost: { name, cause, incarnation } });
@@ -476,7 +476,7 @@ export class ReferenceRegistry {
       if (first === undefined) return;
       const bytes = this.history.reduce((sum, { event }) => sum + historyRecord(event).length, 0);
       const isOver =
-        this.revision - this.floor > this.bounds.historyRevisionsMax || bytes > this.bounds.historyBytesMax;
+        this.revision - this.floor > this.limits.historyRevisionsMax || bytes > this.limits.historyBytesMax;
       if (first.index === 0 && !isOver) return;
       this.floor = first.event.revision;
       this.history.shift();

@@ -50,7 +50,7 @@ interface Case {
   readonly text: string;
 }
 
-function refusalOf(
+function rejectionOf(
   refused: CommandBody | Command,
   [reason, field]: readonly [RejectionReason, string],
   [problem, found = 0, item = 0]: readonly [RejectionFacts['problem'], number?, number?],
@@ -62,97 +62,97 @@ function refusalOf(
 
 /** Covers every problem. */
 export const rejectionCases: readonly Case[] = [
-  refusalOf(
+  rejectionOf(
     register(nameOf('new'), { ifIncarnation: 5 }),
     ['UNKNOWN_INSTANCE', 'if_incarnation'],
     ['instance-absent'],
     'default/web/new is not registered',
   ),
-  refusalOf(
+  rejectionOf(
     register(nameOf('a'), { ifAbsent: true }),
     ['ALREADY_REGISTERED', 'if_absent'],
     ['instance-there', 1],
     'default/web/a is registered as incarnation 1',
   ),
-  refusalOf(
+  rejectionOf(
     batch('c', persistent),
     ['ALREADY_REGISTERED', 'items[1].if_absent'],
     ['instance-there', 3, 1],
     'default/web/c is registered as incarnation 3',
   ),
-  refusalOf(
+  rejectionOf(
     { kind: 'update', name: nameOf('e'), spec: specBytes('x'), incarnation: 7 },
     ['UNKNOWN_INSTANCE', 'instance.id'],
     ['instance-ending'],
     'default/web/e is being removed: its lease has ended',
   ),
-  refusalOf(
+  rejectionOf(
     register(nameOf('new'), lease(99)),
     ['UNKNOWN_LEASE', 'lease_id'],
     ['lease-absent'],
     'lease 99 is not there or has ended',
   ),
-  refusalOf(
+  rejectionOf(
     batch('newer', lease(2).lifetime),
     ['UNKNOWN_LEASE', 'lease_id'],
     ['lease-of-session'],
     '2 is a session: register through its stream',
   ),
-  refusalOf(
+  rejectionOf(
     { kind: 'reap-lease', leaseId: 1 },
     ['UNKNOWN_LEASE', 'lease_id'],
     ['lease-not-ended'],
     'lease 1 has not ended',
   ),
-  refusalOf(
+  rejectionOf(
     { kind: 'expire-lease', leaseId: 1, epoch: 3, term: 9 },
     ['UNKNOWN_LEASE', 'term'],
     ['expiry-of-other-term', 1],
     'expiry decided in term 9, applied in term 1',
   ),
-  refusalOf(
+  rejectionOf(
     { kind: 'expire-lease', leaseId: 1, epoch: 2, term: 1 },
     ['UNKNOWN_LEASE', 'epoch'],
     ['expiry-of-other-epoch', 3],
     'expiry of epoch 2, lease 1 is at 3',
   ),
-  refusalOf(
+  rejectionOf(
     { kind: 'attach-session', sessionId: 99, attachment: 2 },
     ['UNKNOWN_SESSION', 'open.session_id'],
     ['session-absent'],
     'session 99 is not there or has ended',
   ),
-  refusalOf(
+  rejectionOf(
     write(2, 3, [start('s')], 4),
     ['SESSION_TAKEN', 'open.session_id'],
     ['session-taken', 1],
     'another stream goes on with session 2: attachment 1',
   ),
-  refusalOf(
+  rejectionOf(
     write(2, 1, [start('s')]),
     ['SUPERSEDED', 'write.sequence'],
     ['write-applied', 2],
     'write 2 is applied already',
   ),
-  refusalOf(
+  rejectionOf(
     write(2, 4, [start('s')]),
     ['INVALID_FIELD', 'write.sequence'],
     ['write-missing', 2],
     'must be 3: the one before is missing',
   ),
-  refusalOf(
+  rejectionOf(
     write(2, 2, [start('s'), start('t'), start('u')]),
     ['REQUEST_ID_REUSED', 'write.sequence'],
     ['write-differs', 1],
     'write 2 had 1 operations, this one has 3',
   ),
-  refusalOf(
+  rejectionOf(
     command({ kind: 'grant-lease', ttlMs: 2_000 }, { requestId: 'known' }),
     ['REQUEST_ID_REUSED', 'request_id'],
     ['request-id-reused'],
     'the request id was used for another request',
   ),
-  refusalOf(
+  rejectionOf(
     command({ kind: 'grant-lease', ttlMs: 2_000 }, { requestId: 'further' }),
     ['OVERLOADED', 'request_id'],
     ['request-ids-full'],

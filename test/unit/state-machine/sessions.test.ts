@@ -248,7 +248,7 @@ describe('the end of a session', () => {
     expect(driver.state.session(1)).toBeUndefined();
     expect(driver.state.counts().sessions).toBe(0);
     expectRefused(driver, write(1, 6, [start('f')]), 'UNKNOWN_SESSION', 'open.session_id');
-    const { state } = reload(driver.flush(), driver.state.position, driver.bounds);
+    const { state } = reload(driver.flush(), driver.state.position, driver.limits);
     expect([...state.endedLeases()]).toMatchObject([{ leaseId: 1, instances: 3 }]);
     const reaped = driver.apply({ kind: 'reap-lease', leaseId: 1 });
     expect(reaped.events).toMatchObject([
@@ -393,7 +393,7 @@ describe('lost instances', () => {
     });
     const outcomes = outcomesOf(driver.apply(write(1, 2, [restore('b', 1), restore('never', 0), start('new')])).result);
     expect(outcomes.map(({ status }) => status)).toEqual(['refused', 'refused', 'registered']);
-    const { state } = reload(driver.flush(), driver.state.position, driver.bounds);
+    const { state } = reload(driver.flush(), driver.state.position, driver.limits);
     expect(state.session(1)).toEqual(driver.state.session(1));
   });
 });

@@ -26,7 +26,7 @@ const notes: Table<Note, { revision: number }> = {
 };
 
 const levels = { min: 1, max: 5 };
-const bounds = { ...stateMachineLimits, historyRevisionsMax: 2 };
+const limits = { ...stateMachineLimits, historyRevisionsMax: 2 };
 let state: RegistryState;
 
 function run(...bodies: readonly CommandBody[]): void {
@@ -52,7 +52,7 @@ const shown = (scope: string, from: number): string[] =>
   );
 
 beforeEach(() => {
-  state = new RegistryState(bounds, levels, [notes]);
+  state = new RegistryState(limits, levels, [notes]);
   state.apply({ index: 1, term: 1, data: new Uint8Array(), featureLevel: 5 });
 });
 
@@ -93,7 +93,7 @@ describe('a table', () => {
       hash: state.stateHash(),
     };
     const stored = [...state.freeze().changes()].toSorted((a, b) => (a.key < b.key ? -1 : 1));
-    state = new RegistryState(bounds, levels, [notes]);
+    state = new RegistryState(limits, levels, [notes]);
     state.beginLoad(position);
     for (const { key, value } of stored) if (value !== undefined) state.addLoaded(key, value);
     expect(state.finishLoad().stateHash).toBe(before.hash);

@@ -1,10 +1,10 @@
 import { assert } from '../../../src/base/assert.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import type { RecoveredLog } from '../../../src/core/storage/log/entry-log.ts';
 import type { Entry, LogBase } from '../../../src/core/storage/log/log-types.ts';
-import type { MemoryDisk } from '../../kit/twins/memory-disk.ts';
-import { keepNothing, randomCrash } from '../../kit/twins/memory-disk.ts';
+import type { MemoryDisk } from '../../kit/fakes/memory-disk.ts';
+import { keepNothing, randomCrash } from '../../kit/fakes/memory-disk.ts';
 import { SegmentedLog } from '../../../src/core/storage/log/segmented-log.ts';
 import { baseOf, entriesAfter, membership, pick } from '../../kit/doubles/log-entries.ts';
 import { turns } from '../../kit/doubles/log-fixture.ts';

@@ -5,8 +5,8 @@ import { hasData } from '../../../src/core/raft/evicted-entry.ts';
 import type { Entry } from '../../../src/core/raft/types.ts';
 import { readLog } from '../../../src/core/storage/log/log-recovery.ts';
 import { SegmentedLog } from '../../../src/core/storage/log/segmented-log.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
-import { MemoryDisk } from '../../kit/twins/memory-disk.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
+import { MemoryDisk } from '../../kit/fakes/memory-disk.ts';
 
 const segmentBytes = 32 * 1024;
 const voters = [{ id: 'a', directoryId: 'a'.repeat(32), peerAddress: 'a:1' }];

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { StorageError } from '../../../src/domain/errors.ts';
 import type { Entry } from '../../../src/core/storage/log/log-types.ts';
-import type { MemoryDisk } from '../../kit/twins/memory-disk.ts';
-import { keepNothing } from '../../kit/twins/memory-disk.ts';
+import type { MemoryDisk } from '../../kit/fakes/memory-disk.ts';
+import { keepNothing } from '../../kit/fakes/memory-disk.ts';
 import { segmentPath } from '../../../src/core/storage/log/segment.ts';
 import { baseOf, emptyBase, entriesAfter, entryAfter, pick, shown } from '../../kit/doubles/log-entries.ts';
 import { corruptionOf, newLogDisk, openLog, pageBytes } from '../../kit/doubles/log-fixture.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../src/base/random.ts';
-import { keepAll, keepNothing, MemoryDisk, randomCrash } from '../../kit/twins/memory-disk.ts';
+import { keepAll, keepNothing, MemoryDisk, randomCrash } from '../../kit/fakes/memory-disk.ts';
 import { turns } from '../../kit/doubles/log-fixture.ts';
 
 const page = 4_096;

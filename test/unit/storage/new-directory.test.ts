@@ -4,7 +4,7 @@ import {
   newDirectory,
   activateNewDirectory,
 } from '../../../src/core/storage/directory/new-directory.ts';
-import { keepAll, keepNothing, MemoryDisk } from '../../kit/twins/memory-disk.ts';
+import { keepAll, keepNothing, MemoryDisk } from '../../kit/fakes/memory-disk.ts';
 import { turns } from '../../kit/doubles/log-fixture.ts';
 
 const former = 'former-cluster-1';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import type { LogDestination } from '../../../src/daemon/telemetry/log-destination.ts';
 import type { LogOptions } from '../../../src/daemon/telemetry/logger.ts';
 import { openLog } from '../../../src/daemon/telemetry/logger.ts';

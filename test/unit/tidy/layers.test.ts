@@ -55,12 +55,12 @@ describe('layerViolations', () => {
     const kit = readLayers(readText('docs/ARCHITECTURE.md'), 'test/kit');
     const inKit = (path: string, specifier: string): string[] =>
       layerViolations([sourceFile(path, `import { x } from '${specifier}';`)], kit);
-    expect(inKit('test/kit/simulator/run/a.ts', '../../twins/memory-disk.ts')).toEqual([]);
-    expect(inKit('test/kit/twins/a.ts', '../../../src/core/raft/raft-core.ts')).toEqual([]);
-    expect(inKit('test/kit/twins/a.ts', '../simulator/types.ts')).toEqual([
-      expect.stringMatching(/twins may not import simulator/),
+    expect(inKit('test/kit/simulator/run/a.ts', '../../fakes/memory-disk.ts')).toEqual([]);
+    expect(inKit('test/kit/fakes/a.ts', '../../../src/core/raft/raft-core.ts')).toEqual([]);
+    expect(inKit('test/kit/fakes/a.ts', '../simulator/types.ts')).toEqual([
+      expect.stringMatching(/fakes may not import simulator/),
     ]);
-    expect(inKit('test/kit/twins/a.ts', '../../raft/member.ts')).toEqual([expect.stringMatching(/outside test\/kit/)]);
+    expect(inKit('test/kit/fakes/a.ts', '../../raft/member.ts')).toEqual([expect.stringMatching(/outside test\/kit/)]);
   });
 
   it('leaves other tests and scripts alone', () => {

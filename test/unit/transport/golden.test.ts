@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import type { Message } from '../../../src/core/raft/types.ts';
 import {
   decodeResponse,
-  decodeRequest,
+  decodeForwardRequest,
   encodeResponse,
   encodeRequest,
 } from '../../../src/core/replica/forwarding/forward-codec.ts';
@@ -46,7 +46,7 @@ const identity: PeerIdentity = {
 const head = { from: 'a', to: 'b', fromBoot: 7, toBoot: 2, term: 300 } as const;
 const contexts = [
   { member: 'a', boot: 7, counter: 0 },
-  { member: 'a', boot: 7, counter: 300, patient: true },
+  { member: 'a', boot: 7, counter: 300, piggybacked: true },
 ] as const;
 const entry = { index: 301, term: 300, hash, data: Uint8Array.of(1, 2, 3) };
 const messages: readonly Message[] = [
@@ -77,14 +77,14 @@ const requests: readonly ForwardRequest[] = [
   { kind: 'execute', commands: [{ command: Uint8Array.of(1, 2), remainingMs: 300 }] },
   { kind: 'renew', leaseIds: [1, 300] },
   { kind: 'hash-query', index: 300 },
-  { kind: 'hash-verdict', index: 300, hashes: new Map([['a', hash]]) },
-  { kind: 'order', order: Uint8Array.of(123, 125) },
+  { kind: 'hash-report', index: 300, hashes: new Map([['a', hash]]) },
+  { kind: 'admin', operation: Uint8Array.of(123, 125) },
 ];
-const answers: readonly ForwardResponse[] = [
+const responses: readonly ForwardResponse[] = [
   { kind: 'executed', outcomes: [{ ok: true, result: Uint8Array.of(1, 2) }] },
   { kind: 'renewed', results: [{ leaseId: 300, status: 'unavailable', ttlMs: 0 }] },
   { kind: 'hash', hash },
-  { kind: 'ordered', outcome: { ok: true, result: Uint8Array.of(123, 125) } },
+  { kind: 'admin', outcome: { ok: true, result: Uint8Array.of(123, 125) } },
 ];
 const orders: readonly ForwardedOperation[] = [
   { kind: 'membership', order: { kind: 'add', peerAddress: 'd:7401', autoPromote: true }, force: false },
@@ -117,7 +117,7 @@ describe('golden files of feature level 1', () => {
         ['snapshot', encodeSnapshotHead(snapshot)],
         ['form', encodeForm(form)],
         ...named('request', requests, encodeRequest),
-        ...named('answer', answers, encodeResponse),
+        ...named('answer', responses, encodeResponse),
         ...named('order', orders, encodeOperation),
       ]),
     );
@@ -127,8 +127,8 @@ describe('golden files of feature level 1', () => {
     expect(read('message', (bytes) => decodeBatchItems(bytes, identity).messages[0])).toEqual(messages);
     expect(read('snapshot', decodeSnapshotHead)).toEqual([snapshot]);
     expect(read('form', decodeForm)).toEqual([form]);
-    expect(read('request', decodeRequest)).toEqual(requests);
-    expect(read('answer', decodeResponse)).toEqual(answers);
+    expect(read('request', decodeForwardRequest)).toEqual(requests);
+    expect(read('answer', decodeResponse)).toEqual(responses);
     expect(read('order', decodeOperation)).toEqual(orders);
   });
 });

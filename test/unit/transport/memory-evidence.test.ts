@@ -1,37 +1,37 @@
 // Failure detection and redialing on virtual time: partitioned and frozen peers, stream breaks, and backoff.
 import { describe, expect, it } from 'vitest';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
-import type { Packet } from '../../kit/twins/memory-network.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
+import type { Packet } from '../../kit/fakes/memory-network.ts';
 import { DisconnectDeduplicator } from '../../../src/core/transport/peer.ts';
 import type { ProbeResult } from '../../../src/core/transport/types.ts';
 import { Bench, settle } from '../../kit/support/transport/bench.ts';
 import { identityOf, type Member, peerOf } from '../../kit/support/transport/member.ts';
-import { type MemoryTwin, memoryTwin } from '../../kit/support/transport/twins.ts';
+import { type MemoryRig, memoryRig } from '../../kit/support/transport/rigs.ts';
 
-type NetworkOptions = Parameters<typeof memoryTwin>[0];
+type NetworkOptions = Parameters<typeof memoryRig>[0];
 
-async function pair(options: NetworkOptions = {}): Promise<[MemoryTwin, Member, Member, Bench]> {
-  const twin = memoryTwin(options);
-  const bench = new Bench(() => twin);
+async function pair(options: NetworkOptions = {}): Promise<[MemoryRig, Member, Member, Bench]> {
+  const rig = memoryRig(options);
+  const bench = new Bench(() => rig);
   bench.open();
   const [a, b] = await bench.pair();
-  return [twin, a, b, bench];
+  return [rig, a, b, bench];
 }
 
 /** The result of a probe and the milliseconds that it took. */
-async function timed(twin: MemoryTwin, bench: Bench, probe: Promise<ProbeResult>): Promise<[ProbeResult, number]> {
-  const startMs = twin.clock.monotonicMs();
+async function timed(rig: MemoryRig, bench: Bench, probe: Promise<ProbeResult>): Promise<[ProbeResult, number]> {
+  const startMs = rig.clock.monotonicMs();
   const result = await settle(bench, probe);
-  return [result, twin.clock.monotonicMs() - startMs];
+  return [result, rig.clock.monotonicMs() - startMs];
 }
 
 describe('a probe on the in-memory network', () => {
   it('takes one round trip', async () => {
-    const [twin, a, b, bench] = await pair({ delayMs: ({ kind }) => (kind === 'probe' ? 20 : 0) });
-    const [open, openMs] = await timed(twin, bench, a.probe(b));
+    const [rig, a, b, bench] = await pair({ delayMs: ({ kind }) => (kind === 'probe' ? 20 : 0) });
+    const [open, openMs] = await timed(rig, bench, a.probe(b));
     expect([open, openMs >= 40 && openMs < 60]).toEqual(['open', true]);
-    await twin.kill(b.transport);
-    const [refused, refusedMs] = await timed(twin, bench, a.probe(b));
+    await rig.kill(b.transport);
+    const [refused, refusedMs] = await timed(rig, bench, a.probe(b));
     expect([refused, refusedMs >= 40 && refusedMs < 60]).toEqual(['refused', true]);
   });
 
@@ -39,27 +39,27 @@ describe('a probe on the in-memory network', () => {
     ['to', 'a', 'b'],
     ['from', 'b', 'a'],
   ])('is silent while the link %s the peer is cut, whether it lives or not', async (_name, from, to) => {
-    const [twin, a, b, bench] = await pair();
-    twin.network.cut(from, to);
-    expect(await timed(twin, bench, a.probe(b))).toEqual(['silent', expect.closeTo(100, -1)]);
-    await twin.kill(b.transport);
-    expect((await timed(twin, bench, a.probe(b)))[0]).toBe('silent');
-    twin.network.heal(from, to);
+    const [rig, a, b, bench] = await pair();
+    rig.network.cut(from, to);
+    expect(await timed(rig, bench, a.probe(b))).toEqual(['silent', expect.closeTo(100, -1)]);
+    await rig.kill(b.transport);
+    expect((await timed(rig, bench, a.probe(b)))[0]).toBe('silent');
+    rig.network.heal(from, to);
     // Late responses to earlier probes are ignored.
-    await twin.pass(5);
-    expect((await timed(twin, bench, a.probe(b)))[0]).toBe('refused');
+    await rig.pass(5);
+    expect((await timed(rig, bench, a.probe(b)))[0]).toBe('refused');
   });
 
   it('is shared by concurrent callers', async () => {
     let probes = 0;
-    const [twin, a, b, bench] = await pair({
+    const [rig, a, b, bench] = await pair({
       delayMs: ({ kind, from }) => {
         if (kind === 'probe' && from === 'a') probes += 1;
         return kind === 'probe' ? 10 : 0;
       },
     });
     const first = [a.probe(b), a.probe(b)];
-    await twin.pass(5);
+    await rig.pass(5);
     expect(await settle(bench, Promise.all([...first, a.probe(b)]))).toEqual(['open', 'open', 'open']);
     expect(probes).toBe(1);
     expect(await settle(bench, a.probe(b))).toBe('open');
@@ -67,11 +67,11 @@ describe('a probe on the in-memory network', () => {
   });
 
   it('ends with the stop of the transport', async () => {
-    const [twin, a, b, bench] = await pair();
-    twin.network.cut('a', 'b');
+    const [rig, a, b, bench] = await pair();
+    rig.network.cut('a', 'b');
     const probing = a.probe(b);
     await settle(bench, a.transport.stop(0));
-    const [result, ms] = await timed(twin, bench, probing);
+    const [result, ms] = await timed(rig, bench, probing);
     expect([result, ms < 50]).toEqual(['silent', true]);
   });
 
@@ -88,24 +88,24 @@ describe('a probe on the in-memory network', () => {
 
 describe('the end of streams', () => {
   it('in both directions is reported once, and again after each reconnect', async () => {
-    const [twin, a, b, bench] = await pair();
+    const [rig, a, b, bench] = await pair();
     for (let round = 1; round <= 3; round += 1) {
-      twin.network.breakStreams('a', 'b');
-      await twin.until('told', () => a.ended.length === round && b.ended.length === round);
+      rig.network.breakStreams('a', 'b');
+      await rig.until('told', () => a.ended.length === round && b.ended.length === round);
       await bench.connected(a, b);
-      await twin.pass(50);
+      await rig.pass(50);
       expect([a.ended.length, b.ended.length]).toEqual([round, round]);
     }
   });
 
   it('is reported when only keepalive detects it', async () => {
-    const [twin, a, b, bench] = await pair({ halfOpenMs: 500 });
-    twin.network.cut('b', 'a');
-    await twin.pass(499);
+    const [rig, a, b, bench] = await pair({ halfOpenMs: 500 });
+    rig.network.cut('b', 'a');
+    await rig.pass(499);
     expect(a.ended).toEqual([]);
-    await twin.until('told', () => a.ended.length > 0);
-    expect((await timed(twin, bench, a.probe(b)))[0]).toBe('silent');
-    await twin.pass(300);
+    await rig.until('told', () => a.ended.length > 0);
+    expect((await timed(rig, bench, a.probe(b)))[0]).toBe('silent');
+    await rig.pass(300);
     expect(a.ended).toEqual([{ peer: 'b', boot: 1 }]);
   });
 });
@@ -133,16 +133,16 @@ describe('DisconnectDeduplicator', () => {
 
 describe('redialing', () => {
   /** Records the times at which a dialed b, in ms. */
-  function dials(): { readonly atMs: number[]; note: (twin: MemoryTwin) => (packet: Packet) => number } {
+  function dials(): { readonly atMs: number[]; note: (rig: MemoryRig) => (packet: Packet) => number } {
     const atMs: number[] = [];
-    const note = (twin: MemoryTwin) => (packet: Packet) => {
-      if (packet.kind === 'open' && packet.from === 'a') atMs.push(twin.clock.monotonicMs());
+    const note = (rig: MemoryRig) => (packet: Packet) => {
+      if (packet.kind === 'open' && packet.from === 'a') atMs.push(rig.clock.monotonicMs());
       return 0;
     };
     return { atMs, note };
   }
 
-  async function notedPair(): Promise<[MemoryTwin, Member, Member, Bench, number[]]> {
+  async function notedPair(): Promise<[MemoryRig, Member, Member, Bench, number[]]> {
     const { atMs, note } = dials();
     let noted: (packet: Packet) => number = () => 0;
     const all = await pair({ delayMs: (packet) => noted(packet) });
@@ -153,11 +153,11 @@ describe('redialing', () => {
   it('starts within 5 ms after a long-lived stream, then backs off', async () => {
     const waits: number[] = [];
     for (let round = 0; round < 10; round += 1) {
-      const [twin, a, b, , atMs] = await notedPair();
-      await twin.pass(500 + 7 * round);
-      const startMs = twin.clock.monotonicMs();
-      await twin.kill(b.transport);
-      await twin.pass(2_000);
+      const [rig, a, b, , atMs] = await notedPair();
+      await rig.pass(500 + 7 * round);
+      const startMs = rig.clock.monotonicMs();
+      await rig.kill(b.transport);
+      await rig.pass(2_000);
       waits.push((atMs[0] ?? Number.NaN) - startMs);
       const wholes = [20, 40, 80, 160, 320, 500];
       for (const [at, whole] of wholes.entries()) {
@@ -171,14 +171,14 @@ describe('redialing', () => {
   });
 
   it('does not busy-loop if each stream lasts just long enough to reset the backoff', async () => {
-    const [twin, a, b, , atMs] = await notedPair();
+    const [rig, a, b, , atMs] = await notedPair();
     for (let round = 0; round < 8; round += 1) {
-      await twin.until('connected', () => a.isConnected(b));
-      await twin.pass(500);
-      twin.network.breakStreams('a', 'b');
-      await twin.pass(1);
+      await rig.until('connected', () => a.isConnected(b));
+      await rig.pass(500);
+      rig.network.breakStreams('a', 'b');
+      await rig.pass(1);
     }
-    await twin.pass(100);
+    await rig.pass(100);
     expect(atMs.length).toBeLessThanOrEqual(8);
   });
 
@@ -191,20 +191,20 @@ describe('redialing', () => {
     ] as const) {
       const { atMs, note } = dials();
       let noted: (packet: Packet) => number = () => 0;
-      const twin = memoryTwin({ delayMs: (packet) => noted(packet) });
-      noted = note(twin);
-      const bench = new Bench(() => twin);
+      const rig = memoryRig({ delayMs: (packet) => noted(packet) });
+      noted = note(rig);
+      const bench = new Bench(() => rig);
       bench.open();
       const [a, b] = [await bench.member('a'), await bench.member('b')];
       // Packets from a to b are black-holed; b still reaches a.
-      twin.network.cut('a', 'b');
+      rig.network.cut('a', 'b');
       a.transport.setIdentity(identityOf(a), [peerOf(b)]);
-      await twin.pass(ageMs);
+      await rig.pass(ageMs);
       b.join([a]);
-      await twin.pass(waitMs);
+      await rig.pass(waitMs);
       expect(atMs.length).toBe(dialed);
       expect(a.unreachable).toEqual([]);
-      twin.network.heal('a', 'b');
+      rig.network.heal('a', 'b');
       await bench.connected(a, b);
     }
   });

@@ -1,119 +1,119 @@
 // Features of the in-memory transport: cut links, replayed batches, manual delivery, deterministic runs.
 import { describe, expect, it } from 'vitest';
-import type { Packet } from '../../kit/twins/memory-network.ts';
+import type { Packet } from '../../kit/fakes/memory-network.ts';
 import { Bench } from '../../kit/support/transport/bench.ts';
 import { identityOf, type Member, peerOf } from '../../kit/support/transport/member.ts';
-import { type MemoryTwin, memoryTwin } from '../../kit/support/transport/twins.ts';
+import { type MemoryRig, memoryRig } from '../../kit/support/transport/rigs.ts';
 
 /** Two connected members, and the network between them. */
-async function pair(options: Parameters<typeof memoryTwin>[0] = {}): Promise<[MemoryTwin, Member, Member, Bench]> {
-  const twin = memoryTwin(options);
-  const bench = new Bench(() => twin);
+async function pair(options: Parameters<typeof memoryRig>[0] = {}): Promise<[MemoryRig, Member, Member, Bench]> {
+  const rig = memoryRig(options);
+  const bench = new Bench(() => rig);
   bench.open();
   const [a, b] = await bench.pair();
-  return [twin, a, b, bench];
+  return [rig, a, b, bench];
 }
 
 describe('a cut link', () => {
   it('holds what is sent on it, in order, until it is healed; the other direction continues', async () => {
-    const [twin, a, b] = await pair();
-    twin.network.cut('a', 'b');
+    const [rig, a, b] = await pair();
+    rig.network.cut('a', 'b');
     for (const round of [1, 2, 3]) {
       a.beat(b, round);
-      await twin.pass(5);
+      await rig.pass(5);
     }
     b.beat(a, 9);
-    await twin.until('the other direction', () => a.rounds(b).length === 1);
+    await rig.until('the other direction', () => a.rounds(b).length === 1);
     expect(b.rounds(a)).toEqual([]);
     expect(a.transport.status()[0]?.queuedBytes).toBeGreaterThan(0);
-    twin.network.heal('a', 'b');
-    await twin.until('what was held', () => b.rounds(a).length === 3);
+    rig.network.heal('a', 'b');
+    await rig.until('what was held', () => b.rounds(a).length === 3);
     expect(b.rounds(a)).toEqual([1, 2, 3]);
     expect([a.unreachable, b.unreachable]).toEqual([[], []]);
   });
 
   it('that stays cut breaks its streams at both ends, and loses what was on them', async () => {
-    const [twin, a, b] = await pair({ halfOpenMs: 500 });
-    twin.network.cut('a', 'b');
+    const [rig, a, b] = await pair({ halfOpenMs: 500 });
+    rig.network.cut('a', 'b');
     a.beat(b, 1);
-    await twin.pass(499);
+    await rig.pass(499);
     expect([a.unreachable, b.unreachable]).toEqual([[], []]);
-    await twin.pass(5);
+    await rig.pass(5);
     expect([a.reasons(b), b.reasons(a)]).toEqual([['keepalive timeout'], ['keepalive timeout']]);
-    twin.network.heal('a', 'b');
-    await twin.until('connected again', () => a.isConnected(b) && b.isConnected(a));
+    rig.network.heal('a', 'b');
+    await rig.until('connected again', () => a.isConnected(b) && b.isConnected(a));
     a.beat(b, 2);
-    await twin.until('a batch', () => b.rounds(a).length > 0);
+    await rig.until('a batch', () => b.rounds(a).length > 0);
     expect(b.rounds(a)).toEqual([2]);
   });
 
   it('hides the death of a process behind it until it is healed', async () => {
-    const [twin, a, b] = await pair();
-    twin.network.cut('b', 'a');
-    await twin.kill(b.transport);
-    await twin.pass(100);
+    const [rig, a, b] = await pair();
+    rig.network.cut('b', 'a');
+    await rig.kill(b.transport);
+    await rig.pass(100);
     expect(a.isConnected(b)).toBe(true);
-    twin.network.heal('b', 'a');
-    await twin.until('a told', () => a.unreachable.length > 0);
+    rig.network.heal('b', 'a');
+    await rig.until('a told', () => a.unreachable.length > 0);
   });
 });
 
 describe('replayed batches', () => {
   it('from an earlier boot are rejected or dropped, never delivered', async () => {
-    const [twin, a, b, bench] = await pair({ archiveMax: 100 });
+    const [rig, a, b, bench] = await pair({ archiveMax: 100 });
     a.beat(b, 1);
     b.beat(a, 2);
-    await twin.until('both', () => a.rounds(b).length === 1 && b.rounds(a).length === 1);
-    const archive = [...twin.network.archive];
+    await rig.until('both', () => a.rounds(b).length === 1 && b.rounds(a).length === 1);
+    const archive = [...rig.network.archive];
     // Two batches per member: the opening one with only its identity, and a heartbeat.
     expect(archive).toHaveLength(4);
-    await twin.kill(b.transport);
+    await rig.kill(b.transport);
     const next = await bench.member('b', { boot: 2, port: b.port });
     next.join([a]);
     await bench.connected(a, next);
     for (const how of ['later', 'open'] as const) {
-      for (const packet of archive) expect(twin.network.replay(packet, how)).toBe(true);
-      await twin.pass(50);
+      for (const packet of archive) expect(rig.network.replay(packet, how)).toBe(true);
+      await rig.pass(50);
     }
     expect([a.rounds(b), next.rounds(a)]).toEqual([[2], []]);
     expect(a.transport.bootOf('b')).toBe(2);
-    expect(a.transport.refusals().get('late-boot')).toBeGreaterThan(0);
-    expect(a.transport.refusals().get('old-copy')).toBeGreaterThan(0);
-    expect(next.transport.refusals().get('earlier-life')).toBeGreaterThan(0);
+    expect(a.transport.rejections().get('late-boot')).toBeGreaterThan(0);
+    expect(a.transport.rejections().get('old-copy')).toBeGreaterThan(0);
+    expect(next.transport.rejections().get('earlier-life')).toBeGreaterThan(0);
     await bench.connected(a, next);
   });
 
   it('from the same boot are delivered twice, unlike on a real stream', async () => {
-    const [twin, a, b] = await pair({ archiveMax: 1 });
+    const [rig, a, b] = await pair({ archiveMax: 1 });
     a.beat(b, 1);
-    await twin.until('the batch', () => b.rounds(a).length === 1);
-    const [packet] = twin.network.archive;
-    expect(packet !== undefined && twin.network.replay(packet, 'later')).toBe(true);
+    await rig.until('the batch', () => b.rounds(a).length === 1);
+    const [packet] = rig.network.archive;
+    expect(packet !== undefined && rig.network.replay(packet, 'later')).toBe(true);
     expect(b.rounds(a)).toEqual([1, 1]);
-    expect(twin.network.archive).toHaveLength(1);
+    expect(rig.network.archive).toHaveLength(1);
   });
 });
 
 describe('streams', () => {
   it('that break lose what is in flight, tell both ends, and are dialed again', async () => {
-    const [twin, a, b] = await pair({ delayMs: () => 10 });
+    const [rig, a, b] = await pair({ delayMs: () => 10 });
     a.beat(b, 1);
-    await twin.pass(5);
-    twin.network.breakStreams('a', 'b');
-    await twin.until('told', () => a.unreachable.length > 0 && b.unreachable.length > 0);
+    await rig.pass(5);
+    rig.network.breakStreams('a', 'b');
+    await rig.until('told', () => a.unreachable.length > 0 && b.unreachable.length > 0);
     expect([a.reasons(b), b.reasons(a)]).toEqual([['connection reset'], ['connection reset']]);
-    await twin.until('connected again', () => a.isConnected(b) && b.isConnected(a));
-    await twin.pass(100);
+    await rig.until('connected again', () => a.isConnected(b) && b.isConnected(a));
+    await rig.pass(100);
     expect(b.rounds(a)).toEqual([]);
   });
 
   it('of different links are reordered by delays, but each keeps its own order', async () => {
     const delays = [30, 1, 20, 5];
     let asked = 0;
-    const twin = memoryTwin({
+    const rig = memoryRig({
       delayMs: ({ from, kind }: Packet) => (kind === 'batch' && from === 'a' ? (delays[asked++ % 4] ?? 0) : 0),
     });
-    const bench = new Bench(() => twin);
+    const bench = new Bench(() => rig);
     bench.open();
     const [a, b, c] = [await bench.member('a'), await bench.member('b'), await bench.member('c')];
     for (const [one, others] of [
@@ -123,13 +123,13 @@ describe('streams', () => {
     ] as const) {
       one.join(others);
     }
-    await twin.until('connected', () => a.isConnected(c) && b.isConnected(c));
+    await rig.until('connected', () => a.isConnected(c) && b.isConnected(c));
     for (let round = 1; round <= 8; round += 1) {
       a.beat(c, round);
       b.beat(c, round);
-      await twin.pass(2);
+      await rig.pass(2);
     }
-    await twin.until('all of it', () => c.rounds(a).length === 8);
+    await rig.until('all of it', () => c.rounds(a).length === 8);
     expect([c.rounds(a), c.rounds(b)]).toEqual([
       [1, 2, 3, 4, 5, 6, 7, 8],
       [1, 2, 3, 4, 5, 6, 7, 8],
@@ -140,10 +140,10 @@ describe('streams', () => {
 
   it('lose single packets if a simulation asks for it', async () => {
     let batches = 0;
-    const [twin, a, b] = await pair({ loses: ({ from, kind }) => from === 'a' && kind === 'batch' && ++batches === 3 });
+    const [rig, a, b] = await pair({ loses: ({ from, kind }) => from === 'a' && kind === 'batch' && ++batches === 3 });
     for (const round of [1, 2, 3]) {
       a.beat(b, round);
-      await twin.pass(2);
+      await rig.pass(2);
     }
     expect(b.rounds(a)).toEqual([1, 3]);
   });
@@ -151,51 +151,51 @@ describe('streams', () => {
 
 describe('manual delivery', () => {
   it('delivers only the chosen packets, in any order across streams', async () => {
-    const twin = memoryTwin({ manual: true });
-    const bench = new Bench(() => twin);
+    const rig = memoryRig({ manual: true });
+    const bench = new Bench(() => rig);
     bench.open();
     const [a, b] = [await bench.member('a'), await bench.member('b')];
     a.join([b]);
     b.join([a]);
-    await twin.pass(20);
-    expect(twin.network.pending.map(({ from, kind }) => `${from} ${kind}`)).toEqual([
+    await rig.pass(20);
+    expect(rig.network.pending.map(({ from, kind }) => `${from} ${kind}`)).toEqual([
       'a open',
       'a open',
       'b open',
       'b open',
     ]);
     // Each stream's second item is its batch, since a stream preserves order.
-    for (const index of [2, 2]) expect(twin.network.deliver(index)).toBe(true);
-    expect(twin.network.pending.map(({ from, kind }) => `${from} ${kind}`)).toEqual(['a open', 'a open', 'a accept']);
+    for (const index of [2, 2]) expect(rig.network.deliver(index)).toBe(true);
+    expect(rig.network.pending.map(({ from, kind }) => `${from} ${kind}`)).toEqual(['a open', 'a open', 'a accept']);
     expect(b.isConnected(a)).toBe(false);
-    expect(twin.network.deliver(2)).toBe(true);
+    expect(rig.network.deliver(2)).toBe(true);
     expect([b.isConnected(a), a.isConnected(b)]).toEqual([true, false]);
-    while (twin.network.deliver());
+    while (rig.network.deliver());
     expect([b.isConnected(a), a.isConnected(b)]).toEqual([true, true]);
-    expect(twin.network.deliver()).toBe(false);
+    expect(rig.network.deliver()).toBe(false);
   });
 });
 
 describe('a seed', () => {
   async function trace(): Promise<string[]> {
     const lines: string[] = [];
-    const twin = memoryTwin({
+    const rig = memoryRig({
       delayMs: (packet) => {
-        lines.push(`${twin.clock.monotonicMs()} ${packet.from}>${packet.to} ${packet.kind} ${packet.bytes.length}`);
+        lines.push(`${rig.clock.monotonicMs()} ${packet.from}>${packet.to} ${packet.kind} ${packet.bytes.length}`);
         return packet.bytes.length % 7;
       },
       halfOpenMs: 50,
     });
-    const bench = new Bench(() => twin);
+    const bench = new Bench(() => rig);
     bench.open();
     const [a, b] = await bench.pair();
     for (let round = 1; round < 60; round += 1) {
       a.beat(b, round);
       b.forward(a, round, new Uint8Array(round));
-      if (round === 20) twin.network.breakStreams('a', 'b');
-      if (round === 30) twin.network.cut('b', 'a');
-      if (round === 45) twin.network.heal('b', 'a');
-      await twin.pass(7);
+      if (round === 20) rig.network.breakStreams('a', 'b');
+      if (round === 30) rig.network.cut('b', 'a');
+      if (round === 45) rig.network.heal('b', 'a');
+      await rig.pass(7);
     }
     return lines;
   }
@@ -210,18 +210,18 @@ describe('a seed', () => {
 describe('dialing a peer that is down', () => {
   it('backs off from 20 to 500 ms with jitter, and dials at once when the peer connects', async () => {
     const dialedMs: number[] = [];
-    const twin = memoryTwin({
+    const rig = memoryRig({
       delayMs: ({ from, kind }) => {
-        if (from === 'a' && kind === 'open') dialedMs.push(twin.clock.monotonicMs());
+        if (from === 'a' && kind === 'open') dialedMs.push(rig.clock.monotonicMs());
         return 0;
       },
     });
-    const bench = new Bench(() => twin);
+    const bench = new Bench(() => rig);
     bench.open();
     const a = await bench.member('a');
     const absent = { memberId: 'b', address: 'b:77', directoryId: '' };
     a.transport.setIdentity({ ...identityOf(a), clientAddress: '' }, [absent]);
-    await twin.pass(5_000);
+    await rig.pass(5_000);
     const waits = dialedMs.slice(1).map((at, index) => at - (dialedMs[index] ?? 0));
     const wholes = [20, 40, 80, 160, 320, 500, 500, 500, 500];
     wholes.forEach((whole, at) => {
@@ -234,29 +234,29 @@ describe('dialing a peer that is down', () => {
 
     // Right after an attempt the backoff is long, but an incoming dial from the peer shortens it.
     const before = dialedMs.length;
-    await twin.until('another attempt', () => dialedMs.length > before);
-    await twin.pass(5);
+    await rig.until('another attempt', () => dialedMs.length > before);
+    await rig.pass(5);
     const b = await bench.member('b', { port: 77 });
-    const startMs = twin.clock.monotonicMs();
+    const startMs = rig.clock.monotonicMs();
     b.transport.setIdentity({ ...identityOf(b), clientAddress: '' }, [peerOf(a)]);
     await bench.connected(a, b);
-    expect(twin.clock.monotonicMs() - startMs).toBeLessThan(10);
+    expect(rig.clock.monotonicMs() - startMs).toBeLessThan(10);
   });
 
   it('backs off from a peer that accepts and immediately closes', async () => {
     let dialed = 0;
-    const twin = memoryTwin({
+    const rig = memoryRig({
       delayMs: ({ from, kind }) => {
         if (from === 'a' && kind === 'open') dialed += 1;
         return 0;
       },
     });
-    const bench = new Bench(() => twin);
+    const bench = new Bench(() => rig);
     bench.open();
     const [a, b] = await bench.pair();
     for (let ms = 0; ms < 4_000; ms += 1) {
-      if (a.isConnected(b)) twin.network.breakStreams('a', 'b');
-      await twin.pass(1);
+      if (a.isConnected(b)) rig.network.breakStreams('a', 'b');
+      await rig.pass(1);
     }
     // b dials too and wakes a each time, so up to twice the attempts of one; the waits of both double to 500 ms.
     expect(dialed).toBeLessThan(60);

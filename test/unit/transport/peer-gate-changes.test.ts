@@ -5,10 +5,10 @@ import { b, fromB, local } from './gate-identities.ts';
 import { PeerGate } from '../../../src/core/transport/peer-gate.ts';
 import type { PeerRejection } from '../../../src/core/transport/peer-rejection.ts';
 
-function refusalOf(gate: PeerGate, identity: PeerIdentity): PeerRejection {
+function rejectionOf(gate: PeerGate, identity: PeerIdentity): PeerRejection {
   const verdict = gate.check(identity, 'open');
-  if (verdict.kind !== 'refuse') throw new Error(`${identity.memberId} was let pass`);
-  return verdict.refusal;
+  if (verdict.kind !== 'reject') throw new Error(`${identity.memberId} was let pass`);
+  return verdict.rejection;
 }
 
 describe('a gate whose peers change', () => {
@@ -16,36 +16,36 @@ describe('a gate whose peers change', () => {
     const gate = new PeerGate(local, [b]);
     gate.record(fromB);
     gate.setPeers([], []);
-    expect(gate.check(fromB, 'later').kind).toBe('refuse');
-    expect(refusalOf(gate, fromB).message).toBe('unknown-member: "b" is not a member of this cluster');
+    expect(gate.check(fromB, 'later').kind).toBe('reject');
+    expect(rejectionOf(gate, fromB).message).toBe('unknown-member: "b" is not a member of this cluster');
     expect(() => gate.record(fromB)).toThrow(InvariantError);
     expect(gate.heardOf('b')).toMatchObject({ boot: 9, startId: 90 });
     gate.setPeers([b], []);
     expect(gate.check(fromB, 'open').kind).toBe('accept');
-    expect(refusalOf(gate, { ...fromB, boot: 8 }).reason).toBe('old-copy');
+    expect(rejectionOf(gate, { ...fromB, boot: 8 }).reason).toBe('old-copy');
     gate.setPeers([{ ...b, directoryId: 'other' }], []);
-    expect(refusalOf(gate, fromB).reason).toBe('wrong-directory');
+    expect(rejectionOf(gate, fromB).reason).toBe('wrong-directory');
   });
 
   it('identifies itself when rejecting a removed member, but not to another cluster or its own id', () => {
     const gate = new PeerGate(local, [b]);
     gate.record(fromB);
     gate.setPeers([], ['a', 'b', 'x']);
-    const refusal = refusalOf(gate, fromB);
-    expect(refusal).toMatchObject({
+    const rejection = rejectionOf(gate, fromB);
+    expect(rejection).toMatchObject({
       message: 'removed: member "b" was removed from cluster c1 for good, says member a',
       code: 'FAILED_PRECONDITION',
     });
-    const identity = decodeIdentity(refusal.refuser ?? new Uint8Array(0));
+    const identity = decodeIdentity(rejection.rejecter ?? new Uint8Array(0));
     expect(identity).toEqual({ ...local, toMemberId: 'b', toBoot: 9, toStartId: 90 });
-    expect(refusalOf(gate, { ...fromB, clusterId: 'c2' })).toMatchObject({
+    expect(rejectionOf(gate, { ...fromB, clusterId: 'c2' })).toMatchObject({
       reason: 'wrong-cluster',
-      refuser: undefined,
+      rejecter: undefined,
     });
-    expect(refusalOf(gate, { ...fromB, memberId: 'a' }).reason).toBe('own-member-id');
-    expect(refusalOf(gate, { ...fromB, memberId: 'y' }).reason).toBe('unknown-member');
+    expect(rejectionOf(gate, { ...fromB, memberId: 'a' }).reason).toBe('own-member-id');
+    expect(rejectionOf(gate, { ...fromB, memberId: 'y' }).reason).toBe('unknown-member');
     // A peer of which nothing was heard.
-    expect(decodeIdentity(gate.absence('x').refuser ?? new Uint8Array(0))).toMatchObject({ toBoot: 0, toStartId: 0 });
+    expect(decodeIdentity(gate.absence('x').rejecter ?? new Uint8Array(0))).toMatchObject({ toBoot: 0, toStartId: 0 });
   });
 
   it('trusts a rejection only from the recorded, current identity of the expected peer', () => {

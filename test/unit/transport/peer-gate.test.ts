@@ -20,8 +20,8 @@ function said(identity: PeerIdentity, stage: StreamStage): string {
       return 'accept';
     case 'drop':
       return `drop ${verdict.reason}`;
-    case 'refuse':
-      return `refuse ${verdict.refusal.reason}`;
+    case 'reject':
+      return `refuse ${verdict.rejection.reason}`;
   }
 }
 
@@ -94,8 +94,8 @@ describe('the gate', () => {
     expect(one.check(second, 'open').kind).toBe('accept');
     one.record(second);
     const verdict = one.check(fromB, 'open');
-    if (verdict.kind !== 'refuse') throw new Error('two starts with one boot were let pass');
-    expect(verdict.refusal.message).toBe(
+    if (verdict.kind !== 'reject') throw new Error('two starts with one boot were let pass');
+    expect(verdict.rejection.message).toBe(
       'old-copy: member b claims boot 9, another start with that number was heard before: one of them has an old ' +
         'copy of the directory; end it, and start the right one again',
     );
@@ -104,7 +104,7 @@ describe('the gate', () => {
     const next = { ...fromB, boot: 10, startId: 92 };
     expect(one.check(next, 'open').kind).toBe('accept');
     one.record(next);
-    expect(one.check(second, 'open').kind).toBe('refuse');
+    expect(one.check(second, 'open').kind).toBe('reject');
     expect(one.check(second, 'later')).toEqual({ kind: 'drop', reason: 'late-boot' });
     // A start id is meaningful only together with its boot number.
     expect(one.check({ ...next, boot: 11 }, 'open').kind).toBe('accept');
@@ -115,7 +115,7 @@ describe('the gate', () => {
     const first = { ...fromB, memberId: 'n', directoryId: 'd1', boot: 30 };
     expect(one.check(first, 'open').kind).toBe('accept');
     one.record(first);
-    expect(one.check({ ...first, boot: 29 }, 'open').kind).toBe('refuse');
+    expect(one.check({ ...first, boot: 29 }, 'open').kind).toBe('reject');
     const second = { ...first, directoryId: 'd2', boot: 1, startId: 10 };
     expect(one.check(second, 'open').kind).toBe('accept');
     one.record(second);
@@ -124,9 +124,9 @@ describe('the gate', () => {
 
   it('sanitizes and truncates the id of the caller in rejection messages', () => {
     const verdict = gate().check({ ...fromB, memberId: `x\n\u0000é${'y'.repeat(1000)}` }, 'open');
-    if (verdict.kind !== 'refuse') throw new Error('a stranger was let pass');
-    expect(verdict.refusal.message).toMatch(/^unknown-member: [\x20-\x7e]{1,310}$/);
-    expect(verdict.refusal.code).toBe('FAILED_PRECONDITION');
+    if (verdict.kind !== 'reject') throw new Error('a stranger was let pass');
+    expect(verdict.rejection.message).toMatch(/^unknown-member: [\x20-\x7e]{1,310}$/);
+    expect(verdict.rejection.code).toBe('FAILED_PRECONDITION');
   });
 
   it('rejects a new boot that lacks acknowledged entries, but not a known boot', () => {
@@ -134,7 +134,7 @@ describe('the gate', () => {
     made.record(fromB);
     const verdict = (change: Partial<PeerIdentity>, stage: StreamStage = 'open'): string => {
       const { kind, ...rest } = made.check({ ...fromB, ...change }, stage);
-      return 'refusal' in rest ? rest.refusal.message : kind;
+      return 'rejection' in rest ? rest.rejection.message : kind;
     };
     expect(verdict({ boot: 10, startIndex: 30 })).toBe('accept');
     expect(verdict({ boot: 10, startIndex: 29 })).toBe(

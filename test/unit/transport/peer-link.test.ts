@@ -3,7 +3,7 @@ import { SeededRandom } from '../../../src/base/random.ts';
 import { type LinkOwner, PeerLink } from '../../../src/core/transport/peer-link.ts';
 import type { PeerWire } from '../../../src/core/transport/peer-wire.ts';
 import { transportDefaults as limits } from '../../../src/core/transport/transport-limits.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 it('a link drops a message above the size limit, and sends one at the limit', () => {
   const clock = new ManualClock();
@@ -15,7 +15,7 @@ it('a link drops a message above the size limit, and sends one at the limit', ()
   };
   const owner = {
     batchHead: () => head,
-    onAnswer: () => undefined,
+    onResponse: () => undefined,
     onConnected: () => undefined,
   } as unknown as LinkOwner;
   const wire = { openMessages } as PeerWire;

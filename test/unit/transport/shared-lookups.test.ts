@@ -6,9 +6,9 @@ type Answer = (error: NodeJS.ErrnoException | null, found: LookupAddress[]) => v
 
 it('shares one lookup among concurrent callers, in the format each requested, without caching', () => {
   const asked: { readonly host: string; readonly answer: Answer }[] = [];
-  const lookups = new SharedLookups((host, answer) => asked.push({ host, answer }));
+  const lookups = new SharedLookups((host, respond) => asked.push({ host, answer: respond }));
   const heard: unknown[][] = [];
-  const hear = (...answer: unknown[]): void => void heard.push(answer);
+  const hear = (...response: unknown[]): void => void heard.push(response);
   lookups.lookup('one', { all: true }, hear);
   lookups.lookup('one', {}, hear);
   lookups.lookup('two', {}, hear);
@@ -31,7 +31,7 @@ it('shares one lookup among concurrent callers, in the format each requested, wi
 
 it('limits concurrent lookups and queues the rest', () => {
   const asked: { readonly host: string; readonly answer: Answer }[] = [];
-  const lookups = new SharedLookups((host, answer) => asked.push({ host, answer }), 2);
+  const lookups = new SharedLookups((host, respond) => asked.push({ host, answer: respond }), 2);
   const heard: string[] = [];
   for (const host of ['one', 'two', 'three', 'four', 'three']) lookups.find(host, () => heard.push(host));
   expect(asked.map(({ host }) => host)).toEqual(['one', 'two']);

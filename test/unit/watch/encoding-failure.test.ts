@@ -4,7 +4,7 @@ import type { WatchCreateRequest } from '../../../src/registry/api/types.ts';
 import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import { WatchHub } from '../../../src/core/watch/watch-hub.ts';
 import { RegistryDriver } from '../../kit/doubles/registry-driver.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { TestSink } from './follower.ts';
 
 it.each(['snapshot', 'delta', 'progress'])('a %s that cannot be encoded ends only its watch', (kind) => {

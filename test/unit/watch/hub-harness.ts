@@ -1,6 +1,6 @@
 import { must } from '../../../src/base/assert.ts';
 import { RollcallError } from '../../../src/domain/errors.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { matchAll } from '../../../src/core/filter/compile-filter.ts';
 import type { WatchHubLimits } from '../../../src/core/watch/watch-limits.ts';
 import type { WatchSpec, WatchStream } from '../../../src/core/watch/types.ts';
@@ -29,7 +29,7 @@ export class Harness {
   ageMs = 3;
   hasFreeMemory = true;
 
-  constructor(bounds: Partial<WatchHubLimits> = {}, historyRevisionsMax?: number) {
+  constructor(limits: Partial<WatchHubLimits> = {}, historyRevisionsMax?: number) {
     const { clock } = this;
     const driver = new RegistryDriver(historyRevisionsMax);
     this.driver = driver;
@@ -40,7 +40,7 @@ export class Harness {
       clusterId: () => 'c1',
       ageMs: () => this.ageMs,
       memory: { isShort: false, claim: () => this.hasFreeMemory },
-      bounds,
+      limits,
     });
   }
 

@@ -1,7 +1,7 @@
 import { deepStrictEqual, ok, strictEqual, throws } from 'node:assert/strict';
 import { must } from '../../../src/base/assert.ts';
 import { RollcallError } from '../../../src/domain/errors.ts';
-import type { ManualClock } from '../../kit/twins/manual-clock.ts';
+import type { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { WireReader } from '../../../src/base/encoding/wire-reader.ts';
 import type { Uint64 } from '../../../src/base/encoding/wire-writer.ts';
 import type { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
@@ -22,16 +22,16 @@ export class ModelMember {
   hub: WatchHub;
   replacements = 0;
   readonly #model: ChangeModel;
-  readonly #bounds: Partial<WatchHubLimits>;
+  readonly #limits: Partial<WatchHubLimits>;
   #files = new StateFiles();
   #untold: ChangeEvent[] = [];
 
-  constructor(id: string, model: ChangeModel, clock: ManualClock, bounds: Partial<WatchHubLimits>) {
+  constructor(id: string, model: ChangeModel, clock: ManualClock, limits: Partial<WatchHubLimits>) {
     this.id = id;
     this.clock = clock;
     this.#model = model;
-    this.#bounds = bounds;
-    this.state = new StateFiles().load(model.bounds);
+    this.#limits = limits;
+    this.state = new StateFiles().load(model.limits);
     this.hub = this.#newHub();
   }
 
@@ -56,7 +56,7 @@ export class ModelMember {
   /** Installs a snapshot of the state. */
   install(files: StateFiles): void {
     this.#untold = [];
-    this.state = files.load(this.#model.bounds);
+    this.state = files.load(this.#model.limits);
     this.replacements++;
     this.#files = files;
     this.hub.replaced(this.revision);
@@ -66,7 +66,7 @@ export class ModelMember {
   restart(): void {
     this.#files.flush(this.state);
     this.#untold = [];
-    this.state = this.#files.load(this.#model.bounds);
+    this.state = this.#files.load(this.#model.limits);
     this.hub = this.#newHub();
   }
 
@@ -78,7 +78,7 @@ export class ModelMember {
       memberId: id,
       clusterId: () => 'c1',
       ageMs: () => 7.5,
-      bounds: this.#bounds,
+      limits: this.#limits,
     });
   }
 }

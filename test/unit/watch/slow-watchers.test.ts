@@ -221,8 +221,8 @@ describe('coalesced changes', () => {
   });
 
   it('are reused for longer under memory pressure', () => {
-    const bounds = { ...small, changesReuseMs: 100, catchUpPartBytesMax: 1_024, snapshotBytesMax: 24_000 };
-    const h = new Harness(bounds);
+    const limits = { ...small, changesReuseMs: 100, catchUpPartBytesMax: 1_024, snapshotBytesMax: 24_000 };
+    const h = new Harness(limits);
     const [holder, other] = [stalled(h), stalled(h)];
     change(h, 120, 60);
     holder.sink.credit = 2;

@@ -3,7 +3,7 @@
 import { deepStrictEqual, ok, strictEqual } from 'node:assert/strict';
 import { afterAll, describe, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { ManualClock } from '../../kit/twins/manual-clock.ts';
+import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
 import { compileFilter } from '../../../src/core/filter/compile-filter.ts';
@@ -31,7 +31,7 @@ const historyRevisionsMax = 120;
 /** A revision with this many events is certain to fit in a backlog. */
 const largeRevisionEvents = 10;
 
-const bounds = {
+const limits = {
   partBytesMax: 2_048,
   catchUpPartBytesMax: 1_024,
   backlogBytesMax: 8 * 1024,
@@ -57,7 +57,7 @@ class Scenario {
   constructor(seed: number) {
     this.#random = new SeededRandom(seed);
     const tight = tightBounds[seed % tightBounds.length];
-    this.#members = ['a', 'b', 'c'].map((id) => new ModelMember(id, this.model, this.clock, { ...bounds, ...tight }));
+    this.#members = ['a', 'b', 'c'].map((id) => new ModelMember(id, this.model, this.clock, { ...limits, ...tight }));
   }
 
   run(changes: number): void {
@@ -73,7 +73,7 @@ class Scenario {
     this.clock.advance(1_000);
     strictEqual(this.clock.pendingCount, 0);
     for (const member of this.#members) {
-      assertIdle(member, bounds.snapshotCacheBytesMax);
+      assertIdle(member, limits.snapshotCacheBytesMax);
       this.#count('coalesced counted', member.hub.counts().coalesced);
     }
   }
@@ -103,7 +103,7 @@ class Scenario {
     else if (draw < 956) this.#install(this.#pick(this.#members));
     for (const { stream } of this.#clients) {
       ok(
-        stream.backlogBytes <= bounds.backlogBytesMax + stream.endings * 64,
+        stream.backlogBytes <= limits.backlogBytesMax + stream.endings * 64,
         `backlog of ${stream.backlogBytes} bytes`,
       );
     }

@@ -326,7 +326,7 @@ describe('stream limits', () => {
 });
 
 describe('snapshot limits', () => {
-  const bounds = {
+  const limits = {
     catchUpPartBytesMax: 4_096,
     snapshotBytesMax: 40_000,
     snapshotCacheBytesMax: 1_000,
@@ -344,13 +344,13 @@ describe('snapshot limits', () => {
   }
 
   it('stays within its memory limit by rejecting new readers and evicting stalled ones', () => {
-    const h = new Harness(bounds);
+    const h = new Harness(limits);
     for (const service of ['a', 'b', 'c']) h.fill(service, 100, 60);
     const first = stuck(h, 'a');
     expect(transcript(first.sink)).toEqual([expect.stringMatching(/^snapshot 0-300 \d+\+$/)]);
     const second = stuck(h, 'b');
     const third = stuck(h, 'c');
-    expect(h.hub.counts().snapshotBytes).toBeLessThanOrEqual(bounds.snapshotBytesMax);
+    expect(h.hub.counts().snapshotBytes).toBeLessThanOrEqual(limits.snapshotBytesMax);
     expect(transcript(third.sink)).toEqual(['ended OVERLOADED']);
     h.clock.advance(1_000);
     const fourth = stuck(h, 'c');
@@ -363,7 +363,7 @@ describe('snapshot limits', () => {
     }
     const ends = [first, second].map(({ sink }) => transcript(sink).at(-1));
     expect(ends.filter((line) => line === 'ended OVERLOADED').length).toBeGreaterThanOrEqual(1);
-    expect(h.hub.counts().snapshotBytes).toBeLessThanOrEqual(bounds.snapshotBytesMax);
+    expect(h.hub.counts().snapshotBytes).toBeLessThanOrEqual(limits.snapshotBytesMax);
   });
 
   it('rejects only a large snapshot while the member has no free memory', () => {
@@ -378,7 +378,7 @@ describe('snapshot limits', () => {
   });
 
   it('frees all memory when the readers are gone', () => {
-    const h = new Harness(bounds);
+    const h = new Harness(limits);
     h.fill('a', 100, 60);
     const readers = [stuck(h, 'a'), stuck(h, 'a')];
     expect(h.hub.counts().snapshotBytes).toBeGreaterThan(10_000);

@@ -40,9 +40,9 @@ export class ConsensusHost {
   #eligible = true;
   /** Ticks since the last `beat` of the serving side. */
   #silentTicks = 0;
-  #toldDurableIndex = 0;
-  #toldKeptBytes = 0;
-  #toldCommit: number | undefined;
+  #notifiedDurableIndex = 0;
+  #notifiedKeptBytes = 0;
+  #notifiedCommit: number | undefined;
   #ticksToStatus = 0;
 
   constructor(options: ConsensusHostOptions) {
@@ -50,64 +50,64 @@ export class ConsensusHost {
     this.#consensus = options.consensus;
     this.#link = new ThreadLink({
       endpoint: options.endpoint,
-      onTells: (tells, bytes) => {
-        for (const tell of tells) this.#told(tell, bytes);
+      onNotifications: (notifications, bytes) => {
+        for (const notification of notifications) this.#onNotification(notification, bytes);
       },
-      onAsk: (ask) => this.#asked(ask),
+      onRequest: (request) => this.#onRequest(request),
       onFatal: (error) => this.#fatal(error),
     });
     options.consensus.attach(this.#events());
   }
 
   /** For metrics: how long a durable write took. */
-  tellDiskWrite(path: string, bytes: number, ms: number): void {
-    this.#link.tellLater(() => ({ kind: 'disk-write', path, bytes, ms }));
+  reportDiskWrite(path: string, bytes: number, ms: number): void {
+    this.#link.notifyLater(() => ({ kind: 'disk-write', path, bytes, ms }));
   }
 
   #events(): ConsensusEvents {
     const link = this.#link;
-    const telling = <Event extends RelayedEvent>(kind: Event): ConsensusEvents[Event] => {
-      const tell = (...args: readonly unknown[]): void => link.tell(() => ({ kind, args }) as ServingNotification);
-      return tell as ConsensusEvents[Event];
+    const notifier = <Event extends RelayedEvent>(kind: Event): ConsensusEvents[Event] => {
+      const notify = (...args: readonly unknown[]): void => link.notify(() => ({ kind, args }) as ServingNotification);
+      return notify as ConsensusEvents[Event];
     };
     return {
       onTurn: (turn) => {
-        this.#tellFacts();
-        if (turn.softState !== undefined) this.#tellStatus();
-        if (turn.commit !== this.#toldCommit) this.#ticksToStatus = 0;
-        link[onlyAccepts(turn) ? 'tellLater' : 'tell']((bytes) => ({ kind: 'turn', turn: packTurn(turn, bytes) }));
+        this.#sendLogStatus();
+        if (turn.softState !== undefined) this.#sendStatus();
+        if (turn.commit !== this.#notifiedCommit) this.#ticksToStatus = 0;
+        link[onlyAccepts(turn) ? 'notifyLater' : 'notify']((bytes) => ({ kind: 'turn', turn: packTurn(turn, bytes) }));
       },
       onTick: (stalled) => this.#ticked(stalled),
       // The consensus side handles its own stalls.
       onStall: () => undefined,
-      onStateReplaced: telling('onStateReplaced'),
+      onStateReplaced: notifier('onStateReplaced'),
       activateSnapshot: async (base) => {
-        const membership = await link.ask({ kind: 'activateSnapshot', args: [base] });
+        const membership = await link.request({ kind: 'activateSnapshot', args: [base] });
         return membership as Awaited<ReturnType<ConsensusEvents['activateSnapshot']>>;
       },
       onSnapshotDurable: (base) => {
-        this.#tellFacts();
-        link.tell(() => ({ kind: 'onSnapshotDurable', args: [base] }));
+        this.#sendLogStatus();
+        link.notify(() => ({ kind: 'onSnapshotDurable', args: [base] }));
       },
       onForwarded: (from, boot, forwarded) => {
-        link.tell((bytes) => ({ kind: 'forwarded', from, boot, forwarded: packForwarded(forwarded, bytes) }));
+        link.notify((bytes) => ({ kind: 'forwarded', from, boot, forwarded: packForwarded(forwarded, bytes) }));
       },
-      onConnected: telling('onConnected'),
-      onUnreachable: telling('onUnreachable'),
-      onLogUnreadable: telling('onLogUnreadable'),
-      onSuspected: telling('onSuspected'),
-      onRemoved: telling('onRemoved'),
+      onConnected: notifier('onConnected'),
+      onUnreachable: notifier('onUnreachable'),
+      onLogUnreadable: notifier('onLogUnreadable'),
+      onSuspected: notifier('onSuspected'),
+      onRemoved: notifier('onRemoved'),
       // On this thread, `forward` returns false instead.
       onUnsent: () => undefined,
       onSnapshot: async ({ body, ...incoming }) => {
         const source = link.offer(body);
         try {
-          return (await link.ask({ kind: 'snapshot', incoming, source })) as number;
+          return (await link.request({ kind: 'snapshot', incoming, source })) as number;
         } finally {
           link.withdraw(source);
         }
       },
-      onLate: (...args) => link.tellLater(() => ({ kind: 'onLate', args })),
+      onLate: (...args) => link.notifyLater(() => ({ kind: 'onLate', args })),
       onFatal: (error) => this.#fatal(error),
     };
   }
@@ -116,52 +116,53 @@ export class ConsensusHost {
     const wasSilent = this.#servingSilent;
     this.#silentTicks++;
     if (this.#servingSilent && !wasSilent) this.#consensus.setEligible(false);
-    this.#tellFacts();
+    this.#sendLogStatus();
     this.#ticksToStatus--;
-    if (this.#ticksToStatus <= 0) this.#tellStatus();
-    this.#link.tell(() => ({ kind: 'tick', stalled }));
+    if (this.#ticksToStatus <= 0) this.#sendStatus();
+    this.#link.notify(() => ({ kind: 'tick', stalled }));
   }
 
   /** Call it before any message about entries, so that the serving side never treats a replaced entry as durable. */
-  #tellFacts(): void {
+  #sendLogStatus(): void {
     const { durableIndex, keptBytes } = this.#consensus;
-    if (durableIndex === this.#toldDurableIndex && keptBytes === this.#toldKeptBytes) return;
-    this.#toldDurableIndex = durableIndex;
-    this.#toldKeptBytes = keptBytes;
-    this.#link.tellLater(() => ({ kind: 'facts', durableIndex, keptBytes }));
+    if (durableIndex === this.#notifiedDurableIndex && keptBytes === this.#notifiedKeptBytes) return;
+    this.#notifiedDurableIndex = durableIndex;
+    this.#notifiedKeptBytes = keptBytes;
+    this.#link.notifyLater(() => ({ kind: 'facts', durableIndex, keptBytes }));
   }
 
-  #tellStatus(): void {
+  #sendStatus(): void {
     const { core, logBytes, peers } = this.#consensus.status();
-    this.#toldCommit = core?.commit;
+    this.#notifiedCommit = core?.commit;
     this.#ticksToStatus = statusTicks;
     const json = JSON.stringify({ core, logBytes, peers } satisfies ConsensusStatus);
     const connected = peers.filter((peer) => peer.connected).map(({ memberId }) => memberId);
-    this.#link.tell(() => ({ kind: 'status', json, connected }));
+    this.#link.notify(() => ({ kind: 'status', json, connected }));
   }
 
-  #told(tell: ConsensusNotification, bytes: ArrayBuffer): void {
+  #onNotification(notification: ConsensusNotification, bytes: ArrayBuffer): void {
     const consensus = this.#consensus;
-    if ('args' in tell) {
-      if (tell.kind === 'start') this.#started = true;
-      if (tell.kind !== 'setEligible') return void invokeCall(consensus, tell);
-      [this.#eligible] = tell.args;
+    if ('args' in notification) {
+      if (notification.kind === 'start') this.#started = true;
+      if (notification.kind !== 'setEligible') return void invokeCall(consensus, notification);
+      [this.#eligible] = notification.args;
       return consensus.setEligible(this.#eligible && !this.#servingSilent);
     }
-    switch (tell.kind) {
+    switch (notification.kind) {
       case 'propose':
-        return consensus.propose(tell.id, bytesOf(bytes, tell.data));
+        return consensus.propose(notification.id, bytesOf(bytes, notification.data));
       case 'forward': {
-        const { to, boot } = tell;
-        if (consensus.forward(to, boot, unpackForwarded(tell.forwarded, bytes))) return;
+        const { to, boot } = notification;
+        if (consensus.forward(to, boot, unpackForwarded(notification.forwarded, bytes))) return;
         // A lost response needs no report: the peer retries, or the request came from an earlier boot.
-        if (tell.forwarded.some(({ answer }) => !answer)) this.#link.tell(() => ({ kind: 'onUnsent', args: [to] }));
+        if (notification.forwarded.some(({ isResponse }) => !isResponse))
+          this.#link.notify(() => ({ kind: 'onUnsent', args: [to] }));
         return;
       }
       case 'beat':
         return this.#beat();
       default:
-        return unreachable(tell);
+        return unreachable(notification);
     }
   }
 
@@ -175,19 +176,19 @@ export class ConsensusHost {
     if (wasSilent) this.#consensus.setEligible(this.#eligible);
   }
 
-  async #asked(ask: ConsensusRequest): Promise<unknown> {
+  async #onRequest(request: ConsensusRequest): Promise<unknown> {
     const consensus = this.#consensus;
-    if (ask.kind === 'send-snapshot') {
-      return consensus.sendSnapshot(ask.to, ask.term, ask.base, this.#link.body(ask.source));
+    if (request.kind === 'send-snapshot') {
+      return consensus.sendSnapshot(request.to, request.term, request.base, this.#link.body(request.source));
     }
-    const answer = await invokeCall(consensus, ask);
-    if (ask.kind === 'settle' && this.#started) this.#tellFacts();
-    return answer;
+    const response = await invokeCall(consensus, request);
+    if (request.kind === 'settle' && this.#started) this.#sendLogStatus();
+    return response;
   }
 
   #fatal(error: unknown): void {
     this.#consensus.halt();
-    this.#link.tell(() => ({ kind: 'fatal', error: toPlainError(error) }));
+    this.#link.notify(() => ({ kind: 'fatal', error: toPlainError(error) }));
     this.#link.flush();
   }
 }

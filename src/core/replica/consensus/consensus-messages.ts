@@ -28,7 +28,7 @@ type Calls<T, Method extends keyof T> = {
 /** Methods of the consensus side that return a result. */
 export type RequestMethod =
   | 'listen'
-  | 'askForm'
+  | 'requestBootstrapState'
   | 'create'
   | 'readAhead'
   | 'recover'
@@ -124,7 +124,7 @@ export function packTurn(turn: ConsensusTurn, bytes: ByteBatch): PackedTurn {
   }
   if (turn.proposed.length > 0) packed.proposed = turn.proposed;
   if (turn.confirmedReads.length > 0) packed.confirmedReads = turn.confirmedReads;
-  if (turn.voidedReads.length > 0) packed.voidedReads = turn.voidedReads;
+  if (turn.abortedReads.length > 0) packed.abortedReads = turn.abortedReads;
   if (turn.snapshotsWanted.length > 0) packed.snapshotsWanted = turn.snapshotsWanted;
   if (turn.transfersEnded.length > 0) packed.transfersEnded = turn.transfersEnded;
   if (turn.softState !== undefined) packed.softState = turn.softState;
@@ -139,7 +139,7 @@ export function unpackTurn(turn: PackedTurn, buffer: ArrayBuffer): ConsensusTurn
     committed: committed.map(({ index, term, hash, data }) => ({ index, term, hash, data: bytesOf(buffer, data) })),
     proposed: turn.proposed ?? [],
     confirmedReads: turn.confirmedReads ?? [],
-    voidedReads: turn.voidedReads ?? [],
+    abortedReads: turn.abortedReads ?? [],
     snapshotsWanted: turn.snapshotsWanted ?? [],
     transfersEnded: turn.transfersEnded ?? [],
     softState: turn.softState,
@@ -148,7 +148,7 @@ export function unpackTurn(turn: PackedTurn, buffer: ArrayBuffer): ConsensusTurn
 }
 
 export function packForwarded(forwarded: readonly Forwarded[], bytes: ByteBatch): PackedForwarded[] {
-  return forwarded.map(({ id, answer, body }) => ({ id, answer, body: bytes.add(body) }));
+  return forwarded.map(({ id, isResponse, body }) => ({ id, isResponse, body: bytes.add(body) }));
 }
 
 export function unpackForwarded(forwarded: readonly PackedForwarded[], buffer: ArrayBuffer): Forwarded[] {

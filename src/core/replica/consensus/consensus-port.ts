@@ -33,7 +33,7 @@ export interface RecoveredConsensus {
   readonly torn: RecoveredLog['torn'];
   readonly repaired: RecoveredLog['repaired'];
   /** See OpenedLog: the member only votes again after `endRepair`. */
-  readonly damage: string | undefined;
+  readonly corruption: string | undefined;
 }
 
 export interface ConsensusStart {
@@ -106,7 +106,7 @@ export interface ConsensusPort {
   /** Sets this member's response to cluster bootstrap requests. Call it before `listen`, and after each change. */
   setFormState(state: FormState): void;
   /** Requests the bootstrap state of the member at this address. Rejects with RollcallError UNAVAILABLE. */
-  askForm(address: string, own: FormState, timeoutMs: number): Promise<FormState>;
+  requestBootstrapState(address: string, own: FormState, timeoutMs: number): Promise<FormState>;
   /** Creates an empty log and hard state for a new cluster. */
   create(membership: MembershipRecord): Promise<void>;
   /** Reads the log for `recover`, while the caller loads the state. */
@@ -121,7 +121,7 @@ export interface ConsensusPort {
 
   /** The outcome arrives in `ConsensusTurn.proposed` with the same id, in order. */
   propose(id: number, data: Uint8Array): void;
-  /** The result arrives in `confirmedReads` or `voidedReads`. */
+  /** The result arrives in `confirmedReads` or `abortedReads`. */
   readIndex(context: ReadContext): void;
   reportApplied(index: number): void;
   /** Leader: proposes these changes. `ConsensusTurn.membership` reports the outcome. */

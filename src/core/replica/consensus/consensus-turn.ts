@@ -35,7 +35,7 @@ export interface ConsensusTurn {
   readonly committed: readonly Entry[];
   readonly commit: number;
   readonly confirmedReads: readonly ConfirmedRead[];
-  readonly voidedReads: readonly ReadContext[];
+  readonly abortedReads: readonly ReadContext[];
   readonly snapshotsWanted: readonly MemberId[];
   /** Set if either membership has changed. */
   readonly membership: MembershipUpdate | undefined;
@@ -44,11 +44,11 @@ export interface ConsensusTurn {
 
 /** Whether the turn only reports accepted proposals. That can wait until they are committed. */
 export function onlyAccepts(turn: ConsensusTurn): boolean {
-  const { committed, confirmedReads, snapshotsWanted, transfersEnded, voidedReads } = turn;
+  const { committed, confirmedReads, snapshotsWanted, transfersEnded, abortedReads } = turn;
   return (
     turn.softState === undefined &&
     turn.membership === undefined &&
-    [committed, confirmedReads, snapshotsWanted, transfersEnded, voidedReads].every((list) => list.length === 0) &&
+    [committed, confirmedReads, snapshotsWanted, transfersEnded, abortedReads].every((list) => list.length === 0) &&
     turn.proposed.every(({ result }) => result.accepted)
   );
 }
@@ -58,7 +58,7 @@ export class CollectedTurn {
   proposed: ProposalOutcome[] = [];
   #committed: Entry[] = [];
   #confirmedReads: ConfirmedRead[] = [];
-  #voidedReads: ReadContext[] = [];
+  #abortedReads: ReadContext[] = [];
   #snapshotsWanted: MemberId[] = [];
   #transfersEnded: TransferEnd[] = [];
   #softState: SoftState | undefined;
@@ -66,7 +66,7 @@ export class CollectedTurn {
 
   get empty(): boolean {
     const { proposed } = this;
-    const reads = this.#confirmedReads.length + this.#voidedReads.length;
+    const reads = this.#confirmedReads.length + this.#abortedReads.length;
     const others =
       proposed.length + this.#committed.length + this.#snapshotsWanted.length + this.#transfersEnded.length;
     return this.#softState === undefined && this.membership === undefined && reads + others === 0;
@@ -76,7 +76,7 @@ export class CollectedTurn {
     if (ready.softState !== undefined) this.#softState = ready.softState;
     for (const entry of ready.committed) this.#committed.push(entry);
     for (const read of ready.confirmedReads) this.#confirmedReads.push(read);
-    for (const read of ready.voidedReads) this.#voidedReads.push(read);
+    for (const read of ready.abortedReads) this.#abortedReads.push(read);
     for (const peer of ready.snapshotsWanted) this.#snapshotsWanted.push(peer);
     for (const end of ready.transfersEnded) this.#transfersEnded.push(end);
   }
@@ -89,7 +89,7 @@ export class CollectedTurn {
       committed: this.#committed,
       commit,
       confirmedReads: this.#confirmedReads,
-      voidedReads: this.#voidedReads,
+      abortedReads: this.#abortedReads,
       snapshotsWanted: this.#snapshotsWanted,
       membership: this.membership,
       transfersEnded: this.#transfersEnded,
@@ -100,7 +100,7 @@ export class CollectedTurn {
     this.proposed = [];
     this.#committed = [];
     this.#confirmedReads = [];
-    this.#voidedReads = [];
+    this.#abortedReads = [];
     this.#snapshotsWanted = [];
     return turn;
   }

@@ -24,7 +24,7 @@ import { SlowDisk } from './slow-disk.ts';
 import { Ticker } from './ticker.ts';
 
 /** Election timeouts between two leadership transfers caused by a slow disk. */
-const slowDiskRests = 10;
+const slowDiskCooldownTimeouts = 10;
 /** Entries that wait to be applied may take twice the log cache, and at least this much. */
 const backlogBytesMin = 256 * 1024;
 
@@ -80,7 +80,7 @@ export class Consensus {
   #turnScheduled: Timer | undefined;
   #offered: OfferedSnapshot | undefined;
   #stopped = false;
-  #commitTold = 0;
+  #notifiedCommit = 0;
   /** Peers to which a send failed in this turn. */
   readonly #unsent = new Set<MemberId>();
   #inTurn = false;
@@ -105,7 +105,7 @@ export class Consensus {
     });
     const backlogBytesMax = Math.max(2 * options.logCacheBytes, backlogBytesMin);
     this.#backlog = new ApplyBacklog(backlogBytesMax, 3 * options.electionTicksMax);
-    this.#slowDisk = new SlowDisk(options.electionTicksMax, slowDiskRests * options.electionTicksMax);
+    this.#slowDisk = new SlowDisk(options.electionTicksMax, slowDiskCooldownTimeouts * options.electionTicksMax);
   }
 
   get core(): RaftCore {
@@ -125,7 +125,7 @@ export class Consensus {
     this.#schedule();
   }
 
-  /** The result arrives in `confirmedReads` or `voidedReads`. */
+  /** The result arrives in `confirmedReads` or `abortedReads`. */
   readIndex(context: ReadContext): void {
     this.#reads.push(context);
     this.#schedule();
@@ -281,11 +281,11 @@ export class Consensus {
     if (successor !== '') this.#core.transferLeadership(successor);
   }
 
-  #suspicion(ask: () => boolean): boolean {
+  #suspicion(request: () => boolean): boolean {
     let stands = false;
     if (this.#stopped) return stands;
     this.#guard(() => {
-      stands = ask();
+      stands = request();
     });
     this.#schedule();
     return stands;
@@ -330,7 +330,7 @@ export class Consensus {
       this.#backlog.applied(ready.persist.snapshot.index);
       // Entries that were committed before the snapshot go first, since the serving side applies in the order of the
       // reports.
-      this.#deliver(collected, this.#commitTold);
+      this.#deliver(collected, this.#notifiedCommit);
       this.#options.listener.onStateReplaced(ready.persist.snapshot);
     }
     if (ready.softState !== undefined) {
@@ -367,7 +367,7 @@ export class Consensus {
   /** @param commit The turn's commit index. A snapshot's commit index must not be reported for the log before it. */
   #deliver(collected: CollectedTurn, commit: number): void {
     if (collected.empty) return;
-    this.#commitTold = commit;
+    this.#notifiedCommit = commit;
     this.#persister?.noteCommit(commit);
     this.#options.listener.onTurn(collected.take(commit));
   }

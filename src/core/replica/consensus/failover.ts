@@ -85,11 +85,11 @@ export class Failover {
         this.#probing = false;
         // Another member may lead by now. If the same leader has returned, `connected` was called.
         if (this.#stopped || this.#options.leader() !== peer) return;
-        const refuses = isEvidence(result);
+        const rejects = isEvidence(result);
         // This member may notice the end of the second stream a moment later.
-        if (refuses && !this.#options.isConnected(peer)) this.#suspect(peer);
+        if (rejects && !this.#options.isConnected(peer)) this.#suspect(peer);
         else if (probesLeft > 1) {
-          this.#after(refuses ? otherStreamMs : probeAgainMs, () => this.#look(peer, probesLeft - 1));
+          this.#after(rejects ? otherStreamMs : probeAgainMs, () => this.#look(peer, probesLeft - 1));
         }
       },
       (error: unknown) => this.#options.onFatal(error),
@@ -107,10 +107,10 @@ export class Failover {
 
   #campaign(): void {
     if (!this.#options.retry()) return;
-    this.#after(retryMsMin + this.#below(retryMsMax - retryMsMin), () => this.#goOn());
+    this.#after(retryMsMin + this.#below(retryMsMax - retryMsMin), () => this.#resume());
   }
 
-  #goOn(): void {
+  #resume(): void {
     if (!this.#options.isCandidate()) this.#campaign();
     else this.#after(splitVoteMsMin + this.#below(splitVoteMsMax - splitVoteMsMin), () => this.#campaign());
   }

@@ -66,7 +66,7 @@ interface Running {
   readonly failover: Failover;
 }
 
-const pieceEntries = 4_096;
+const compactionStepEntries = 4_096;
 
 /** The consensus side on the thread of the caller. */
 export class LocalConsensus implements ConsensusPort {
@@ -118,7 +118,7 @@ export class LocalConsensus implements ConsensusPort {
     this.#formState = state;
   }
 
-  askForm(address: string, own: FormState, timeoutMs: number): Promise<FormState> {
+  requestBootstrapState(address: string, own: FormState, timeoutMs: number): Promise<FormState> {
     return this.#options.transport.form(address, own, timeoutMs);
   }
 
@@ -133,7 +133,7 @@ export class LocalConsensus implements ConsensusPort {
   async recover(memberId: MemberId, state: FlushedState): Promise<RecoveredConsensus> {
     const { storage } = this.#options;
     this.#memberId = memberId;
-    const { log, recovered, damage, endRepair } = await storage.openLog({
+    const { log, recovered, corruption, endRepair } = await storage.openLog({
       state,
       mayRepair: ({ voters }) => voters.some(({ id }) => id !== memberId),
       onFailure: (error) => this.#fatal(error),
@@ -144,7 +144,7 @@ export class LocalConsensus implements ConsensusPort {
     }
     const { torn, repaired, base } = recovered;
     const lastIndex = base.index + recovered.entries.length;
-    const isLost = state.isLost || state.index < base.index || (damage !== undefined && state.index > lastIndex);
+    const isLost = state.isLost || state.index < base.index || (corruption !== undefined && state.index > lastIndex);
     if (!isLost) checkTogether(state, recovered);
     const entries = await loadUnapplied(log, recovered, isLost ? base.index : state.index);
     const hardState = await storage.openHardState();
@@ -162,7 +162,7 @@ export class LocalConsensus implements ConsensusPort {
       entries,
       commit: Math.min(Math.max(recovered.commit, state.index), lastIndex),
       applied: isLost ? base.index : state.index,
-      mayVote: damage === undefined,
+      mayVote: corruption === undefined,
     };
     this.#opened = { log, hardState, endRepair };
     this.#found = { boot: boot + 1, initial };
@@ -176,7 +176,7 @@ export class LocalConsensus implements ConsensusPort {
       lastIndex,
       torn,
       repaired,
-      damage,
+      corruption,
     };
   }
 
@@ -457,8 +457,8 @@ function compactableIndex(core: RaftCore, share: number, upto: number): number {
   let result = 0;
   const end = Math.min(upto, lastIndex) + 1;
   // In steps, so that a large log is not copied as a whole when the search ends early.
-  for (let from = base.index + 1; from < end; from += pieceEntries) {
-    for (const entry of core.entriesBetween(from, Math.min(from + pieceEntries, end))) {
+  for (let from = base.index + 1; from < end; from += compactionStepEntries) {
+    for (const entry of core.entriesBetween(from, Math.min(from + compactionStepEntries, end))) {
       left -= dataBytesOf(entry);
       if (left < leave) return result;
       result = entry.index;

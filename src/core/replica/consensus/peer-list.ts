@@ -50,16 +50,16 @@ export class PeerList {
     this.#leaving = [...this.#leaving.filter((peer) => !isPeer(peer)), ...leaving];
     this.#peers = peers;
     this.#removedIds = committed.removedIds;
-    this.#tell();
+    this.#notify();
     if (leaving.length > 0) this.#options.clock.setTimer(this.#options.farewellMs, () => this.#left(leaving));
   }
 
   #left(peers: readonly PeerAddress[]): void {
     this.#leaving = this.#leaving.filter((peer) => !peers.includes(peer));
-    this.#tell();
+    this.#notify();
   }
 
-  #tell(): void {
+  #notify(): void {
     const peers = [...this.#peers, ...this.#leaving];
     const gone = this.#removedIds.filter((id) => !peers.some(({ memberId }) => memberId === id));
     this.#options.setPeers(peers, gone);

@@ -28,7 +28,7 @@ interface LivenessCheck {
  */
 export class PeerLiveness {
   readonly #options: PeerLivenessOptions;
-  #questions: LivenessCheck[] = [];
+  #checks: LivenessCheck[] = [];
 
   constructor(options: PeerLivenessOptions) {
     this.#options = options;
@@ -38,17 +38,17 @@ export class PeerLiveness {
   prove(isEnough: (wasHeard: WasHeard) => boolean): Promise<boolean> {
     return new Promise((resolve, reject) => {
       const { nowMs, silentTicksMax } = this.#options;
-      const question = { sinceMs: nowMs(), isEnough, ticksLeft: silentTicksMax, resolve, reject };
-      if (this.#isProven(question)) resolve(true);
-      else this.#questions.push(question);
+      const check = { sinceMs: nowMs(), isEnough, ticksLeft: silentTicksMax, resolve, reject };
+      if (this.#isProven(check)) resolve(true);
+      else this.#checks.push(check);
     });
   }
 
   tick(): void {
-    if (this.#questions.length === 0) return;
-    this.#questions = this.#questions.filter((question) => {
-      if (this.#isProven(question)) question.resolve(true);
-      else if (--question.ticksLeft <= 0) question.resolve(false);
+    if (this.#checks.length === 0) return;
+    this.#checks = this.#checks.filter((check) => {
+      if (this.#isProven(check)) check.resolve(true);
+      else if (--check.ticksLeft <= 0) check.resolve(false);
       else return true;
       return false;
     });
@@ -56,7 +56,7 @@ export class PeerLiveness {
 
   /** Rejects all pending checks. */
   end(error: RollcallError): void {
-    for (const { reject } of this.#questions.splice(0)) reject(error);
+    for (const { reject } of this.#checks.splice(0)) reject(error);
   }
 
   #isProven({ sinceMs, isEnough }: LivenessCheck): boolean {

@@ -34,32 +34,32 @@ export interface RemoteConsensusOptions {
 }
 
 /** How much longer than its grace period a stop may take, ms. Then the thread is ended. */
-const stopAnswerMsMax = 1_000;
+const stopResponseMsMax = 1_000;
 
 /**
  * The consensus side on another thread, behind a ConsensusHost. This class remembers the last reported status, and asks
  * the other thread for everything else. The TickGate passes on its ticks.
  */
 export class RemoteConsensus implements ConsensusPort {
-  readonly listen: ConsensusPort['listen'] = this.#asking('listen');
-  readonly askForm: ConsensusPort['askForm'] = this.#asking('askForm');
-  readonly create: ConsensusPort['create'] = this.#asking('create');
-  readonly readAhead: ConsensusPort['readAhead'] = this.#asking('readAhead');
-  readonly recover: ConsensusPort['recover'] = this.#asking('recover');
-  readonly endRepair: ConsensusPort['endRepair'] = this.#asking('endRepair');
-  readonly changeMembership: ConsensusPort['changeMembership'] = this.#asking('changeMembership');
-  readonly transferLeadership: ConsensusPort['transferLeadership'] = this.#asking('transferLeadership');
-  readonly membershipAt: ConsensusPort['membershipAt'] = this.#asking('membershipAt');
-  readonly offerSnapshot: ConsensusPort['offerSnapshot'] = this.#asking('offerSnapshot');
-  readonly compactable: ConsensusPort['compactable'] = this.#asking('compactable');
-  readonly compact: ConsensusPort['compact'] = this.#asking('compact');
-  readonly settle: ConsensusPort['settle'] = this.#asking('settle');
-  readonly close: ConsensusPort['close'] = this.#asking('close');
-  readonly setFormState: ConsensusPort['setFormState'] = this.#telling('setFormState');
-  readonly readIndex: ConsensusPort['readIndex'] = this.#telling('readIndex');
-  readonly setEligible: ConsensusPort['setEligible'] = this.#telling('setEligible');
-  readonly raiseLevel: ConsensusPort['raiseLevel'] = this.#telling('raiseLevel');
-  readonly reportSnapshot: ConsensusPort['reportSnapshot'] = this.#telling('reportSnapshot');
+  readonly listen: ConsensusPort['listen'] = this.#requester('listen');
+  readonly requestBootstrapState: ConsensusPort['requestBootstrapState'] = this.#requester('requestBootstrapState');
+  readonly create: ConsensusPort['create'] = this.#requester('create');
+  readonly readAhead: ConsensusPort['readAhead'] = this.#requester('readAhead');
+  readonly recover: ConsensusPort['recover'] = this.#requester('recover');
+  readonly endRepair: ConsensusPort['endRepair'] = this.#requester('endRepair');
+  readonly changeMembership: ConsensusPort['changeMembership'] = this.#requester('changeMembership');
+  readonly transferLeadership: ConsensusPort['transferLeadership'] = this.#requester('transferLeadership');
+  readonly membershipAt: ConsensusPort['membershipAt'] = this.#requester('membershipAt');
+  readonly offerSnapshot: ConsensusPort['offerSnapshot'] = this.#requester('offerSnapshot');
+  readonly compactable: ConsensusPort['compactable'] = this.#requester('compactable');
+  readonly compact: ConsensusPort['compact'] = this.#requester('compact');
+  readonly settle: ConsensusPort['settle'] = this.#requester('settle');
+  readonly close: ConsensusPort['close'] = this.#requester('close');
+  readonly setFormState: ConsensusPort['setFormState'] = this.#notifier('setFormState');
+  readonly readIndex: ConsensusPort['readIndex'] = this.#notifier('readIndex');
+  readonly setEligible: ConsensusPort['setEligible'] = this.#notifier('setEligible');
+  readonly raiseLevel: ConsensusPort['raiseLevel'] = this.#notifier('raiseLevel');
+  readonly reportSnapshot: ConsensusPort['reportSnapshot'] = this.#notifier('reportSnapshot');
   readonly #options: RemoteConsensusOptions;
   readonly #link: ThreadLink<ConsensusRequest, ConsensusNotification, ServingRequest, ServingNotification>;
   readonly #gate: TickGate;
@@ -79,11 +79,11 @@ export class RemoteConsensus implements ConsensusPort {
     const { clock, endpoint, times } = options;
     this.#link = new ThreadLink({
       endpoint,
-      onTells: (tells, bytes) => {
+      onNotifications: (notifications, bytes) => {
         this.#gate.heard();
-        for (const tell of tells) this.#told(tell, bytes);
+        for (const notification of notifications) this.#onNotification(notification, bytes);
       },
-      onAsk: (ask) => this.#asked(ask),
+      onRequest: (request) => this.#onRequest(request),
       onFatal: (error) => this.fail(error),
     });
     this.#gate = new TickGate({
@@ -112,29 +112,29 @@ export class RemoteConsensus implements ConsensusPort {
   }
 
   start(start: ConsensusStart): void {
-    this.#telling('start')(start);
+    this.#notifier('start')(start);
     this.#gate.start();
   }
 
   propose(id: number, data: Uint8Array): void {
-    this.#link.tell((bytes) => ({ kind: 'propose', id, data: bytes.add(data) }));
+    this.#link.notify((bytes) => ({ kind: 'propose', id, data: bytes.add(data) }));
   }
 
   /** Only compaction depends on it, so it can wait for the next message, at the latest the next beat. */
   reportApplied(index: number): void {
-    this.#link.tellLater(() => ({ kind: 'reportApplied', args: [index] }));
+    this.#link.notifyLater(() => ({ kind: 'reportApplied', args: [index] }));
   }
 
   forward(to: MemberId, boot: number, forwarded: readonly Forwarded[]): boolean {
     if (!this.#connected.has(to)) return false;
-    this.#link.tell((bytes) => ({ kind: 'forward', to, boot, forwarded: packForwarded(forwarded, bytes) }));
+    this.#link.notify((bytes) => ({ kind: 'forward', to, boot, forwarded: packForwarded(forwarded, bytes) }));
     return true;
   }
 
   async sendSnapshot(to: MemberId, term: number, base: LogBase, body: AsyncIterable<Uint8Array>): Promise<number> {
     const source = this.#link.offer(body);
     try {
-      return (await this.#link.ask({ kind: 'send-snapshot', to, term, base, source })) as number;
+      return (await this.#link.request({ kind: 'send-snapshot', to, term, base, source })) as number;
     } finally {
       // The other thread may have rejected the request without reading the body.
       this.#link.withdraw(source);
@@ -162,15 +162,15 @@ export class RemoteConsensus implements ConsensusPort {
     if (this.#halted) return;
     this.#halted = true;
     this.#gate.stop();
-    this.#link.tell(() => ({ kind: 'halt', args: [] }));
+    this.#link.notify(() => ({ kind: 'halt', args: [] }));
     this.#link.flush();
   }
 
   async stop(graceMs: number): Promise<void> {
-    const stopped = this.#asking('stop')(graceMs);
+    const stopped = this.#requester('stop')(graceMs);
     let timer: Timer | undefined;
     const late = new Promise<void>((resolve) => {
-      timer = this.#options.clock.setTimer(graceMs + stopAnswerMsMax, resolve);
+      timer = this.#options.clock.setTimer(graceMs + stopResponseMsMax, resolve);
     });
     try {
       await Promise.race([stopped, late]);
@@ -184,16 +184,17 @@ export class RemoteConsensus implements ConsensusPort {
   }
 
   /** Creates a proxy method that runs on the other thread and returns its result. */
-  #asking<Method extends RequestMethod>(kind: Method): ConsensusPort[Method] {
-    const ask = (...args: readonly unknown[]): Promise<unknown> => this.#link.ask({ kind, args } as ConsensusRequest);
-    return ask as ConsensusPort[Method];
+  #requester<Method extends RequestMethod>(kind: Method): ConsensusPort[Method] {
+    const request = (...args: readonly unknown[]): Promise<unknown> =>
+      this.#link.request({ kind, args } as ConsensusRequest);
+    return request as ConsensusPort[Method];
   }
 
   /** Creates a one-way proxy method. */
-  #telling<Method extends NotificationMethod>(kind: Method): ConsensusPort[Method] {
-    const tell = (...args: readonly unknown[]): void =>
-      this.#link.tell(() => ({ kind, args }) as ConsensusNotification);
-    return tell as ConsensusPort[Method];
+  #notifier<Method extends NotificationMethod>(kind: Method): ConsensusPort[Method] {
+    const notify = (...args: readonly unknown[]): void =>
+      this.#link.notify(() => ({ kind, args }) as ConsensusNotification);
+    return notify as ConsensusPort[Method];
   }
 
   /** Sends a beat at once after a stall, since this member may not campaign until the beat arrives. */
@@ -201,40 +202,40 @@ export class RemoteConsensus implements ConsensusPort {
     if (stalled) this.#ticksToBeat = 0;
     if (this.#ticksToBeat-- > 0) return;
     this.#ticksToBeat = beatTicks - 1;
-    this.#link.tell(() => ({ kind: 'beat' }));
+    this.#link.notify(() => ({ kind: 'beat' }));
   }
 
   get #attached(): ConsensusEvents {
     return must(this.#events, 'event receiver set by attach()');
   }
 
-  #told(tell: ServingNotification, bytes: ArrayBuffer): void {
+  #onNotification(notification: ServingNotification, bytes: ArrayBuffer): void {
     const events = this.#attached;
-    if ('args' in tell) {
-      if (tell.kind === 'onConnected') this.#connected.add(tell.args[0]);
+    if ('args' in notification) {
+      if (notification.kind === 'onConnected') this.#connected.add(notification.args[0]);
       // This lasts only until the next status, since the cause may be just a full queue.
-      if (tell.kind === 'onUnreachable') this.#connected.delete(tell.args[0]);
-      return void invokeCall(events, tell);
+      if (notification.kind === 'onUnreachable') this.#connected.delete(notification.args[0]);
+      return void invokeCall(events, notification);
     }
-    switch (tell.kind) {
+    switch (notification.kind) {
       case 'facts':
-        this.#durableIndex = tell.durableIndex;
-        this.#keptBytes = tell.keptBytes;
+        this.#durableIndex = notification.durableIndex;
+        this.#keptBytes = notification.keptBytes;
         return;
       case 'status':
-        return this.#knowStatus(tell.json, tell.connected);
+        return this.#knowStatus(notification.json, notification.connected);
       case 'turn':
-        return this.#halted ? undefined : events.onTurn(unpackTurn(tell.turn, bytes));
+        return this.#halted ? undefined : events.onTurn(unpackTurn(notification.turn, bytes));
       case 'tick':
-        return this.#gate.ticked(tell.stalled);
+        return this.#gate.ticked(notification.stalled);
       case 'forwarded':
-        return events.onForwarded(tell.from, tell.boot, unpackForwarded(tell.forwarded, bytes));
+        return events.onForwarded(notification.from, notification.boot, unpackForwarded(notification.forwarded, bytes));
       case 'disk-write':
-        return this.#options.onDiskWrite(tell.path, tell.bytes, tell.ms);
+        return this.#options.onDiskWrite(notification.path, notification.bytes, notification.ms);
       case 'fatal':
-        return this.fail(fromPlainError(tell.error));
+        return this.fail(fromPlainError(notification.error));
       default:
-        return unreachable(tell);
+        return unreachable(notification);
     }
   }
 
@@ -245,8 +246,8 @@ export class RemoteConsensus implements ConsensusPort {
     for (const peer of connected) this.#connected.add(peer);
   }
 
-  async #asked(ask: ServingRequest): Promise<unknown> {
-    if (ask.kind === 'activateSnapshot') return invokeCall(this.#attached, ask);
-    return this.#attached.onSnapshot({ ...ask.incoming, body: this.#link.body(ask.source) });
+  async #onRequest(request: ServingRequest): Promise<unknown> {
+    if (request.kind === 'activateSnapshot') return invokeCall(this.#attached, request);
+    return this.#attached.onSnapshot({ ...request.incoming, body: this.#link.body(request.source) });
   }
 }

@@ -11,20 +11,20 @@ export interface Endpoint {
   close(): void;
 }
 
-type Packet<Ask, Tell> =
-  | { readonly kind: 'tells'; readonly tells: readonly Tell[]; readonly bytes?: ArrayBuffer }
-  | { readonly kind: 'ask'; readonly id: number; readonly ask: Ask }
-  | { readonly kind: 'answer'; readonly id: number; readonly value: unknown }
+type Packet<Request, Notification> =
+  | { readonly kind: 'notifications'; readonly notifications: readonly Notification[]; readonly bytes?: ArrayBuffer }
+  | { readonly kind: 'request'; readonly id: number; readonly request: Request }
+  | { readonly kind: 'response'; readonly id: number; readonly value: unknown }
   | { readonly kind: 'failure'; readonly id: number; readonly error: PlainError }
   /** Requests the next piece of an offered body. The response is bytes, or undefined at the end. */
   | { readonly kind: 'pull'; readonly id: number; readonly source: number }
   | { readonly kind: 'drop'; readonly source: number };
 
-export interface ThreadLinkOptions<AskIn, TellIn> {
+export interface ThreadLinkOptions<RequestIn, NotificationIn> {
   readonly endpoint: Endpoint;
   /** `bytes`: the buffer to which the ranges in the notifications refer. The receiver owns it. */
-  readonly onTells: (tells: readonly TellIn[], bytes: ArrayBuffer) => void;
-  readonly onAsk: (ask: AskIn) => Promise<unknown>;
+  readonly onNotifications: (notifications: readonly NotificationIn[], bytes: ArrayBuffer) => void;
+  readonly onRequest: (request: RequestIn) => Promise<unknown>;
   /** A handler threw an error: an invariant is broken. */
   readonly onFatal: (error: unknown) => void;
 }
@@ -40,53 +40,53 @@ interface Pending {
  * Connects the two sides of a member across threads. It carries notifications (one batch per turn), requests with
  * responses, and streamed bodies, all in order.
  */
-export class ThreadLink<AskOut, TellOut, AskIn, TellIn> {
-  readonly #options: ThreadLinkOptions<AskIn, TellIn>;
+export class ThreadLink<RequestOut, NotificationOut, RequestIn, NotificationIn> {
+  readonly #options: ThreadLinkOptions<RequestIn, NotificationIn>;
   readonly #bytes = new ByteBatch();
-  #tells: TellOut[] = [];
+  #notifications: NotificationOut[] = [];
   readonly #pending = new Map<number, Pending>();
   readonly #offered = new Map<number, AsyncIterator<Uint8Array>>();
   #flushDue = false;
   #nextId = 1;
   #closed = false;
 
-  constructor(options: ThreadLinkOptions<AskIn, TellIn>) {
+  constructor(options: ThreadLinkOptions<RequestIn, NotificationIn>) {
     this.#options = options;
     options.endpoint.onMessage((message) => {
       // Both sides are from the same build, so the message comes from this class.
-      if (!this.#closed) this.#received(message as Packet<AskIn, TellIn>);
+      if (!this.#closed) this.#received(message as Packet<RequestIn, NotificationIn>);
     });
   }
 
   /** Sends a message at the end of the current microtask, together with others. */
-  tell(make: (bytes: ByteBatch) => TellOut): void {
+  notify(make: (bytes: ByteBatch) => NotificationOut): void {
     if (this.#closed) return;
-    this.tellLater(make);
+    this.notifyLater(make);
     if (this.#flushDue) return;
     this.#flushDue = true;
     queueMicrotask(() => this.flush());
   }
 
   /** Sends the message together with the next one, since each batch wakes the other thread. */
-  tellLater(make: (bytes: ByteBatch) => TellOut): void {
-    if (!this.#closed) this.#tells.push(make(this.#bytes));
+  notifyLater(make: (bytes: ByteBatch) => NotificationOut): void {
+    if (!this.#closed) this.#notifications.push(make(this.#bytes));
   }
 
   /** Sends waiting messages at once. */
   flush(): void {
     this.#flushDue = false;
-    if (this.#tells.length === 0 || this.#closed) return;
-    const tells = this.#tells;
-    this.#tells = [];
+    if (this.#notifications.length === 0 || this.#closed) return;
+    const notifications = this.#notifications;
+    this.#notifications = [];
     // Most batches have no bytes, and even an empty buffer takes time to transfer.
-    if (this.#bytes.isEmpty) return this.#post({ kind: 'tells', tells }, []);
+    if (this.#bytes.isEmpty) return this.#post({ kind: 'notifications', notifications }, []);
     const bytes = this.#bytes.finish();
-    this.#post({ kind: 'tells', tells, bytes }, [bytes]);
+    this.#post({ kind: 'notifications', notifications, bytes }, [bytes]);
   }
 
   /** Rejects with the error of the other side, or with an Error once the link is closed. */
-  ask(ask: AskOut): Promise<unknown> {
-    return this.#asked((id) => ({ kind: 'ask', id, ask }));
+  request(request: RequestOut): Promise<unknown> {
+    return this.#sendRequest((id) => ({ kind: 'request', id, request }));
   }
 
   /** Offers a body to the other side. Returns the number by which it can be read. */
@@ -109,7 +109,7 @@ export class ThreadLink<AskOut, TellOut, AskIn, TellIn> {
     let open = true;
     try {
       for (;;) {
-        const piece = (await this.#asked((id) => ({ kind: 'pull', id, source }))) as ArrayBuffer | undefined;
+        const piece = (await this.#sendRequest((id) => ({ kind: 'pull', id, source }))) as ArrayBuffer | undefined;
         if (piece === undefined) break;
         yield new Uint8Array(piece);
       }
@@ -129,7 +129,7 @@ export class ThreadLink<AskOut, TellOut, AskIn, TellIn> {
     this.#options.endpoint.close();
   }
 
-  #asked(packet: (id: number) => Packet<AskOut, TellOut>): Promise<unknown> {
+  #sendRequest(packet: (id: number) => Packet<RequestOut, NotificationOut>): Promise<unknown> {
     if (this.#closed) return Promise.reject(new Error('the other thread is gone'));
     const id = this.#nextId++;
     return new Promise((resolve, reject) => {
@@ -138,14 +138,14 @@ export class ThreadLink<AskOut, TellOut, AskIn, TellIn> {
     });
   }
 
-  #post(packet: Packet<AskOut, TellOut>, transfer: readonly ArrayBuffer[]): void {
+  #post(packet: Packet<RequestOut, NotificationOut>, transfer: readonly ArrayBuffer[]): void {
     if (this.#closed) return;
     // Earlier messages go first.
-    if (packet.kind !== 'tells') this.flush();
+    if (packet.kind !== 'notifications') this.flush();
     this.#options.endpoint.post(packet, transfer);
   }
 
-  #received(packet: Packet<AskIn, TellIn>): void {
+  #received(packet: Packet<RequestIn, NotificationIn>): void {
     try {
       this.#handle(packet);
     } catch (error) {
@@ -153,15 +153,17 @@ export class ThreadLink<AskOut, TellOut, AskIn, TellIn> {
     }
   }
 
-  #handle(packet: Packet<AskIn, TellIn>): void {
+  #handle(packet: Packet<RequestIn, NotificationIn>): void {
     switch (packet.kind) {
-      case 'tells':
-        return this.#options.onTells(packet.tells, packet.bytes ?? noBytes);
-      case 'ask':
-        return this.#answer(packet.id, this.#options.onAsk(packet.ask), () => []);
+      case 'notifications':
+        return this.#options.onNotifications(packet.notifications, packet.bytes ?? noBytes);
+      case 'request':
+        return this.#respond(packet.id, this.#options.onRequest(packet.request), () => []);
       case 'pull':
-        return this.#answer(packet.id, this.#nextPiece(packet.source), (piece) => (piece === undefined ? [] : [piece]));
-      case 'answer':
+        return this.#respond(packet.id, this.#nextPiece(packet.source), (piece) =>
+          piece === undefined ? [] : [piece],
+        );
+      case 'response':
         return this.#taken(packet.id)?.resolve(packet.value);
       case 'failure':
         return this.#taken(packet.id)?.reject(fromPlainError(packet.error));
@@ -172,9 +174,9 @@ export class ThreadLink<AskOut, TellOut, AskIn, TellIn> {
     }
   }
 
-  #answer<T>(id: number, work: Promise<T>, transfer: (value: T) => readonly ArrayBuffer[]): void {
+  #respond<T>(id: number, work: Promise<T>, transfer: (value: T) => readonly ArrayBuffer[]): void {
     work.then(
-      (value) => this.#post({ kind: 'answer', id, value }, transfer(value)),
+      (value) => this.#post({ kind: 'response', id, value }, transfer(value)),
       (error: unknown) => this.#post({ kind: 'failure', id, error: toPlainError(error) }, []),
     );
   }

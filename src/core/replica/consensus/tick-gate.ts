@@ -22,7 +22,7 @@ export class TickGate {
   #lastMs = 0;
   #timer: Timer | undefined;
   #stalledThere = false;
-  #stallTold = false;
+  #isStallReported = false;
   #running = false;
 
   constructor(options: TickGateOptions) {
@@ -42,9 +42,9 @@ export class TickGate {
 
   /** A message has arrived from the other side. */
   heard(): void {
-    if (!this.#running || this.#stallTold) return;
+    if (!this.#running || this.#isStallReported) return;
     if (this.#options.clock.monotonicMs() - this.#lastMs <= this.#options.stallMs) return;
-    this.#stallTold = true;
+    this.#isStallReported = true;
     this.#options.onStall();
   }
 
@@ -78,7 +78,7 @@ export class TickGate {
     this.#lastMs += passedMs;
     const stalled = this.#stalledThere || passedMs > stallMs;
     this.#stalledThere = false;
-    this.#stallTold = false;
+    this.#isStallReported = false;
     onTick(stalled);
   }
 }

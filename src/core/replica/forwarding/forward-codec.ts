@@ -1,4 +1,4 @@
-// Converts between the replica's types and ForwardRequest and ForwardResponse of peer.proto.
+// Converts between the replica's types and ForwardRequest and ForwardResponse of forwarding.proto.
 import { peerQueryTopics, type PeerQueryTopic } from '../query-topics.ts';
 import { type Reason, reasonCodes, RollcallError } from '../../../domain/errors.ts';
 import { WireError, WireReader } from '../../../base/encoding/wire-reader.ts';
@@ -6,19 +6,19 @@ import { WireWriter } from '../../../base/encoding/wire-writer.ts';
 import * as wire from '../../../gen/forwarding.ts';
 
 export type ForwardRequest =
-  | Exclude<wire.ForwardRequest, { kind: 'hash-verdict' | 'order' | 'question' }>
-  | { readonly kind: 'hash-verdict'; readonly index: number; readonly hashes: ReadonlyMap<string, string> }
-  | { readonly kind: 'order'; readonly order: Uint8Array }
-  | { readonly kind: 'question'; readonly topic: PeerQueryTopic; readonly question: Uint8Array };
+  | Exclude<wire.ForwardRequest, { kind: 'hash-report' | 'admin' | 'query' }>
+  | { readonly kind: 'hash-report'; readonly index: number; readonly hashes: ReadonlyMap<string, string> }
+  | { readonly kind: 'admin'; readonly operation: Uint8Array }
+  | { readonly kind: 'query'; readonly topic: PeerQueryTopic; readonly query: Uint8Array };
 
 export type ExecuteOutcome =
   | { readonly ok: true; readonly result: Uint8Array }
   | { readonly ok: false; readonly error: RollcallError };
 
 export type ForwardResponse =
-  | Exclude<wire.ForwardResponse, { kind: 'executed' | 'ordered' }>
+  | Exclude<wire.ForwardResponse, { kind: 'executed' | 'admin' }>
   | { readonly kind: 'executed'; readonly outcomes: readonly ExecuteOutcome[] }
-  | { readonly kind: 'ordered'; readonly outcome: ExecuteOutcome };
+  | { readonly kind: 'admin'; readonly outcome: ExecuteOutcome };
 
 const writer = new WireWriter();
 const noBytes = new Uint8Array(0);
@@ -30,18 +30,18 @@ export function encodeRequest(request: ForwardRequest): Uint8Array {
 }
 
 /** Throws WireError for anything that `encodeRequest` does not write. */
-export function decodeRequest(bytes: Uint8Array): ForwardRequest {
+export function decodeForwardRequest(bytes: Uint8Array): ForwardRequest {
   const request = wire.readForwardRequest(new WireReader(bytes));
-  if (request.kind === 'hash-verdict') {
+  if (request.kind === 'hash-report') {
     const hashes = new Map<string, string>();
     for (const { memberId, hash } of request.hashes) hashes.set(memberId, hash);
     return { ...request, hashes };
   }
-  if (request.kind === 'order') return { ...request, order: request.order ?? noBytes };
-  if (request.kind !== 'question') return request;
+  if (request.kind === 'admin') return { ...request, operation: request.operation ?? noBytes };
+  if (request.kind !== 'query') return request;
   const topic = peerQueryTopics[request.topic];
   if (topic === undefined) throw new WireError('query with an unknown topic', 0);
-  return { ...request, topic, question: request.question ?? noBytes };
+  return { ...request, topic, query: request.query ?? noBytes };
 }
 
 export function encodeResponse(response: ForwardResponse): Uint8Array {
@@ -53,21 +53,21 @@ export function encodeResponse(response: ForwardResponse): Uint8Array {
 export function decodeResponse(bytes: Uint8Array): ForwardResponse {
   const response = wire.readForwardResponse(new WireReader(bytes));
   if (response.kind === 'executed') return { kind: 'executed', outcomes: response.outcomes.map(fromWireOutcome) };
-  if (response.kind !== 'ordered') return response;
+  if (response.kind !== 'admin') return response;
   const outcome = response.outcomes.map(fromWireOutcome).at(-1);
   if (outcome === undefined) throw new WireError('admin response without an outcome', 0);
-  return { kind: 'ordered', outcome };
+  return { kind: 'admin', outcome };
 }
 
 function toWireRequest(request: ForwardRequest): wire.ForwardRequest {
-  if (request.kind === 'question') return { ...request, topic: peerQueryTopics.indexOf(request.topic) };
-  if (request.kind !== 'hash-verdict') return request;
+  if (request.kind === 'query') return { ...request, topic: peerQueryTopics.indexOf(request.topic) };
+  if (request.kind !== 'hash-report') return request;
   return { ...request, hashes: Array.from(request.hashes, ([memberId, hash]) => ({ memberId, hash })) };
 }
 
 function toWireResponse(response: ForwardResponse): wire.ForwardResponse {
   if (response.kind === 'executed') return { kind: 'executed', outcomes: response.outcomes.map(toWireOutcome) };
-  if (response.kind === 'ordered') return { kind: 'ordered', outcomes: [toWireOutcome(response.outcome)] };
+  if (response.kind === 'admin') return { kind: 'admin', outcomes: [toWireOutcome(response.outcome)] };
   return response;
 }
 

@@ -3,13 +3,13 @@ import { WireError } from '../../../base/encoding/wire-reader.ts';
 import type { MemberId } from '../../raft/types.ts';
 import type { Forwarded } from '../../transport/types.ts';
 import type { ConsensusPort } from '../consensus/consensus-port.ts';
-import { decodeResponse, decodeRequest, encodeResponse, encodeRequest } from './forward-codec.ts';
+import { decodeResponse, decodeForwardRequest, encodeResponse, encodeRequest } from './forward-codec.ts';
 import type { ForwardResponse, ForwardRequest } from './forward-codec.ts';
 import { TickDeadlines } from '../tick-deadlines.ts';
 import { forwardLimits } from './forward-limits.ts';
 
 /** Limit on pending requests per member. */
-const pendingAsksMax = 65_536;
+const pendingRequestsMax = 65_536;
 
 /** How long a former leader may still respond after a transfer. Only non-idempotent requests wait for it. */
 export const lateResponseTicks = 2;
@@ -17,7 +17,7 @@ export const lateResponseTicks = 2;
 interface PendingRequest {
   readonly id: number;
   readonly to: MemberId;
-  readonly onAnswer: (answer: ForwardResponse | undefined) => void;
+  readonly onResponse: (response: ForwardResponse | undefined) => void;
   readonly isRepeatable: boolean;
   settled: boolean;
 }
@@ -25,9 +25,9 @@ interface PendingRequest {
 export interface ForwarderOptions {
   /** See ConsensusPort.forward. */
   readonly forward: ConsensusPort['forward'];
-  readonly askTimeoutTicks: number;
-  /** Handles a request from a peer. Call `answer` at most once; some requests have no response. */
-  readonly onRequest: (from: MemberId, request: ForwardRequest, answer: (answer: ForwardResponse) => void) => void;
+  readonly requestTimeoutTicks: number;
+  /** Handles a request from a peer. Call `response` at most once; some requests have no response. */
+  readonly onRequest: (from: MemberId, request: ForwardRequest, respond: (response: ForwardResponse) => void) => void;
   /** A peer has sent invalid bytes. The member continues. */
   readonly onMalformed: (from: MemberId, error: WireError) => void;
   /** A message for a peer could not be encoded, or is too large. It is dropped, and the member continues. */
@@ -37,7 +37,7 @@ export interface ForwarderOptions {
 /** Carries requests and responses between the serving sides of members. Each request is answered or reported lost. */
 export class Forwarder {
   readonly #options: ForwarderOptions;
-  readonly #asks = new Map<number, PendingRequest>();
+  readonly #requests = new Map<number, PendingRequest>();
   readonly #deadlines: TickDeadlines<PendingRequest>;
   /** Non-idempotent requests to a former leader. */
   readonly #late = new TickDeadlines<PendingRequest>(lateResponseTicks);
@@ -50,44 +50,44 @@ export class Forwarder {
 
   constructor(options: ForwarderOptions) {
     this.#options = options;
-    this.#deadlines = new TickDeadlines(options.askTimeoutTicks);
+    this.#deadlines = new TickDeadlines(options.requestTimeoutTicks);
   }
 
   /**
-   * Sends a request to a peer. Calls `onAnswer` once: with the response, or with undefined if that is lost, although
-   * the request may have arrived. Returns false if nothing was sent; then `onAnswer` is never called.
+   * Sends a request to a peer. Calls `onResponse` once: with the response, or with undefined if that is lost, although
+   * the request may have arrived. Returns false if nothing was sent; then `onResponse` is never called.
    *
    * @param isRepeatable The caller can retry at another member, so the request fails as soon as the leader changes.
    */
-  ask(
+  request(
     to: MemberId,
     request: ForwardRequest,
-    onAnswer: (answer: ForwardResponse | undefined) => void,
+    onResponse: (response: ForwardResponse | undefined) => void,
     isRepeatable = true,
   ): boolean {
-    if (this.#stopped || this.#asks.size >= pendingAsksMax) return false;
+    if (this.#stopped || this.#requests.size >= pendingRequestsMax) return false;
     const id = this.#nextId++;
     const body = this.#encode(to, encodeRequest, request);
-    if (body === undefined || !this.#options.forward(to, 0, [{ id, answer: false, body }])) return false;
-    const ask: PendingRequest = { id, to, onAnswer, isRepeatable, settled: false };
-    this.#asks.set(id, ask);
-    this.#deadlines.add(ask, this.#nowTick);
+    if (body === undefined || !this.#options.forward(to, 0, [{ id, isResponse: false, body }])) return false;
+    const sendRequest: PendingRequest = { id, to, onResponse, isRepeatable, settled: false };
+    this.#requests.set(id, sendRequest);
+    this.#deadlines.add(sendRequest, this.#nowTick);
     return true;
   }
 
   /** Sends a one-way request. It is dropped silently if the peer is not connected. */
-  tell(to: MemberId, request: ForwardRequest): void {
+  notify(to: MemberId, request: ForwardRequest): void {
     const id = this.#nextId++;
     const body = this.#encode(to, encodeRequest, request);
-    if (body !== undefined) this.#options.forward(to, 0, [{ id, answer: false, body }]);
+    if (body !== undefined) this.#options.forward(to, 0, [{ id, isResponse: false, body }]);
   }
 
   /** @param boot The boot of the sender. */
   receive(from: MemberId, boot: number, items: readonly Forwarded[]): void {
     for (const item of items) {
       try {
-        if (item.answer) this.#answered(from, item);
-        else this.#asked(from, boot, item);
+        if (item.isResponse) this.#responded(from, item);
+        else this.#onRequest(from, boot, item);
       } catch (error) {
         if (!(error instanceof WireError)) throw error;
         this.#options.onMalformed(from, error);
@@ -97,7 +97,7 @@ export class Forwarder {
 
   /** Fails all pending requests to this peer. */
   unreachable(peer: MemberId): void {
-    for (const ask of this.#asks.values()) if (ask.to === peer) this.#settle(ask, undefined);
+    for (const request of this.#requests.values()) if (request.to === peer) this.#settle(request, undefined);
   }
 
   /**
@@ -107,10 +107,10 @@ export class Forwarder {
    */
   leaderChanged(leader: MemberId): void {
     if (leader === '' || leader === this.#lastLeader) return;
-    for (const ask of this.#asks.values()) {
-      if (ask.to !== this.#lastLeader) continue;
-      if (ask.isRepeatable) this.#settle(ask, undefined);
-      else this.#late.add(ask, this.#nowTick);
+    for (const request of this.#requests.values()) {
+      if (request.to !== this.#lastLeader) continue;
+      if (request.isRepeatable) this.#settle(request, undefined);
+      else this.#late.add(request, this.#nowTick);
     }
     this.#lastLeader = leader;
   }
@@ -118,32 +118,31 @@ export class Forwarder {
   /** Fails all pending requests at shutdown. */
   stop(): void {
     this.#stopped = true;
-    for (const ask of this.#asks.values()) this.#settle(ask, undefined);
+    for (const request of this.#requests.values()) this.#settle(request, undefined);
   }
 
   tick(nowTick: number): void {
     this.#nowTick = nowTick;
-    for (const asks of [this.#late, this.#deadlines]) {
-      for (const ask of asks.due(nowTick)) this.#settle(ask, undefined);
+    for (const requests of [this.#late, this.#deadlines]) {
+      for (const request of requests.due(nowTick)) this.#settle(request, undefined);
     }
   }
 
-  #asked(from: MemberId, boot: number, item: Forwarded): void {
+  #onRequest(from: MemberId, boot: number, item: Forwarded): void {
     const heard = this.#heard.get(from);
     // Ids increase within a boot and requests arrive in order, so this is a duplicate. A write without a request id
     // would take effect twice.
     if (heard !== undefined && (boot < heard.boot || (boot === heard.boot && item.id <= heard.id))) return;
     this.#heard.set(from, { boot, id: item.id });
-    let answered = false;
-    this.#options.onRequest(from, decodeRequest(item.body), (answer) => {
-      assert(!answered, 'a forwarded call is answered once');
-      answered = true;
+    let responded = false;
+    this.#options.onRequest(from, decodeForwardRequest(item.body), (response) => {
+      assert(!responded, 'a forwarded call is answered once');
+      responded = true;
       // Every kind of request treats an empty response as a lost one, without waiting for its timeout.
-      const body =
-        this.#encode(from, encodeResponse, answer) ?? encodeResponse({ kind: 'answered', answer: undefined });
+      const body = this.#encode(from, encodeResponse, response) ?? encodeResponse({ kind: 'query', result: undefined });
       // Ids restart at each boot, so respond only to the boot that sent the request. A later boot could match the
       // response to another request.
-      this.#options.forward(from, boot, [{ id: item.id, answer: true, body }]);
+      this.#options.forward(from, boot, [{ id: item.id, isResponse: true, body }]);
     });
   }
 
@@ -158,17 +157,17 @@ export class Forwarder {
     }
   }
 
-  #answered(from: MemberId, item: Forwarded): void {
-    const ask = this.#asks.get(item.id);
+  #responded(from: MemberId, item: Forwarded): void {
+    const request = this.#requests.get(item.id);
     // The response is late, or for an earlier start of this member.
-    if (ask === undefined || ask.settled || ask.to !== from) return;
-    this.#settle(ask, decodeResponse(item.body));
+    if (request === undefined || request.settled || request.to !== from) return;
+    this.#settle(request, decodeResponse(item.body));
   }
 
-  #settle(ask: PendingRequest, answer: ForwardResponse | undefined): void {
-    this.#asks.delete(ask.id);
-    if (ask.settled) return;
-    ask.settled = true;
-    ask.onAnswer(answer);
+  #settle(request: PendingRequest, response: ForwardResponse | undefined): void {
+    this.#requests.delete(request.id);
+    if (request.settled) return;
+    request.settled = true;
+    request.onResponse(response);
   }
 }

@@ -20,9 +20,9 @@ export const leaseServiceLimits = {
   leasesPerTurnMax: 2_000,
   expiriesPerTurnMax: 250,
   /** Renewals piggyback on the next heartbeat if the TTL is at least this many heartbeats. That saves a read round. */
-  patientHeartbeatsMin: 20,
+  piggybackHeartbeatsMin: 20,
   /** This many renewals within one tick are worth a round of their own, as when all clients return after an outage. */
-  patientRenewalsMax: 256,
+  piggybackedRenewalsMax: 256,
 } as const;
 
 /**
@@ -39,8 +39,8 @@ export interface LeaseServiceOptions {
   /** If a renewal waits for the end of its lease for this long, the response is 'unavailable'. */
   readonly timeoutTicks: number;
   readonly state: () => Registry;
-  /** A linearizable read barrier, shared with reads. With `patient`, it piggybacks on the next heartbeat. */
-  readonly barrier: (patient: boolean) => Promise<void>;
+  /** A linearizable read barrier, shared with reads. With `piggybacked`, it piggybacks on the next heartbeat. */
+  readonly barrier: (piggybacked: boolean) => Promise<void>;
   /** Proposes a command of the member itself, after the waiting writes of clients. */
   readonly propose: (command: Command, onOutcome: (outcome: WriteOutcome) => void) => void;
   readonly nextTurn: (work: () => void) => void;
@@ -66,7 +66,7 @@ interface Leadership {
   readonly waitingForEnd: Map<number, EndWaiter[]>;
   /** Ended leases that still have instances to remove. */
   readonly toReap: Set<number>;
-  underWay: number;
+  inFlight: number;
   /** The random first id is being proposed. */
   raisingIds: boolean;
   /** False after a stall, until a quorum has confirmed that this member still leads. No lease expires before. */
@@ -84,7 +84,7 @@ export class LeaseService implements LeaderTask {
   #leadership: Leadership | undefined;
   #nowTick = 0;
   /** Piggybacked renewals since the last tick or renewal round. */
-  #patientRenewals = 0;
+  #piggybackedRenewals = 0;
 
   constructor(options: LeaseServiceOptions) {
     this.#options = options;
@@ -105,13 +105,13 @@ export class LeaseService implements LeaderTask {
       expiring: false,
       waitingForEnd: new Map(),
       toReap: new Set(),
-      underWay: 0,
+      inFlight: 0,
       raisingIds: false,
       confirmed: true,
       confirming: false,
     };
     this.#leadership = leadership;
-    this.#takeIn(leadership);
+    this.#startLeases(leadership);
     for (const lease of this.#options.state().endedLeases()) leadership.toReap.add(lease.leaseId);
     this.#reap(leadership);
   }
@@ -161,7 +161,7 @@ export class LeaseService implements LeaderTask {
 
   tick(nowTick: number, stalled: boolean): void {
     this.#nowTick = nowTick;
-    this.#patientRenewals = 0;
+    this.#piggybackedRenewals = 0;
     const leadership = this.#leadership;
     if (leadership === undefined) return;
     if (leadership.waitingForEnd.size > 0) this.#wakeLate(leadership);
@@ -171,8 +171,10 @@ export class LeaseService implements LeaderTask {
       return;
     }
     const { expiriesPerTickMax, proposalsMax } = leaseServiceLimits;
-    const room = Math.min(expiriesPerTickMax, proposalsMax - leadership.underWay - leadership.toExpire.length);
-    const due = leadership.deadlines.due(nowTick, room).filter(({ leaseId }) => !this.#goesOn(leadership, leaseId));
+    const capacity = Math.min(expiriesPerTickMax, proposalsMax - leadership.inFlight - leadership.toExpire.length);
+    const due = leadership.deadlines
+      .due(nowTick, capacity)
+      .filter(({ leaseId }) => !this.#renewEndlessSession(leadership, leaseId));
     if (due.length > 0) this.#options.onExpired(due.length);
     leadership.toExpire.push(...due);
     if (!leadership.expiring) this.#expireSome(leadership);
@@ -181,7 +183,7 @@ export class LeaseService implements LeaderTask {
   }
 
   /** Renews the lease of a session that lives until it is destroyed. */
-  #goesOn({ deadlines }: Leadership, leaseId: number): boolean {
+  #renewEndlessSession({ deadlines }: Leadership, leaseId: number): boolean {
     if (keySessionIn(this.#options.state().table(configTableName), leaseId)?.ttlMs !== 0) return false;
     deadlines.restore(leaseId, this.#nowTick);
     deadlines.touch(leaseId, this.#nowTick);
@@ -200,7 +202,7 @@ export class LeaseService implements LeaderTask {
   }
 
   /** Starts some leases in each turn. A million at once would block the event loop for a second. */
-  #takeIn(leadership: Leadership): void {
+  #startLeases(leadership: Leadership): void {
     if (this.#leadership !== leadership) return;
     const { leasesPerTurnMax } = leaseServiceLimits;
     const leases = this.#options.state().liveLeases(leadership.takenInTo, leasesPerTurnMax);
@@ -208,7 +210,7 @@ export class LeaseService implements LeaderTask {
       if (!leadership.deadlines.has(lease.leaseId)) leadership.deadlines.begin(lease, this.#nowTick);
     }
     leadership.takenInTo = leases.at(-1)?.leaseId ?? Number.POSITIVE_INFINITY;
-    if (leases.length > 0) this.#options.nextTurn(() => this.#takeIn(leadership));
+    if (leases.length > 0) this.#options.nextTurn(() => this.#startLeases(leadership));
   }
 
   /** Also starts the lease if that has not happened yet. */
@@ -222,10 +224,10 @@ export class LeaseService implements LeaderTask {
 
   /** True: these renewals wait for the next heartbeat. False: they start a round, which also confirms the others. */
   #mayWait(leadership: Leadership, leaseIds: readonly number[]): boolean {
-    this.#patientRenewals += leaseIds.length;
-    const areFew = this.#patientRenewals < leaseServiceLimits.patientRenewalsMax;
-    if (areFew && leaseIds.every((leaseId) => this.#isPatient(leadership, leaseId))) return true;
-    this.#patientRenewals = 0;
+    this.#piggybackedRenewals += leaseIds.length;
+    const areFew = this.#piggybackedRenewals < leaseServiceLimits.piggybackedRenewalsMax;
+    if (areFew && leaseIds.every((leaseId) => this.#isPiggybacked(leadership, leaseId))) return true;
+    this.#piggybackedRenewals = 0;
     return false;
   }
 
@@ -233,9 +235,9 @@ export class LeaseService implements LeaderTask {
    * A short lease cannot wait for a heartbeat, or its client would consider it lost. Unknown leases need no
    * confirmation.
    */
-  #isPatient({ deadlines }: Leadership, leaseId: number): boolean {
+  #isPiggybacked({ deadlines }: Leadership, leaseId: number): boolean {
     const lengthTicks = deadlines.lengthTicks(leaseId);
-    return lengthTicks === 0 || lengthTicks >= leaseServiceLimits.patientHeartbeatsMin * this.#options.heartbeatTicks;
+    return lengthTicks === 0 || lengthTicks >= leaseServiceLimits.piggybackHeartbeatsMin * this.#options.heartbeatTicks;
   }
 
   #expireSome(leadership: Leadership): void {
@@ -272,9 +274,9 @@ export class LeaseService implements LeaderTask {
       { kind: 'expire-lease', leaseId, epoch, term: leadership.term },
       'lease not renewed in time',
     );
-    leadership.underWay++;
+    leadership.inFlight++;
     this.#options.propose(command, (outcome) => {
-      leadership.underWay--;
+      leadership.inFlight--;
       if (this.#leadership !== leadership) return;
       // The entry may still be applied and take back a renewal, so the lease stays EXPIRING.
       if (!outcome.ok && outcome.error.reason === 'OUTCOME_UNKNOWN') return;
@@ -291,12 +293,12 @@ export class LeaseService implements LeaderTask {
     // A copy, since an immediate rejection puts the id back into the set, and the loop would never end.
     const leaseIds = Array.from(leadership.toReap);
     for (const leaseId of leaseIds) {
-      if (leadership.underWay >= leaseServiceLimits.proposalsMax) return;
+      if (leadership.inFlight >= leaseServiceLimits.proposalsMax) return;
       leadership.toReap.delete(leaseId);
-      leadership.underWay++;
+      leadership.inFlight++;
       const command = this.#command({ kind: 'reap-lease', leaseId }, 'rest of an ended lease');
       this.#options.propose(command, (outcome) => {
-        leadership.underWay--;
+        leadership.inFlight--;
         if (!outcome.ok) leadership.toReap.add(leaseId);
       });
     }
@@ -348,14 +350,14 @@ export function unavailable(leaseIds: readonly number[]): RenewResult[] {
 export function renewAt(
   leader: MemberId,
   leaseIds: readonly number[],
-  forwarder: Pick<Forwarder, 'ask'>,
+  forwarder: Pick<Forwarder, 'request'>,
 ): Promise<readonly RenewResult[]> {
   return new Promise((resolve) => {
-    const onAnswer = (answer: ForwardResponse | undefined): void => {
-      const fits = answer?.kind === 'renewed' && answer.results.length === leaseIds.length;
-      resolve(fits ? answer.results : unavailable(leaseIds));
+    const onResponse = (response: ForwardResponse | undefined): void => {
+      const fits = response?.kind === 'renewed' && response.results.length === leaseIds.length;
+      resolve(fits ? response.results : unavailable(leaseIds));
     };
-    const isSent = leader !== '' && forwarder.ask(leader, { kind: 'renew', leaseIds }, onAnswer);
+    const isSent = leader !== '' && forwarder.request(leader, { kind: 'renew', leaseIds }, onResponse);
     if (!isSent) resolve(unavailable(leaseIds));
   });
 }

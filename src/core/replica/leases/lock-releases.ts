@@ -17,7 +17,7 @@ import type { LeaderTask, LeaderTaskContext } from '../leader-task.ts';
 /** Locks and waiters that a new leader checks in one tick: about 2 ms. */
 const lookedAtMax = 1_000;
 /** Limit on release commands in flight. Further leases wait. */
-const underWayMax = 64;
+const inFlightMax = 64;
 
 /** Describes the resources that leases hold in one table. */
 export interface LeaseHoldings {
@@ -64,7 +64,7 @@ export class LockReleases implements LeaderTask {
   /** Where to continue the search for leases that ended before this member led; undefined once it is complete. */
   #place: LockCursor | undefined;
   readonly #ended = new Set<number>();
-  readonly #underWay = new Set<number>();
+  readonly #inFlight = new Set<number>();
 
   constructor(parts: LeaderTaskContext, held: LeaseHoldings) {
     this.#parts = parts;
@@ -75,7 +75,7 @@ export class LockReleases implements LeaderTask {
     this.#term = term;
     this.#place = initialLockCursor;
     this.#ended.clear();
-    this.#underWay.clear();
+    this.#inFlight.clear();
   }
 
   follow(): void {
@@ -104,13 +104,13 @@ export class LockReleases implements LeaderTask {
   #release(term: number): void {
     const { isHolding, reason, releaseOf, table } = this.#held;
     for (const leaseId of this.#ended) {
-      if (this.#underWay.size >= underWayMax) return;
-      if (this.#underWay.has(leaseId)) continue;
+      if (this.#inFlight.size >= inFlightMax) return;
+      if (this.#inFlight.has(leaseId)) continue;
       if (!isHolding(this.#parts.state().table(table), leaseId)) {
         this.#ended.delete(leaseId);
         continue;
       }
-      this.#underWay.add(leaseId);
+      this.#inFlight.add(leaseId);
       this.#parts
         .propose({ kind: 'change-table', table, command: releaseOf(leaseId, term) }, reason)
         .catch((error: unknown) => {
@@ -118,7 +118,7 @@ export class LockReleases implements LeaderTask {
           if (!(error instanceof RollcallError)) throw error;
         })
         .finally(() => {
-          if (this.#term === term) this.#underWay.delete(leaseId);
+          if (this.#term === term) this.#inFlight.delete(leaseId);
         });
     }
   }

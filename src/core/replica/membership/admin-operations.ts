@@ -24,7 +24,7 @@ import {
 } from './operation-codec.ts';
 import {
   changeInProgress,
-  membershipRefused,
+  membershipRejected,
   operationOutcomeUnknown,
   quorumAtRisk,
   membershipErrorOf,
@@ -42,7 +42,7 @@ export interface AdminOperationsOptions {
   readonly clusterId: string;
   readonly consensus: Pick<
     ConsensusPort,
-    'askForm' | 'changeMembership' | 'raiseLevel' | 'status' | 'transferLeadership'
+    'requestBootstrapState' | 'changeMembership' | 'raiseLevel' | 'status' | 'transferLeadership'
   >;
   /** The membership at the start. */
   readonly membership: Membership;
@@ -54,10 +54,10 @@ export interface AdminOperationsOptions {
   /** The configured address of this member for its peers; '' if unknown. */
   readonly ownAddress: string;
   /** Sends a request to another member. Returns false if nothing was sent. */
-  readonly ask: (
+  readonly request: (
     to: MemberId,
     request: ForwardRequest,
-    onAnswer: (answer: ForwardResponse | undefined) => void,
+    onResponse: (response: ForwardResponse | undefined) => void,
   ) => boolean;
   /** After this timeout an operation's outcome is unknown. Also the retry interval for announcing a new address. */
   readonly timeoutTicks: number;
@@ -69,7 +69,7 @@ export interface AdminOperationsOptions {
   readonly onFatal: (error: unknown) => void;
 }
 
-type OrderedChange = Extract<ForwardedOperation, { readonly kind: 'membership' }>;
+type MembershipRequest = Extract<ForwardedOperation, { readonly kind: 'membership' }>;
 
 interface Waiter<T> {
   readonly deadlineTick: number;
@@ -91,7 +91,7 @@ export class AdminOperations implements ClusterAdmin {
   /** The earliest tick for another request to record this member's address. */
   #moveTick = 0;
   /** The earliest tick for another request to give this member its former vote. */
-  #placeTick = 0;
+  #reclaimVoteTick = 0;
   /** Why the last request for the former vote was rejected. */
   #placeProblem = '';
   #stopped = false;
@@ -122,16 +122,16 @@ export class AdminOperations implements ClusterAdmin {
   }
 
   async changeMembership(
-    order: MembershipOperation,
+    operation: MembershipOperation,
     force: boolean,
     cause?: MembershipCause,
   ): Promise<RecordedMembership> {
     const isKept = cause !== undefined && levelAllows(this.#options.featureLevel(), 'membership-cause');
-    const change = { order, force, ...(isKept ? { cause } : {}) };
+    const change = { order: operation, force, ...(isKept ? { cause } : {}) };
     if (this.#leads) return this.#counted(() => this.#change(change));
-    const answer = await this.#handOn({ kind: 'membership', ...change });
+    const response = await this.#handOn({ kind: 'membership', ...change });
     try {
-      return decodeMembershipResponse(answer);
+      return decodeMembershipResponse(response);
     } catch (error) {
       if (error instanceof WireError) throw operationOutcomeUnknown();
       throw error;
@@ -140,25 +140,25 @@ export class AdminOperations implements ClusterAdmin {
 
   async transferLeadership(to: MemberId): Promise<MemberId> {
     if (this.#leads) return this.#counted(() => this.#transfer(to));
-    const { leader: asked } = this.#options.soft();
+    const { leader: requested } = this.#options.soft();
     try {
       return Buffer.from(await this.#handOn({ kind: 'transfer', to })).toString();
     } catch (error) {
       // This member may learn of the new leader before the response arrives. The request then counts as lost.
       const { leader: now } = this.#options.soft();
-      const isDone = now !== '' && now !== asked && (to === '' || now === to);
+      const isDone = now !== '' && now !== requested && (to === '' || now === to);
       if (error instanceof RollcallError && error.reason === 'OUTCOME_UNKNOWN' && isDone) return now;
       throw error;
     }
   }
 
   /** Handles an operation forwarded by another member. Throws WireError for invalid bytes. */
-  handle(from: MemberId, bytes: Uint8Array, answer: (outcome: ExecuteOutcome) => void): void {
-    const order = decodeOperation(bytes);
-    this.#counted(() => this.#handled(from, order)).then(
-      (result) => answer({ ok: true, result }),
+  handle(from: MemberId, bytes: Uint8Array, respond: (outcome: ExecuteOutcome) => void): void {
+    const operation = decodeOperation(bytes);
+    this.#counted(() => this.#handled(from, operation)).then(
+      (result) => respond({ ok: true, result }),
       (error: unknown) => {
-        if (error instanceof RollcallError) answer({ ok: false, error });
+        if (error instanceof RollcallError) respond({ ok: false, error });
         else this.#options.onFatal(error);
       },
     );
@@ -198,7 +198,7 @@ export class AdminOperations implements ClusterAdmin {
     this.#liveness.tick();
     this.#changes = this.#changes.filter((waiter) => this.#waits(waiter));
     this.#transfers = this.#transfers.filter((waiter) => this.#waits(waiter));
-    this.#tellOwnAddress();
+    this.#announceOwnAddress();
     this.#takeFormerPlace();
     this.#level.tick(nowTick);
   }
@@ -234,21 +234,21 @@ export class AdminOperations implements ClusterAdmin {
     }
   }
 
-  async #handled(from: MemberId, order: ForwardedOperation): Promise<Uint8Array> {
+  async #handled(from: MemberId, operation: ForwardedOperation): Promise<Uint8Array> {
     if (!this.#leads) throw new RollcallError('NOT_PROPOSED', 'the leader changed; try again', { retryAfterMs: 200 });
-    switch (order.kind) {
+    switch (operation.kind) {
       case 'membership':
-        return encodeMembershipResponse(await this.#change(order));
+        return encodeMembershipResponse(await this.#change(operation));
       case 'transfer':
-        return Buffer.from(await this.#transfer(order.to));
+        return Buffer.from(await this.#transfer(operation.to));
       case 'move':
-        return encodeMembershipResponse(await this.#move(from, order.peerAddress));
+        return encodeMembershipResponse(await this.#move(from, operation.peerAddress));
       default:
-        return unreachable(order);
+        return unreachable(operation);
     }
   }
 
-  #handOn(order: ForwardedOperation): Promise<Uint8Array> {
+  #handOn(operation: ForwardedOperation): Promise<Uint8Array> {
     const { leader } = this.#options.soft();
     return new Promise((resolve, reject) => {
       const noLeader = (): RollcallError =>
@@ -257,16 +257,20 @@ export class AdminOperations implements ClusterAdmin {
         reject(noLeader());
         return;
       }
-      const sent = this.#options.ask(leader, { kind: 'order', order: encodeOperation(order) }, (answer) => {
-        if (answer?.kind !== 'ordered') reject(operationOutcomeUnknown());
-        else if (answer.outcome.ok) resolve(answer.outcome.result);
-        else reject(answer.outcome.error);
-      });
+      const sent = this.#options.request(
+        leader,
+        { kind: 'admin', operation: encodeOperation(operation) },
+        (response) => {
+          if (response?.kind !== 'admin') reject(operationOutcomeUnknown());
+          else if (response.outcome.ok) resolve(response.outcome.result);
+          else reject(response.outcome.error);
+        },
+      );
       if (!sent) reject(noLeader());
     });
   }
 
-  async #change({ order, force, cause }: Omit<OrderedChange, 'kind'>): Promise<RecordedMembership> {
+  async #change({ order, force, cause }: Omit<MembershipRequest, 'kind'>): Promise<RecordedMembership> {
     const changes = await this.#changesOf(order, force);
     if (changes.length > 0) return this.#propose(changes, { force, cause });
     // The change may still be undone while only this log has it.
@@ -275,27 +279,28 @@ export class AdminOperations implements ClusterAdmin {
   }
 
   /** Returns no changes if the operation is already in effect. */
-  async #changesOf(order: MembershipOperation, force: boolean): Promise<readonly MembershipChange[]> {
-    switch (order.kind) {
+  async #changesOf(operation: MembershipOperation, force: boolean): Promise<readonly MembershipChange[]> {
+    switch (operation.kind) {
       case 'add':
-        return this.#additionOf(order.peerAddress, order.autoPromote);
+        return this.#additionOf(operation.peerAddress, operation.autoPromote);
       case 'promote':
-        return [{ kind: 'promote', id: order.memberId }];
+        return [{ kind: 'promote', id: operation.memberId }];
       case 'remove':
         // Also for a removed member: the core knows which entry must be committed.
-        return [{ kind: 'remove', id: order.memberId }];
+        return [{ kind: 'remove', id: operation.memberId }];
       case 'replace': {
         // `by` may already be a voter. The core knows whether the replacement is done or in progress, and rejects other
         // voters.
-        const by = membersOf(this.#inForce).find(({ id }) => id === order.by);
-        if (by === undefined) throw membershipErrorOf('unknown-id', [order.by]);
+        const by = membersOf(this.#inForce).find(({ id }) => id === operation.by);
+        if (by === undefined) throw membershipErrorOf('unknown-id', [operation.by]);
         const { id, directoryId, peerAddress } = by;
-        const isComeback = hasRejoined(id) && configuredIdOf(id) === configuredIdOf(order.memberId);
-        if (isComeback && !force && this.#mayLive(order.memberId)) throw formerMemberAliveError(order.memberId, id);
-        return [{ kind: 'replace', id: order.memberId, by: { id, directoryId, peerAddress } }];
+        const isComeback = hasRejoined(id) && configuredIdOf(id) === configuredIdOf(operation.memberId);
+        if (isComeback && !force && this.#mayLive(operation.memberId))
+          throw formerMemberAliveError(operation.memberId, id);
+        return [{ kind: 'replace', id: operation.memberId, by: { id, directoryId, peerAddress } }];
       }
       default:
-        return unreachable(order);
+        return unreachable(operation);
     }
   }
 
@@ -304,23 +309,23 @@ export class AdminOperations implements ClusterAdmin {
     const { clusterId, consensus, formState, tickMs, timeoutTicks } = this.#options;
     let found: FormState;
     try {
-      found = await consensus.askForm(peerAddress, formState(), (tickMs * timeoutTicks) / 2);
+      found = await consensus.requestBootstrapState(peerAddress, formState(), (tickMs * timeoutTicks) / 2);
     } catch (error) {
       if (!(error instanceof RollcallError)) throw error;
-      throw membershipRefused('unreachable', `no member answers at ${peerAddress}: ${error.message}`);
+      throw membershipRejected('unreachable', `no member answers at ${peerAddress}: ${error.message}`);
     }
     const { memberId: id, directoryId, phase } = found;
     if (phase === 'empty' || phase === 'forming') {
-      throw membershipRefused('forms-anew', `member ${id} waits to form a new cluster: start it with --join`);
+      throw membershipRejected('forms-anew', `member ${id} waits to form a new cluster: start it with --join`);
     }
     if (phase === 'formed' && found.clusterId !== clusterId) {
-      throw membershipRefused(
+      throw membershipRejected(
         'other-cluster',
         `member ${id} belongs to cluster ${found.clusterId}, this is ${clusterId}`,
       );
     }
     const problem = levelProblem(this.#options.featureLevel(), found.levels, 'its version');
-    if (problem !== undefined) throw membershipRefused('unsupported-level', `member ${id} cannot join: ${problem}`);
+    if (problem !== undefined) throw membershipRejected('unsupported-level', `member ${id} cannot join: ${problem}`);
     const known = membersOf(this.#inForce).find((one) => one.id === id && one.directoryId === directoryId);
     // If the member is reachable at its recorded address, it has not moved, and the requested address is wrong.
     const isMoved = known !== undefined && known.peerAddress !== peerAddress && !this.#isReached(id);
@@ -351,7 +356,7 @@ export class AdminOperations implements ClusterAdmin {
 
   async #propose(changes: readonly MembershipChange[], options: ChangeOptions): Promise<RecordedMembership> {
     // A promotion is never forced: without a majority, nothing could be committed or undone afterwards.
-    if (!options.force || changes.some(({ kind }) => kind === 'promote')) await this.#refuseRisk(changes);
+    if (!options.force || changes.some(({ kind }) => kind === 'promote')) await this.#checkQuorumRisk(changes);
     const result = await this.#options.consensus.changeMembership(changes, options);
     if (result.outcome === 'refused') throw membershipErrorOf(result.reason, result.ids);
     const { index } = result;
@@ -362,7 +367,7 @@ export class AdminOperations implements ClusterAdmin {
   }
 
   /** Throws if the new voters would have no live majority. Skips changes that the core will reject anyway. */
-  async #refuseRisk(changes: readonly MembershipChange[]): Promise<void> {
+  async #checkQuorumRisk(changes: readonly MembershipChange[]): Promise<void> {
     const plan = planMembershipChange(this.#inForce, changes, { force: false });
     if (plan.kind !== 'changed' || plan.next.outgoing.length === 0) return;
     const { memberId } = this.#options;
@@ -377,8 +382,8 @@ export class AdminOperations implements ClusterAdmin {
     if (!isProven) throw quorumAtRisk(voters, silent);
   }
 
-  async #transfer(asked: MemberId): Promise<MemberId> {
-    const to = await this.#nextLeader(asked);
+  async #transfer(requested: MemberId): Promise<MemberId> {
+    const to = await this.#nextLeader(requested);
     const result = await this.#options.consensus.transferLeadership(to);
     if (!result.accepted) {
       switch (result.reason) {
@@ -400,14 +405,14 @@ export class AdminOperations implements ClusterAdmin {
   }
 
   /** Nothing is written during a transfer, so the next leader must be alive. */
-  async #nextLeader(asked: MemberId): Promise<MemberId> {
+  async #nextLeader(requested: MemberId): Promise<MemberId> {
     const { consensus, memberId } = this.#options;
-    const successor = asked === '' ? consensus.status().core?.successor : asked;
+    const successor = requested === '' ? consensus.status().core?.successor : requested;
     if (successor === undefined || successor === '') throw transferFailed('(none)', 'no other voter is reachable');
     // The core rejects these members, with a better reason.
     if (successor === memberId || !holds(this.#inForce.voters, successor)) return successor;
     const others = this.#inForce.voters.map(({ id }) => id).filter((id) => id !== memberId);
-    const possible = asked === '' ? [successor, ...others] : [asked];
+    const possible = requested === '' ? [successor, ...others] : [requested];
     let next: MemberId | undefined;
     await this.#liveness.prove((wasHeard) => (next = possible.find(wasHeard)) !== undefined);
     if (next === undefined) throw transferFailed(successor, 'it is unreachable');
@@ -419,7 +424,7 @@ export class AdminOperations implements ClusterAdmin {
   }
 
   /** Records a new address of this member in the log, since others may only know the old one. */
-  #tellOwnAddress(): void {
+  #announceOwnAddress(): void {
     const { memberId, ownAddress, timeoutTicks } = this.#options;
     const { leader } = this.#options.soft();
     if (this.#stopped || ownAddress === '' || leader === '' || this.#nowTick < this.#moveTick) return;
@@ -427,10 +432,10 @@ export class AdminOperations implements ClusterAdmin {
     if (own === undefined || own.peerAddress === ownAddress || this.#inForce !== this.#committed) return;
     // If it fails, try again later, but not at every tick.
     this.#moveTick = this.#nowTick + timeoutTicks;
-    const told = this.#leads
+    const response = this.#leads
       ? this.#move(memberId, ownAddress)
       : this.#handOn({ kind: 'move', peerAddress: ownAddress });
-    told.catch((error: unknown) => {
+    response.catch((error: unknown) => {
       if (!(error instanceof RollcallError)) this.#options.onFatal(error);
     });
   }
@@ -440,11 +445,11 @@ export class AdminOperations implements ClusterAdmin {
     const { consensus, memberId, observer, onFatal, timeoutTicks } = this.#options;
     const { leader } = this.#options.soft();
     const former = formerVoterOf(this.#committed, memberId);
-    if (former === undefined || this.#stopped || leader === '' || this.#nowTick < this.#placeTick) return;
+    if (former === undefined || this.#stopped || leader === '' || this.#nowTick < this.#reclaimVoteTick) return;
     const levels = consensus.status().peers.find((peer) => peer.memberId === leader)?.levels;
     // An older leader does not check whether the former member is still alive.
     if (levels === undefined || !levelAllows(levels.max, 'rejoin')) return;
-    this.#placeTick = this.#nowTick + timeoutTicks;
+    this.#reclaimVoteTick = this.#nowTick + timeoutTicks;
     const cause = { actor: 'system', origin: memberId, reason: `${former.id} has lost its data directory` };
     this.changeMembership({ kind: 'replace', memberId: former.id, by: memberId }, false, cause).catch(
       (error: unknown) => {

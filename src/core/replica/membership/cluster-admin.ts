@@ -57,7 +57,11 @@ export interface ClusterAdmin {
    *
    * @param cause Recorded with the change, and logged by every member. Needs feature level 2.
    */
-  changeMembership(order: MembershipOperation, force: boolean, cause?: MembershipCause): Promise<RecordedMembership>;
+  changeMembership(
+    operation: MembershipOperation,
+    force: boolean,
+    cause?: MembershipCause,
+  ): Promise<RecordedMembership>;
   /**
    * Transfers leadership to this voter, or with '' to the most up-to-date one. Resolves with the new leader. Rejects
    * with TRANSFER_FAILED if the voter does not take over within an election timeout; the old leader then continues.

@@ -11,14 +11,14 @@ import type { FormState } from '../../transport/types.ts';
 import type { ConsensusPort } from '../consensus/consensus-port.ts';
 import { hasLostDirectory } from './rejoining.ts';
 
-const askEveryMs = 100;
-const askTimeoutMs = 1_000;
+const pollEveryMs = 100;
+const requestTimeoutMs = 1_000;
 /** How often a member that rejoins checks whether its cluster still exists. */
 const lookEveryMs = 2_000;
 
 export interface ClusterBootstrapOptions {
   readonly identityFile: IdentityFile;
-  readonly consensus: Pick<ConsensusPort, 'askForm'>;
+  readonly consensus: Pick<ConsensusPort, 'requestBootstrapState'>;
   readonly clock: Clock;
   readonly random: Random;
   /** Sorted by id, including this member. */
@@ -58,10 +58,10 @@ export async function bootstrapCluster(
   for (;;) {
     if (options.isStopping()) return undefined;
     const own = must(options.identityFile.current, 'identity of a bootstrapping member');
-    const { answers, failures } = await askAll(options, own);
+    const { answers, failures } = await requestAll(options, own);
     if (options.rejoins === true && isLost(own, answers, options.initialMembers)) return 'lost';
     if (options.joinsRestored === true && isLeftOut(own, answers)) return 'restored';
-    refuseForeign(own, answers, options.initialMembers);
+    rejectForeign(own, answers, options.initialMembers);
     const step = nextStep(options, own, answers, failures);
     if (step.kind === 'write') {
       await options.identityFile.write(step.identity);
@@ -79,7 +79,7 @@ export async function bootstrapCluster(
       waiting = step.waitingFor;
       options.onWaiting(waiting);
     }
-    await pause(options.clock, askEveryMs);
+    await pause(options.clock, pollEveryMs);
   }
 }
 
@@ -91,8 +91,8 @@ export async function clusterGone(options: ClusterBootstrapOptions, own: Identit
   for (;;) {
     await pause(options.clock, lookEveryMs);
     if (options.isStopping()) return;
-    const { answers } = await askAll(options, own);
-    if ([...answers.values()].every((answer) => answer !== undefined && answer.phase !== 'formed')) return;
+    const { answers } = await requestAll(options, own);
+    if ([...answers.values()].every((response) => response !== undefined && response.phase !== 'formed')) return;
   }
 }
 
@@ -120,19 +120,19 @@ type Step =
   | { readonly kind: 'formed'; readonly membership: MembershipRecord }
   | { readonly kind: 'wait'; readonly waitingFor: string };
 
-type Answers = ReadonlyMap<string, FormState | undefined>;
+type Responses = ReadonlyMap<string, FormState | undefined>;
 /** Why each member has not responded, by member id. */
 type Failures = ReadonlyMap<string, string>;
 
-function nextStep(options: ClusterBootstrapOptions, own: Identity, answers: Answers, failures: Failures): Step {
-  const joining = [...answers].filter(([, answer]) => answer?.phase === 'joining').map(([id]) => id);
+function nextStep(options: ClusterBootstrapOptions, own: Identity, responses: Responses, failures: Failures): Step {
+  const joining = [...responses].filter(([, response]) => response?.phase === 'joining').map(([id]) => id);
   if (joining.length > 0) return { kind: 'wait', waitingFor: joiningInstead(joining) };
   if (failures.size > 0) {
     const silent = [...failures].map(([id, why]) => `${id} (${why})`).join(', ');
     return { kind: 'wait', waitingFor: `an answer from ${silent}` };
   }
-  const others = [...answers.values()].map((answer) => must(answer, 'response of a member'));
-  const differing = others.filter((answer) => listOf(answer.initialMembers) !== listOf(own.initialMembers));
+  const others = [...responses.values()].map((response) => must(response, 'response of a member'));
+  const differing = others.filter((response) => listOf(response.initialMembers) !== listOf(own.initialMembers));
   if (differing.length > 0) return { kind: 'wait', waitingFor: differingLists(own, differing) };
   const drawn = clusterIdInUse(own, others);
   if (drawn === '') {
@@ -142,11 +142,11 @@ function nextStep(options: ClusterBootstrapOptions, own: Identity, answers: Answ
     return { kind: 'write', identity: { ...own, phase: 'forming', clusterId } };
   }
   if (own.clusterId !== drawn) return { kind: 'write', identity: { ...own, phase: 'forming', clusterId: drawn } };
-  const behind = others.filter((answer) => answer.phase === 'empty' || answer.clusterId !== drawn);
+  const behind = others.filter((response) => response.phase === 'empty' || response.clusterId !== drawn);
   if (behind.length > 0) {
     return {
       kind: 'wait',
-      waitingFor: `${behind.map((answer) => answer.memberId).join(', ')} to adopt the cluster id`,
+      waitingFor: `${behind.map((response) => response.memberId).join(', ')} to adopt the cluster id`,
     };
   }
   return { kind: 'formed', membership: membershipOf(options, own, others) };
@@ -165,7 +165,7 @@ function clusterIdInUse(own: Identity, others: readonly FormState[]): string {
 }
 
 function membershipOf(options: ClusterBootstrapOptions, own: Identity, others: readonly FormState[]): MembershipRecord {
-  const directories = new Map(others.map((answer) => [answer.memberId, answer.directoryId]));
+  const directories = new Map(others.map((response) => [response.memberId, response.directoryId]));
   directories.set(own.memberId, own.directoryId);
   return votersOnly(
     options.initialMembers.map(({ id, peerAddress }) => ({
@@ -176,39 +176,39 @@ function membershipOf(options: ClusterBootstrapOptions, own: Identity, others: r
   );
 }
 
-function isLost(own: Identity, answers: Answers, initialMembers: readonly InitialMember[]): boolean {
+function isLost(own: Identity, responses: Responses, initialMembers: readonly InitialMember[]): boolean {
   const address = must(
     initialMembers.find(({ id }) => id === own.memberId),
     'this member among the initial ones',
   );
-  return [...answers.values()].some((answer) => {
-    return answer?.phase === 'formed' && hasLostDirectory(own, address.peerAddress, answer.members);
+  return [...responses.values()].some((response) => {
+    return response?.phase === 'formed' && hasLostDirectory(own, address.peerAddress, response.members);
   });
 }
 
 /** Whether a restored cluster is waiting for this initial member to join. */
-function isLeftOut({ memberId, phase }: Identity, answers: Answers): boolean {
+function isLeftOut({ memberId, phase }: Identity, responses: Responses): boolean {
   return (
     phase === 'empty' &&
-    [...answers.values()].some((answer) => {
+    [...responses.values()].some((response) => {
       return (
-        answer !== undefined &&
-        answer.replaces !== '' &&
-        !answer.members.some(({ id }) => configuredIdOf(id) === memberId)
+        response !== undefined &&
+        response.replaces !== '' &&
+        !response.members.some(({ id }) => configuredIdOf(id) === memberId)
       );
     })
   );
 }
 
 /** Throws if a cluster was formed without this directory: the member may have forgotten its votes. */
-function refuseForeign(own: Identity, answers: Answers, initialMembers: readonly InitialMember[]): void {
-  for (const [id, answer] of answers) {
-    if (answer?.phase !== 'formed') continue;
+function rejectForeign(own: Identity, responses: Responses, initialMembers: readonly InitialMember[]): void {
+  for (const [id, response] of responses) {
+    if (response?.phase !== 'formed') continue;
     const { memberId, directoryId } = own;
-    const known = answer.members.find((member) => member.id === memberId);
+    const known = response.members.find((member) => member.id === memberId);
     if (known?.directoryId === directoryId) continue;
     const address = initialMembers.find((member) => member.id === id)?.peerAddress ?? '';
-    const cluster = `${address}, which initialMembers gives for ${id}, belongs to cluster ${answer.clusterId} already`;
+    const cluster = `${address}, which initialMembers gives for ${id}, belongs to cluster ${response.clusterId} already`;
     const other = `If member ${memberId} is to form another cluster, correct that address in initialMembers`;
     const advice =
       known === undefined
@@ -222,7 +222,7 @@ function refuseForeign(own: Identity, answers: Answers, initialMembers: readonly
 }
 
 function differingLists(own: Identity, differing: readonly FormState[]): string {
-  const theirs = differing.map((answer) => `${answer.memberId} lists ${listOf(answer.initialMembers)}`);
+  const theirs = differing.map((response) => `${response.memberId} lists ${listOf(response.initialMembers)}`);
   return `the same member list everywhere: this member lists ${listOf(own.initialMembers)}; ${theirs.join('; ')}`;
 }
 
@@ -235,28 +235,28 @@ function listOf(members: readonly InitialMember[]): string {
   return members.map(({ id, peerAddress }) => `${id}=${peerAddress}`).join(',');
 }
 
-async function askAll(
+async function requestAll(
   options: ClusterBootstrapOptions,
   own: Identity,
-): Promise<{ readonly answers: Answers; readonly failures: Failures }> {
+): Promise<{ readonly answers: Responses; readonly failures: Failures }> {
   const state = formStateOf(own, undefined, options.levels);
   const others = options.initialMembers.filter(({ id }) => id !== own.memberId);
   const failures = new Map<string, string>();
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     others.map(async ({ id, peerAddress }): Promise<[string, FormState | undefined]> => {
       try {
-        const answer = await options.consensus.askForm(peerAddress, state, askTimeoutMs);
-        if (answer.memberId === id) return [id, answer];
-        if (configuredIdOf(answer.memberId) === id) {
+        const response = await options.consensus.requestBootstrapState(peerAddress, state, requestTimeoutMs);
+        if (response.memberId === id) return [id, response];
+        if (configuredIdOf(response.memberId) === id) {
           // The member belongs to a cluster or soon will, so it cannot form another one.
           failures.set(
             id,
-            `${peerAddress} is member ${answer.memberId}${clusterOf(answer)}, which took the place of ${id}`,
+            `${peerAddress} is member ${response.memberId}${clusterOf(response)}, which took the place of ${id}`,
           );
-          return [id, answer];
+          return [id, response];
         }
         // The wrong member answers at this address. Ignore it, or its response would count twice.
-        failures.set(id, `${peerAddress} is member ${answer.memberId}${clusterOf(answer)}; correct initialMembers`);
+        failures.set(id, `${peerAddress} is member ${response.memberId}${clusterOf(response)}; correct initialMembers`);
       } catch (error) {
         const why = error instanceof Error ? error.message : String(error);
         failures.set(id, why.includes(peerAddress) ? why : `${peerAddress}: ${why}`);
@@ -264,7 +264,7 @@ async function askAll(
       return [id, undefined];
     }),
   );
-  return { answers: new Map(answers), failures: new Map([...failures].sort(([a], [b]) => (a < b ? -1 : 1))) };
+  return { answers: new Map(responses), failures: new Map([...failures].sort(([a], [b]) => (a < b ? -1 : 1))) };
 }
 
 function clusterOf({ clusterId }: FormState): string {

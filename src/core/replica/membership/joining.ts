@@ -12,7 +12,7 @@ export interface JoinOptions {
    * Requests that the cluster add the member with this peer address, and retries until it is added. Rejects with
    * RollcallError if the cluster rejects the member.
    */
-  readonly ask: (peerAddress: string) => Promise<RecordedMembership>;
+  readonly request: (peerAddress: string) => Promise<RecordedMembership>;
 }
 
 export interface Joined {
@@ -36,7 +36,7 @@ export interface JoiningOptions {
  * after a crash, since the cluster adds a member only once. Resolves with undefined if the member is stopped.
  */
 export async function joinCluster(own: Identity, options: JoiningOptions): Promise<Joined | undefined> {
-  const membership = await askSponsors(own.memberId, options);
+  const membership = await querySponsors(own.memberId, options);
   if (membership === undefined) return undefined;
   const { identityFile, consensus, peerAddress } = options;
   // The cluster has found another member at this address.
@@ -53,12 +53,12 @@ export async function joinCluster(own: Identity, options: JoiningOptions): Promi
   return { identity, sponsors };
 }
 
-async function askSponsors(
+async function querySponsors(
   memberId: MemberId,
   { join, peerAddress, stopped }: JoiningOptions,
 ): Promise<RecordedMembership | undefined> {
   try {
-    return await Promise.race([join.ask(peerAddress), stopped.then(() => undefined)]);
+    return await Promise.race([join.request(peerAddress), stopped.then(() => undefined)]);
   } catch (error) {
     if (!(error instanceof RollcallError)) throw error;
     throw new StorageError('refused', 'identity', `the cluster refused to add member ${memberId}: ${error.message}`, {

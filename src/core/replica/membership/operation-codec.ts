@@ -17,8 +17,8 @@ export type ForwardedOperation =
   | { readonly kind: 'move'; readonly peerAddress: string };
 
 /** Admin operations are rare, so they are sent as JSON. The receiver validates each field. */
-export function encodeOperation(order: ForwardedOperation): Uint8Array {
-  return Buffer.from(JSON.stringify(order));
+export function encodeOperation(operation: ForwardedOperation): Uint8Array {
+  return Buffer.from(JSON.stringify(operation));
 }
 
 /** Throws WireError for anything that `encodeOperation` does not write. */
@@ -26,11 +26,11 @@ export function decodeOperation(bytes: Uint8Array): ForwardedOperation {
   const value = parsedJson(bytes);
   const caused = recordOf(value, ['kind', 'order', 'force', 'cause']);
   if (caused?.kind === 'membership' && typeof caused.force === 'boolean') {
-    return { kind: 'membership', order: orderOf(caused.order), force: caused.force, cause: causeOf(caused.cause) };
+    return { kind: 'membership', order: operationOf(caused.order), force: caused.force, cause: causeOf(caused.cause) };
   }
   const membership = recordOf(value, ['kind', 'order', 'force']);
   if (membership?.kind === 'membership' && typeof membership.force === 'boolean') {
-    return { kind: 'membership', order: orderOf(membership.order), force: membership.force };
+    return { kind: 'membership', order: operationOf(membership.order), force: membership.force };
   }
   const transfer = recordOf(value, ['kind', 'to']);
   if (transfer?.kind === 'transfer' && typeof transfer.to === 'string') return { kind: 'transfer', to: transfer.to };
@@ -52,7 +52,7 @@ export function decodeMembershipResponse(bytes: Uint8Array): RecordedMembership 
   return { clusterId, index, joint, removedIds, members: members.map(memberOf) };
 }
 
-function orderOf(value: unknown): MembershipOperation {
+function operationOf(value: unknown): MembershipOperation {
   const add = recordOf(value, ['kind', 'peerAddress', 'autoPromote']);
   if (add?.kind === 'add' && isText(add.peerAddress) && typeof add.autoPromote === 'boolean') {
     return { kind: 'add', peerAddress: add.peerAddress, autoPromote: add.autoPromote };

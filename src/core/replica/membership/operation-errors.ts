@@ -5,7 +5,7 @@ import type { MembershipRejection } from '../../raft/reconfigure.ts';
 /** How long a membership change usually takes, ms. */
 const changeMs = 200;
 
-export function membershipRefused(problem: string, text: string): RollcallError {
+export function membershipRejected(problem: string, text: string): RollcallError {
   return new RollcallError('MEMBERSHIP_REFUSED', text, { facts: { problem } });
 }
 
@@ -49,33 +49,33 @@ export function membershipErrorOf(reason: MembershipRejection, ids: readonly str
     case 'transferring':
       return changeInProgress('leadership is being handed over');
     case 'not-caught-up':
-      return membershipRefused(reason, `member ${named} has not caught up with the log yet; wait until it has`);
+      return membershipRejected(reason, `member ${named} has not caught up with the log yet; wait until it has`);
     case 'bad-record':
-      return membershipRefused(reason, `member ${named} has an invalid id, address or directory`);
+      return membershipRejected(reason, `member ${named} has an invalid id, address or directory`);
     case 'unknown-id':
-      return membershipRefused(reason, `the cluster has no member ${named}`);
+      return membershipRejected(reason, `the cluster has no member ${named}`);
     case 'removed-before':
-      return membershipRefused(reason, `${named} was removed from this cluster for good; give the member a new id`);
+      return membershipRejected(reason, `${named} was removed from this cluster for good; give the member a new id`);
     case 'directory-differs':
-      return membershipRefused(
+      return membershipRejected(
         reason,
         `${named} is already a member, with another data directory; give this one a new id`,
       );
     case 'address-differs':
-      return membershipRefused(reason, `${named} is already a member, at another address`);
+      return membershipRejected(reason, `${named} is already a member, at another address`);
     case 'is-voter':
-      return membershipRefused(reason, `${named} is already a voter`);
+      return membershipRejected(reason, `${named} is already a voter`);
     case 'not-voter':
-      return membershipRefused(reason, `${named} is not a voter`);
+      return membershipRejected(reason, `${named} is not a voter`);
     case 'not-learner':
-      return membershipRefused(
+      return membershipRejected(
         reason,
         `${named} is not a learner: a voter is replaced by a learner that has caught up`,
       );
     case 'no-voters-left':
-      return membershipRefused(reason, 'the last voter cannot be removed');
+      return membershipRejected(reason, 'the last voter cannot be removed');
     case 'too-many-members':
-      return membershipRefused(reason, 'the cluster already has the maximum number of members');
+      return membershipRejected(reason, 'the cluster already has the maximum number of members');
     default:
       return unreachable(reason);
   }

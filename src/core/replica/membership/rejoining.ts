@@ -4,7 +4,7 @@ import { holds, type Membership, membersOf, type MemberRecord } from '../../raft
 import type { MembershipChange } from '../../raft/membership-plan.ts';
 import type { MemberId } from '../../raft/types.ts';
 import type { Identity } from '../../storage/directory/directory-identity.ts';
-import { membershipRefused } from './operation-errors.ts';
+import { membershipRejected } from './operation-errors.ts';
 
 /** Whether this member has rejoined after losing its directory. */
 export function hasRejoined(memberId: MemberId): boolean {
@@ -48,12 +48,12 @@ export function rejoinChangesOf(
   if (former.some((one) => one.id === id && one.directoryId === member.directoryId)) return [];
   if (former.length === 0) {
     const text = `the cluster has no member ${configured} any more, so ${id} cannot take its place; give it a new id`;
-    throw membershipRefused('removed-before', text);
+    throw membershipRejected('removed-before', text);
   }
   const elsewhere = former.find((one) => one.peerAddress !== peerAddress);
   if (elsewhere !== undefined) {
     const text = `${id} is at ${peerAddress}; ${elsewhere.id}, whose place it would take, at ${elsewhere.peerAddress}`;
-    throw membershipRefused('address-differs', text);
+    throw membershipRejected('address-differs', text);
   }
   for (const one of former) if (mayLive(one.id)) throw formerMemberAliveError(one.id, id);
   const learners = membership.learners.filter((one) => configuredIdOf(one.id) === configured);
@@ -68,5 +68,5 @@ export function rejoinChangesOf(
 /** The former member still answers, so it has its directory. Another process uses its id by mistake. */
 export function formerMemberAliveError(former: MemberId, by: MemberId): RollcallError {
   const text = `${former} is still responding: ${by} can replace it only once it is down`;
-  return membershipRefused('former-answers', text);
+  return membershipRejected('former-answers', text);
 }

@@ -5,7 +5,7 @@ import type { FormState } from '../../transport/types.ts';
 import type { ConsensusPort } from '../consensus/consensus-port.ts';
 import type { ReplicaEvent } from '../events.ts';
 
-const askTimeoutMs = 1_000;
+const requestTimeoutMs = 1_000;
 /** A cluster counts as replaced only after this many election timeouts without a leader. */
 const silentTimeouts = 10;
 /** The polling interval while there is a leader. */
@@ -15,7 +15,7 @@ const lookOftenMs = 2_000;
 
 export interface SuccessorOptions {
   readonly clock: Clock;
-  readonly consensus: Pick<ConsensusPort, 'askForm'>;
+  readonly consensus: Pick<ConsensusPort, 'requestBootstrapState'>;
   readonly memberId: MemberId;
   readonly clusterId: string;
   readonly electionTimeoutMs: number;
@@ -43,23 +43,23 @@ export function watchForSuccessor(options: SuccessorOptions): void {
   let isSplit = false;
   let reportedMs = -Infinity;
   const look = async (): Promise<void> => {
-    const { answers, replaces } = await ask(options);
+    const { answers, replaces } = await request(options);
     if (isStopping()) return;
-    const successor = answers.find((answer) => answer.replaces === clusterId);
+    const successor = answers.find((response) => response.replaces === clusterId);
     if (successor !== undefined && !hasLeader()) {
       const problem = `cluster ${clusterId} was replaced by ${successor.clusterId}, says member ${successor.memberId}`;
       const advice = `Keep the data directory of ${memberId} aside, and start it with an empty one`;
       onReplaced(new StorageError('refused', 'identity', `${problem}. ${advice}: it then joins that cluster.`));
       return;
     }
-    const split = answers.filter((answer) => {
-      if (answer.phase !== 'formed' || answer.clusterId === clusterId) return false;
+    const split = answers.filter((response) => {
+      if (response.phase !== 'formed' || response.clusterId === clusterId) return false;
       // An unrelated cluster may reuse the address of a removed member.
-      const sharesOrigin = replaces !== '' && (answer.clusterId === replaces || answer.replaces === replaces);
-      return sharesOrigin || answer.replaces === clusterId || options.awaited().includes(answer.memberId);
+      const sharesOrigin = replaces !== '' && (response.clusterId === replaces || response.replaces === replaces);
+      return sharesOrigin || response.replaces === clusterId || options.awaited().includes(response.memberId);
     });
     isSplit = split.length > 0;
-    options.onSplit(split.map((answer) => answer.memberId));
+    options.onSplit(split.map((response) => response.memberId));
     const [other] = split;
     // The alert counts these events, and expects one a minute.
     if (other === undefined || clock.monotonicMs() - reportedMs < lookEveryMs) return;
@@ -86,17 +86,17 @@ export function watchForSuccessor(options: SuccessorOptions): void {
 }
 
 /** Queries the addresses of all current and initial members. */
-async function ask({
+async function request({
   consensus,
   memberId,
   own,
 }: SuccessorOptions): Promise<{ readonly answers: readonly FormState[]; readonly replaces: string }> {
   const state = own();
   const known = [...state.members, ...state.initialMembers].filter(({ id }) => id !== memberId);
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     [...new Set(known.map(({ peerAddress }) => peerAddress))].map((address) => {
-      return consensus.askForm(address, state, askTimeoutMs).catch(() => undefined);
+      return consensus.requestBootstrapState(address, state, requestTimeoutMs).catch(() => undefined);
     }),
   );
-  return { answers: answers.filter((answer) => answer !== undefined), replaces: state.replaces };
+  return { answers: responses.filter((response) => response !== undefined), replaces: state.replaces };
 }

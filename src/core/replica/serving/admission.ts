@@ -16,7 +16,7 @@ const countedCallersMax = 10_000;
 export interface AdmissionOptions {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly calls: Pick<WriteCalls, 'pendingBytes'>;
-  readonly fullDisk: Pick<FullDisk, 'refusal'>;
+  readonly fullDisk: Pick<FullDisk, 'rejection'>;
   readonly memory: Pick<MemoryGuard, 'limitedBy' | 'pendingBytesMax' | 'received'>;
   readonly state: () => Registry;
   readonly stateBytesMax: number;
@@ -47,7 +47,7 @@ export class Admission {
     const isFull = proposes && (memory.limitedBy !== undefined || state.storedBytes >= stateBytesMax);
     if (!isFull) this.#reserve.close();
     const usesReserve = isFull && needsSpace(command, state) && this.#reserve.fits(command, state);
-    if (proposes && fullDisk.refusal !== undefined) rejectOnFullDisk(command, state, fullDisk.refusal);
+    if (proposes && fullDisk.rejection !== undefined) rejectOnFullDisk(command, state, fullDisk.rejection);
     if (isFull && memory.limitedBy !== undefined && !usesReserve) rejectOnFullMemory(command, state, memory.limitedBy);
     if (calls.pendingBytes > memory.pendingBytesMax) rejectOnPendingGrowth(command, state);
     if (!proposes) return weightOf(state, command);

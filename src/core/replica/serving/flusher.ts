@@ -8,7 +8,7 @@ import type { StateCheckpoint, StateStore } from '../../storage/state/state-stor
 import type { ConsensusPort } from '../consensus/consensus-port.ts';
 
 /** If compaction is blocked, the log may grow to this many times `logKeepBytes`. */
-const farKeeps = 16;
+const blockedLogFactor = 16;
 /** After this time, a flush counts as hung, ms. */
 const hungMs = 60_000;
 
@@ -22,7 +22,7 @@ export interface FlusherOptions {
   /** Bytes of log kept for slow followers. The log is compacted when it has twice as many. */
   readonly logKeepBytes: number;
   /** Returns false if the work must wait for free disk space. Default: always true. */
-  readonly hasRoom?: (work: 'flush' | 'cut') => Promise<boolean>;
+  readonly hasCapacity?: (work: 'flush' | 'cut') => Promise<boolean>;
   /** Reopens the store after a flush failed with ENOSPC. */
   readonly reopen: () => Promise<StateStore>;
   /** The last applied entry. */
@@ -42,7 +42,7 @@ export class Flusher {
   #state: Registry;
   #store: StateStore;
   /** The changes being flushed. They are kept for a retry after ENOSPC. */
-  #unwritten: { readonly frozen: FrozenChanges; readonly mark: StateCheckpoint } | undefined;
+  #unwritten: { readonly frozen: FrozenChanges; readonly checkpoint: StateCheckpoint } | undefined;
   #timer: Timer | undefined;
   #running: Promise<void> | undefined;
   #paused = false;
@@ -51,7 +51,7 @@ export class Flusher {
    * The flushed index at the last compaction. Only whole segments are removed, so compacting again at the same index
    * would only cause writes.
    */
-  #cutFor = -1;
+  #compactedAtIndex = -1;
 
   constructor(state: Registry, store: StateStore, options: FlusherOptions) {
     this.#state = state;
@@ -60,7 +60,7 @@ export class Flusher {
   }
 
   get flushedIndex(): number {
-    return this.#store.mark.index;
+    return this.#store.checkpoint.index;
   }
 
   start(): void {
@@ -89,7 +89,7 @@ export class Flusher {
     this.#store = store;
     this.#unwritten = undefined;
     this.#paused = false;
-    this.#cutFor = -1;
+    this.#compactedAtIndex = -1;
     this.changed();
   }
 
@@ -121,12 +121,12 @@ export class Flusher {
 
   /** There is more to flush or compact: the disk or a peer was slow, or a snapshot was arriving. */
   get #isBehind(): boolean {
-    return this.#paused || this.#state.position.index > this.#store.mark.index || this.#isLogLong;
+    return this.#paused || this.#state.position.index > this.#store.checkpoint.index || this.#isLogLong;
   }
 
   get #isLogLong(): boolean {
     const { log, logKeepBytes } = this.#options;
-    return log.keptBytes >= logKeepBytes * 2 && this.#cutFor !== this.#store.mark.index;
+    return log.keptBytes >= logKeepBytes * 2 && this.#compactedAtIndex !== this.#store.checkpoint.index;
   }
 
   async #run(): Promise<void> {
@@ -141,30 +141,30 @@ export class Flusher {
 
   async #flush(): Promise<void> {
     // The state may have been replaced meanwhile.
-    if (this.#isFlushDue && (await this.#hasRoom('flush')) && !this.#paused) await this.#write();
+    if (this.#isFlushDue && (await this.#hasCapacity('flush')) && !this.#paused) await this.#write();
     // Not while a snapshot is installed: the log will restart after it.
     if (!this.#paused && this.#unwritten === undefined) await this.#compact();
   }
 
   get #isFlushDue(): boolean {
     const { index } = this.#state.position;
-    return index > this.#store.mark.index && index <= this.#options.log.durableIndex;
+    return index > this.#store.checkpoint.index && index <= this.#options.log.durableIndex;
   }
 
-  async #hasRoom(work: 'flush' | 'cut'): Promise<boolean> {
-    return (await this.#options.hasRoom?.(work)) !== false;
+  async #hasCapacity(work: 'flush' | 'cut'): Promise<boolean> {
+    return (await this.#options.hasCapacity?.(work)) !== false;
   }
 
   async #write(): Promise<void> {
     const startMs = this.#options.clock.monotonicMs();
     const isAgain = this.#unwritten !== undefined;
     this.#unwritten ??= this.#freeze();
-    const { frozen, mark } = this.#unwritten;
+    const { frozen, checkpoint } = this.#unwritten;
     const hung = this.#watchHung();
     try {
       if (isAgain) this.#store = await this.#options.reopen();
       // The flush that reported ENOSPC may have been written after all.
-      if (this.#store.mark.index < mark.index) await this.#store.flush(frozen.changes(), mark);
+      if (this.#store.checkpoint.index < checkpoint.index) await this.#store.flush(frozen.changes(), checkpoint);
     } catch (error) {
       // Another writer may have used up the space since it was measured.
       if (isDiskFullError(error)) return;
@@ -175,16 +175,16 @@ export class Flusher {
     this.#unwritten = undefined;
     const { keys } = frozen;
     this.#state.releaseFrozen();
-    this.#options.onFlushed(mark.index, keys, this.#options.clock.monotonicMs() - startMs);
+    this.#options.onFlushed(checkpoint.index, keys, this.#options.clock.monotonicMs() - startMs);
   }
 
-  #freeze(): { readonly frozen: FrozenChanges; readonly mark: StateCheckpoint } {
+  #freeze(): { readonly frozen: FrozenChanges; readonly checkpoint: StateCheckpoint } {
     const frozen = this.#state.freeze();
     const { index, term, revision } = frozen.position;
     const applied = this.#options.applied();
     assertEqual(index, applied.index, 'index of the state to flush');
     assertEqual(term, applied.term, `term of the state at index ${index}`);
-    return { frozen, mark: { index, term, prefixHash: applied.hash, revision, stateHash: frozen.stateHash } };
+    return { frozen, checkpoint: { index, term, prefixHash: applied.hash, revision, stateHash: frozen.stateHash } };
   }
 
   /**
@@ -194,7 +194,7 @@ export class Flusher {
   #watchHung(): Timer {
     const { clock, log, logKeepBytes, onFatal } = this.#options;
     const check = (): void => {
-      if (log.keptBytes >= logKeepBytes * farKeeps) {
+      if (log.keptBytes >= logKeepBytes * blockedLogFactor) {
         onFatal(new StorageError('io', 'state', `does not take a flush for ${hungMs / 1_000} s, while the log grows`));
       } else {
         timer = clock.setTimer(hungMs, check);
@@ -206,15 +206,15 @@ export class Flusher {
 
   async #compact(): Promise<void> {
     // Compaction frees space, but needs a little first.
-    if (!this.#isLogLong || !(await this.#hasRoom('cut')) || this.#paused) return;
+    if (!this.#isLogLong || !(await this.#hasCapacity('cut')) || this.#paused) return;
     const { log, logKeepBytes } = this.#options;
-    const flushedIndex = this.#store.mark.index;
+    const flushedIndex = this.#store.checkpoint.index;
     // Sending another snapshot is better than letting the log grow without limit.
-    const isFar = log.keptBytes >= logKeepBytes * farKeeps;
+    const isFar = log.keptBytes >= logKeepBytes * blockedLogFactor;
     // The leader may have sent a state that is ahead of this member's log.
     const covered = Math.min(flushedIndex, log.durableIndex);
     const upto = isFar ? covered : Math.min(covered, this.#options.neededFrom());
-    this.#cutFor = flushedIndex;
+    this.#compactedAtIndex = flushedIndex;
     // The log counts bytes on disk, the core bytes of entries. A share is valid for both.
     const base = await log.compactable(logKeepBytes / log.keptBytes, upto);
     // Meanwhile a snapshot may be arriving, after which the log restarts.

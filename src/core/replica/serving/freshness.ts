@@ -5,13 +5,13 @@ export interface FreshnessOptions {
   readonly barrier: () => Promise<void>;
 }
 
-/** For this long after a call of `ageMs`, each call of `ask` starts a barrier, ms. */
+/** For this long after a call of `ageMs`, each call of `request` starts a barrier, ms. */
 const wantedMs = 10_000;
 /**
  * Later, only one of this many calls does, since each barrier wakes a majority of the members. The first age after a
  * pause is therefore greater.
  */
-const asksPerBarrier = 2;
+const requestsPerBarrier = 2;
 
 /**
  * The age of the state while it is unknown: before this member has heard a leader, it may have been down for any time.
@@ -28,9 +28,9 @@ export class Freshness {
   readonly #options: FreshnessOptions;
   /** Undefined: no barrier was confirmed since the start. */
   #freshAtMs: number | undefined;
-  #asking = false;
+  #isRequesting = false;
   #wantedAtMs = Number.NEGATIVE_INFINITY;
-  #asks = 0;
+  #requests = 0;
 
   constructor(options: FreshnessOptions) {
     this.#options = options;
@@ -44,17 +44,17 @@ export class Freshness {
   }
 
   /** A barrier that was requested at this time is confirmed. */
-  confirmed(askedMs: number): void {
-    this.#freshAtMs = Math.max(this.#freshAtMs ?? 0, askedMs);
+  confirmed(requestedMs: number): void {
+    this.#freshAtMs = Math.max(this.#freshAtMs ?? 0, requestedMs);
   }
 
   /** Starts a barrier unless one is open. Called regularly, such as at each heartbeat. */
-  ask(): void {
-    const askedMs = this.#options.nowMs();
-    const isWanted = askedMs - this.#wantedAtMs <= wantedMs;
-    if (this.#asking || (this.#asks++ % asksPerBarrier !== 0 && !isWanted)) return;
-    this.#asking = true;
-    const onEnd = (): void => void (this.#asking = false);
+  request(): void {
+    const requestedMs = this.#options.nowMs();
+    const isWanted = requestedMs - this.#wantedAtMs <= wantedMs;
+    if (this.#isRequesting || (this.#requests++ % requestsPerBarrier !== 0 && !isWanted)) return;
+    this.#isRequesting = true;
+    const onEnd = (): void => void (this.#isRequesting = false);
     this.#options.barrier().then(onEnd, onEnd);
   }
 }

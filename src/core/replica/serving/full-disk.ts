@@ -61,9 +61,9 @@ export class FullDisk implements LeaderTask {
   #last: SpaceReading | undefined;
   #isNearlyFull = false;
   #leads = false;
-  #refusal: readonly FullMember[] | undefined;
+  #rejection: readonly FullMember[] | undefined;
   /** Counts the measurements. */
-  #look = 0;
+  #measurementCount = 0;
   /** No transfer before this measurement. */
   #transferFrom = 0;
   #looking = false;
@@ -79,8 +79,8 @@ export class FullDisk implements LeaderTask {
   }
 
   /** The members whose full disks make this leader reject writes; undefined if it accepts all. */
-  get refusal(): readonly FullMember[] | undefined {
-    return this.#refusal;
+  get rejection(): readonly FullMember[] | undefined {
+    return this.#rejection;
   }
 
   /** How much of the log is kept for members that lag: no more than is still free. */
@@ -91,12 +91,12 @@ export class FullDisk implements LeaderTask {
   lead(): void {
     this.#leads = true;
     // Wait for reports first, to know which other disks are full.
-    this.#transferFrom = this.#look + reportLasts;
+    this.#transferFrom = this.#measurementCount + reportLasts;
   }
 
   follow(): void {
     this.#leads = false;
-    this.#refusal = undefined;
+    this.#rejection = undefined;
   }
 
   applied(): void {
@@ -106,7 +106,7 @@ export class FullDisk implements LeaderTask {
   tick(nowTick: number): void {
     if (nowTick % this.#ticksBetween !== 0 || this.#looking) return;
     this.#looking = true;
-    this.#look++;
+    this.#measurementCount++;
     this.#lookAfter().then(
       () => (this.#looking = false),
       (error: unknown) => this.#options.onFatal(error),
@@ -115,18 +115,18 @@ export class FullDisk implements LeaderTask {
 
   /** Leader: records that another member's disk is nearly full. */
   reported(memberId: MemberId, freeBytes: number): void {
-    this.#reports.set(memberId, { freeBytes, look: this.#look });
+    this.#reports.set(memberId, { freeBytes, look: this.#measurementCount });
   }
 
   /** Call it before a LevelDB write or log compaction. Until there is space, the log retains the changes. */
-  async hasRoom(work: 'flush' | 'cut' = 'flush'): Promise<boolean> {
+  async hasCapacity(work: 'flush' | 'cut' = 'flush'): Promise<boolean> {
     const { freeBytes, workBytes } = await this.#measure();
     return freeBytes >= workBytes + (work === 'cut' ? 0 : Math.min(this.#options.storedBytes(), sortedBytesMax));
   }
 
   /** Rejects if there is still no space for a snapshot after a while. */
-  async awaitRoom(): Promise<void> {
-    for (let waits = 0; !(await this.hasRoom()); waits++) {
+  async awaitCapacity(): Promise<void> {
+    for (let waits = 0; !(await this.hasCapacity()); waits++) {
       if (waits === snapshotWaits) {
         const text = `the disk of member ${this.#options.memberId} is full; free space there, or enlarge it`;
         throw new RollcallError('OVERLOADED', text, { retryAfterMs: everyMs });
@@ -174,11 +174,11 @@ export class FullDisk implements LeaderTask {
     if (this.#isNearlyFull && (await this.#handOver(core, full))) return;
     if (!this.#leads) return;
     const isLimited = this.#isNearlyFull || (voters.length - full.length) * 2 <= voters.length;
-    if (isLimited && this.#refusal === undefined) {
+    if (isLimited && this.#rejection === undefined) {
       observer.event({ kind: 'writes-limited', members: full.map(({ memberId }) => memberId) });
     }
-    if (!isLimited && this.#refusal !== undefined) observer.event({ kind: 'writes-unlimited' });
-    this.#refusal = isLimited ? full : undefined;
+    if (!isLimited && this.#rejection !== undefined) observer.event({ kind: 'writes-unlimited' });
+    this.#rejection = isLimited ? full : undefined;
   }
 
   #fullOf(voters: readonly MemberId[]): readonly FullMember[] {
@@ -187,7 +187,7 @@ export class FullDisk implements LeaderTask {
         return this.#isNearlyFull ? [{ memberId, freeBytes: this.freeBytes ?? 0 }] : [];
       }
       const report = this.#reports.get(memberId);
-      return report !== undefined && this.#look - report.look < reportLasts
+      return report !== undefined && this.#measurementCount - report.look < reportLasts
         ? [{ memberId, freeBytes: report.freeBytes }]
         : [];
     });
@@ -195,7 +195,7 @@ export class FullDisk implements LeaderTask {
 
   /** Transfers leadership to the most up-to-date voter with free space. Returns whether that succeeded. */
   async #handOver({ membership, peers }: RaftStatus, full: readonly FullMember[]): Promise<boolean> {
-    if (this.#look < this.#transferFrom) return false;
+    if (this.#measurementCount < this.#transferFrom) return false;
     const [best] = peers
       .filter(({ id, recentlyActive }) => recentlyActive && membership.voters.some((voter) => voter.id === id))
       .filter(({ id }) => full.every(({ memberId }) => memberId !== id))
@@ -206,7 +206,7 @@ export class FullDisk implements LeaderTask {
       return true;
     } catch (error) {
       if (!(error instanceof RollcallError)) throw error;
-      this.#transferFrom = this.#look + restsMax;
+      this.#transferFrom = this.#measurementCount + restsMax;
       return false;
     }
   }

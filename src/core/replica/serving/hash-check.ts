@@ -20,11 +20,11 @@ export interface HashCheckOptions {
   readonly forwarder: Forwarder;
   readonly appliedIndex: () => number;
   /** The state of this member differs from that of a majority. */
-  readonly onOdd: (index: number, own: string, majority: string) => void;
+  readonly onDiverged: (index: number, own: string, majority: string) => void;
   /** No hash has a majority, so the right state is unknown. */
   readonly onSplit: (index: number, hashes: ReadonlyMap<MemberId, string>) => void;
-  /** `answers`: the hashes that count, including this member's own. */
-  readonly onCompared: (index: number, answers: number) => void;
+  /** `responses`: the hashes that count, including this member's own. */
+  readonly onCompared: (index: number, responses: number) => void;
 }
 
 /**
@@ -60,11 +60,11 @@ export class HashCheck implements LeaderTask {
       this.#begin();
       return;
     }
-    if (this.#round !== undefined && this.#round.attempts < attemptsMax) this.#askMissing(this.#round);
+    if (this.#round !== undefined && this.#round.attempts < attemptsMax) this.#requestMissing(this.#round);
   }
 
   /** The hash at `index`; '' if it is unknown. */
-  answer(index: number): string {
+  respond(index: number): string {
     return this.#options.stateHashes.at(index) ?? '';
   }
 
@@ -75,10 +75,10 @@ export class HashCheck implements LeaderTask {
     const known = this.#ofVoters(hashes);
     // For this member, use the local hash instead of the leader's copy.
     if (own !== undefined && voters.includes(this.#options.memberId)) known.set(this.#options.memberId, own);
-    const verdict = judgeHashes(known, voters.length);
-    if (verdict.kind === 'split') this.#options.onSplit(index, known);
-    if (verdict.kind !== 'odd' && verdict.kind !== 'agreed') return;
-    if (own !== undefined && own !== verdict.hash) this.#options.onOdd(index, own, verdict.hash);
+    const result = judgeHashes(known, voters.length);
+    if (result.kind === 'split') this.#options.onSplit(index, known);
+    if (result.kind !== 'odd' && result.kind !== 'agreed') return;
+    if (own !== undefined && own !== result.hash) this.#options.onDiverged(index, own, result.hash);
   }
 
   /** Omits members that were removed since they were asked. */
@@ -92,34 +92,34 @@ export class HashCheck implements LeaderTask {
     const own = this.#options.stateHashes.at(index);
     this.#round = undefined;
     if (own === undefined) return;
-    this.#round = { index, hashes: new Map([[this.#options.memberId, own]]), asked: new Set(), attempts: 0 };
-    this.#askMissing(this.#round);
+    this.#round = { index, hashes: new Map([[this.#options.memberId, own]]), requested: new Set(), attempts: 0 };
+    this.#requestMissing(this.#round);
   }
 
-  #askMissing(round: Round): void {
+  #requestMissing(round: Round): void {
     round.attempts++;
     for (const peer of [...this.#options.voters(), ...this.#options.learners()]) {
-      if (!round.hashes.has(peer) && !round.asked.has(peer)) this.#ask(peer, round);
+      if (!round.hashes.has(peer) && !round.requested.has(peer)) this.#request(peer, round);
     }
   }
 
-  #ask(peer: MemberId, round: Round): void {
-    const sent = this.#options.forwarder.ask(peer, { kind: 'hash-query', index: round.index }, (answer) => {
-      round.asked.delete(peer);
-      if (round !== this.#round || answer?.kind !== 'hash' || answer.hash === '') return;
-      round.hashes.set(peer, answer.hash);
+  #request(peer: MemberId, round: Round): void {
+    const sent = this.#options.forwarder.request(peer, { kind: 'hash-query', index: round.index }, (response) => {
+      round.requested.delete(peer);
+      if (round !== this.#round || response?.kind !== 'hash' || response.hash === '') return;
+      round.hashes.set(peer, response.hash);
       const others = [...this.#ofVoters(round.hashes).keys()].filter((member) => member !== this.#options.memberId);
       this.#options.onCompared(round.index, others.length + 1);
       this.#spread(round.index, round.hashes);
     });
-    if (sent) round.asked.add(peer);
+    if (sent) round.requested.add(peer);
   }
 
   #spread(index: number, hashes: ReadonlyMap<MemberId, string>): void {
     if (new Set(hashes.values()).size > 1) {
       for (const peer of hashes.keys()) {
         if (peer === this.#options.memberId) continue;
-        this.#options.forwarder.tell(peer, { kind: 'hash-verdict', index, hashes });
+        this.#options.forwarder.notify(peer, { kind: 'hash-report', index, hashes });
       }
     }
     this.judge(index, hashes);
@@ -131,6 +131,6 @@ interface Round {
   readonly index: number;
   readonly hashes: Map<MemberId, string>;
   /** Members whose responses are missing. */
-  readonly asked: Set<MemberId>;
+  readonly requested: Set<MemberId>;
   attempts: number;
 }

@@ -16,8 +16,8 @@ export interface PeerRequestsOptions {
   readonly calls: WriteCalls;
   readonly leases: LeaseService;
   readonly hashes: HashCheck;
-  readonly orders: AdminOperations;
-  readonly questions: PeerQueries;
+  readonly operations: AdminOperations;
+  readonly queries: PeerQueries;
   readonly sendState: (to: MemberId) => void;
   readonly nowMs: () => number;
   /** Returns the weight of the command. Throws RollcallError if this member must not propose it. */
@@ -40,47 +40,47 @@ export class PeerRequests {
     this.#options = options;
   }
 
-  handle(from: MemberId, request: ForwardRequest, answer: (answer: ForwardResponse) => void): void {
+  handle(from: MemberId, request: ForwardRequest, respond: (response: ForwardResponse) => void): void {
     switch (request.kind) {
       case 'execute':
-        this.#execute(request.commands, answer);
+        this.#execute(request.commands, respond);
         return;
       case 'renew':
         this.#options.leases.renew(request.leaseIds).then(
-          (results) => answer({ kind: 'renewed', results }),
+          (results) => respond({ kind: 'renewed', results }),
           (error: unknown) => this.#options.onFatal(error),
         );
         return;
       case 'hash-query':
-        answer({ kind: 'hash', hash: this.#options.hashes.answer(request.index) });
+        respond({ kind: 'hash', hash: this.#options.hashes.respond(request.index) });
         return;
-      case 'hash-verdict':
+      case 'hash-report':
         this.#options.hashes.judge(request.index, request.hashes);
         return;
-      case 'order':
-        this.#options.orders.handle(from, request.order, (outcome) => answer({ kind: 'ordered', outcome }));
+      case 'admin':
+        this.#options.operations.handle(from, request.operation, (outcome) => respond({ kind: 'admin', outcome }));
         return;
       case 'state-wanted':
         this.#options.sendState(from);
         return;
-      case 'question':
-        this.#options.questions.answer(from, request.topic, request.question).then(
-          (found) => answer({ kind: 'answered', answer: found }),
+      case 'query':
+        this.#options.queries.respond(from, request.topic, request.query).then(
+          (found) => respond({ kind: 'query', result: found }),
           (error: unknown) => {
             this.#options.onFailed(from, error);
-            answer({ kind: 'answered', answer: undefined });
+            respond({ kind: 'query', result: undefined });
           },
         );
     }
   }
 
   /** Responds once all commands have an outcome. */
-  #execute(commands: readonly ForwardedCommand[], answer: (answer: ForwardResponse) => void): void {
+  #execute(commands: readonly ForwardedCommand[], respond: (response: ForwardResponse) => void): void {
     const outcomes: ExecuteOutcome[] = [];
     const nowMs = this.#options.nowMs();
     let open = commands.length;
     let bytes = 0;
-    if (open === 0) answer({ kind: 'executed', outcomes });
+    if (open === 0) respond({ kind: 'executed', outcomes });
     commands.forEach(({ command, remainingMs }, i) => {
       const done = (outcome: ExecuteOutcome): void => {
         const size = outcome.ok ? outcome.result.length : 0;
@@ -89,7 +89,7 @@ export class PeerRequests {
         if (fits) bytes += size;
         outcomes[i] = fits ? outcome : { ok: false, error: resultDropped() };
         open--;
-        if (open === 0) answer({ kind: 'executed', outcomes });
+        if (open === 0) respond({ kind: 'executed', outcomes });
       };
       const admitted = this.#admitted(command);
       if (admitted instanceof RollcallError) done({ ok: false, error: admitted });

@@ -24,7 +24,7 @@ export interface ReadBarriersOptions {
 
 /**
  * Linearizable reads (Raft thesis, section 6.4), and waits for a revision. All barriers of one turn share a read round,
- * and never join one that has already started. Piggybacked (`patient`) barriers start no round: the leader's next
+ * and never join one that has already started. Piggybacked (`piggybacked`) barriers start no round: the leader's next
  * heartbeat confirms them.
  */
 export class ReadBarriers {
@@ -32,11 +32,11 @@ export class ReadBarriers {
   readonly #deadlines: TickDeadlines<Waiter>;
   readonly #revisionDeadlines: TickDeadlines<Waiter>;
   #waiting: Waiter[] = [];
-  #patient: Waiter[] = [];
+  #piggybacked: Waiter[] = [];
   /** The counter of the piggybacked round in flight; 0 if none. */
-  #patientCounter = 0;
+  #piggybackedCounter = 0;
   /** Barriers of aborted rounds. They wait for the next tick, since without a leader every round aborts at once. */
-  #voided: Waiter[] = [];
+  #aborted: Waiter[] = [];
   readonly #inFlight = new Map<number, Waiter[]>();
   #byIndex: { readonly index: number; readonly waiters: readonly Waiter[] }[] = [];
   #byRevision: { readonly revision: number; readonly waiter: Waiter }[] = [];
@@ -58,8 +58,8 @@ export class ReadBarriers {
   }
 
   /** Like `barrier`, but piggybacks on the next heartbeat, so it may take one heartbeat longer. */
-  patientBarrier(): Promise<void> {
-    return this.#wait(this.#deadlines, lateBarrier, (waiter) => this.#patient.push(waiter));
+  piggybackedBarrier(): Promise<void> {
+    return this.#wait(this.#deadlines, lateBarrier, (waiter) => this.#piggybacked.push(waiter));
   }
 
   /** Resolves once `revision` is applied here. Rejects with MEMBER_BEHIND at the deadline. */
@@ -75,12 +75,13 @@ export class ReadBarriers {
 
   /** Starts rounds for waiting barriers. Called once a turn. */
   dispatch(): void {
-    const underWay = this.#inFlight.size - (this.#inFlight.has(this.#patientCounter) ? 1 : 0);
-    if (this.#waiting.length > 0 && underWay < contextsInFlightMax) {
+    const inFlight = this.#inFlight.size - (this.#inFlight.has(this.#piggybackedCounter) ? 1 : 0);
+    if (this.#waiting.length > 0 && inFlight < contextsInFlightMax) {
       // The piggybacked barriers join this round.
-      this.#ask([...this.#waiting.splice(0), ...this.#patient.splice(0)], false);
+      this.#request([...this.#waiting.splice(0), ...this.#piggybacked.splice(0)], false);
     }
-    if (this.#patient.length > 0 && !this.#inFlight.has(this.#patientCounter)) this.#ask(this.#patient.splice(0), true);
+    if (this.#piggybacked.length > 0 && !this.#inFlight.has(this.#piggybackedCounter))
+      this.#request(this.#piggybacked.splice(0), true);
   }
 
   confirmed(read: ConfirmedRead): void {
@@ -95,11 +96,11 @@ export class ReadBarriers {
    * Handles a round that was aborted because there is no leader or it changed. Its barriers retry at the next tick,
    * until their deadline.
    */
-  voided(context: ReadContext): void {
+  aborted(context: ReadContext): void {
     const waiters = this.#inFlight.get(context.counter);
     if (waiters === undefined) return;
     this.#inFlight.delete(context.counter);
-    for (const waiter of waiters) this.#voided.push(waiter);
+    for (const waiter of waiters) this.#aborted.push(waiter);
   }
 
   /** Aborts all rounds in flight. `dispatch` starts new ones for their barriers. */
@@ -134,7 +135,7 @@ export class ReadBarriers {
     for (const [counter, waiters] of this.#inFlight) {
       if (waiters.every((waiter) => waiter.settled)) this.#inFlight.delete(counter);
     }
-    for (const waiter of this.#voided.splice(0)) this.#waiting.push(waiter);
+    for (const waiter of this.#aborted.splice(0)) this.#waiting.push(waiter);
     this.dispatch();
   }
 
@@ -142,8 +143,8 @@ export class ReadBarriers {
   failAll(error: RollcallError): void {
     const all = [
       ...this.#waiting.splice(0),
-      ...this.#patient.splice(0),
-      ...this.#voided.splice(0),
+      ...this.#piggybacked.splice(0),
+      ...this.#aborted.splice(0),
       ...[...this.#inFlight.values()].flat(),
       ...this.#byIndex.flatMap((item) => item.waiters),
       ...this.#byRevision.map((item) => item.waiter),
@@ -154,14 +155,14 @@ export class ReadBarriers {
     for (const waiter of all) this.#settle(waiter, () => waiter.reject(error));
   }
 
-  #ask(asking: readonly Waiter[], patient: boolean): void {
-    const waiters = asking.filter((waiter) => !waiter.settled);
+  #request(requesting: readonly Waiter[], piggybacked: boolean): void {
+    const waiters = requesting.filter((waiter) => !waiter.settled);
     if (waiters.length === 0) return;
     const counter = ++this.#counter;
-    if (patient) this.#patientCounter = counter;
+    if (piggybacked) this.#piggybackedCounter = counter;
     this.#inFlight.set(counter, waiters);
     const { memberId: member, boot, readIndex } = this.#options;
-    readIndex({ member, boot, counter, ...(patient ? { patient } : {}) });
+    readIndex({ member, boot, counter, ...(piggybacked ? { piggybacked } : {}) });
   }
 
   #wait(deadlines: TickDeadlines<Waiter>, late: () => RollcallError, add: (waiter: Waiter) => void): Promise<void> {

@@ -32,7 +32,7 @@ export interface ReplicatedStateOptions extends ServingOptions {
   /** The member has recovered everything that it had lost. */
   readonly onRestored: () => void;
   readonly onFatal: (error: unknown) => void;
-  readonly fullDisk: Pick<FullDisk, 'awaitRoom' | 'hasRoom' | 'logKeepBytes'>;
+  readonly fullDisk: Pick<FullDisk, 'awaitCapacity' | 'hasCapacity' | 'logKeepBytes'>;
 }
 
 /** The state of this member, with the parts that apply entries to it, flush it, exchange it and restore it. */
@@ -53,7 +53,7 @@ export class ReplicatedState {
   constructor(options: ReplicatedStateOptions) {
     this.#options = options;
     this.#registry = options.recovered.state;
-    this.#applied = baseOf(options.recovered.directory.store.mark);
+    this.#applied = baseOf(options.recovered.directory.store.checkpoint);
     this.skipped = this.#makeSkipped();
     this.apply = this.#makeApply();
     this.flusher = this.#makeFlusher();
@@ -66,9 +66,9 @@ export class ReplicatedState {
     });
     this.restore = new StateRestore({
       ...parts,
-      ask: () => {
+      request: () => {
         const { leader } = options.soft();
-        if (leader !== '' && leader !== options.memberId) options.forwarder.tell(leader, { kind: 'state-wanted' });
+        if (leader !== '' && leader !== options.memberId) options.forwarder.notify(leader, { kind: 'state-wanted' });
       },
     });
   }
@@ -113,7 +113,7 @@ export class ReplicatedState {
       },
       onReplaced: (state) => {
         this.#registry = state;
-        this.#applied = baseOf(recovered.directory.store.mark);
+        this.#applied = baseOf(recovered.directory.store.checkpoint);
         this.hashes.clear();
         const { index, revision } = state.position;
         this.hashes.record(index, state.stateHash());
@@ -133,7 +133,7 @@ export class ReplicatedState {
     const { consensus, fullDisk, logKeepBytes, observer, recovered } = this.#options;
     return new Flusher(this.#registry, recovered.directory.store, {
       ...this.#options,
-      hasRoom: (work) => fullDisk.hasRoom(work),
+      hasCapacity: (work) => fullDisk.hasCapacity(work),
       reopen: () => recovered.directory.reopen(),
       get logKeepBytes() {
         return fullDisk.logKeepBytes(logKeepBytes);
@@ -159,7 +159,7 @@ export class ReplicatedState {
       ...this.#options,
       boot: recovered.consensus.boot,
       directory: recovered.directory,
-      awaitRoom: () => fullDisk.awaitRoom(),
+      awaitCapacity: () => fullDisk.awaitCapacity(),
       flush: () => this.flusher.flushNow(),
       installed: (base) => this.install.whenServing(base),
       appliedIndex: () => this.#registry.position.index,

@@ -43,8 +43,8 @@ export interface ServingOptions {
   /** See MemberReplicaOptions. */
   readonly skipEntries?: readonly EntryName[];
   /** Additional leader tasks. Default: none. */
-  readonly duties?: (parts: LeaderTaskContext) => readonly LeaderTask[];
-  readonly questions: PeerQueries;
+  readonly leaderTasks?: (parts: LeaderTaskContext) => readonly LeaderTask[];
+  readonly queries: PeerQueries;
   readonly onApplied: (turn: AppliedTurn) => void;
   readonly onReplaced: (revision: number) => void;
 }

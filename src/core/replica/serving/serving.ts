@@ -38,7 +38,7 @@ export class Serving {
   readonly state: ReplicatedState;
   readonly leases: LeaseService;
   readonly forwarder: Forwarder;
-  readonly orders: AdminOperations;
+  readonly operations: AdminOperations;
   readonly freshness: Freshness;
   readonly fullDisk: FullDisk;
   readonly memory: MemoryGuard;
@@ -49,7 +49,7 @@ export class Serving {
   readonly #admission: Admission;
   readonly #barriers: ReadBarriers;
   readonly #hashes: HashCheck;
-  readonly #duties: LeaderTasks;
+  readonly #leaderTasks: LeaderTasks;
   readonly #requests: PeerRequests;
   #soft: SoftState = { role: 'follower', term: 0, leader: '', ownTermCommitted: false };
   #ticks = 0;
@@ -66,8 +66,8 @@ export class Serving {
     this.#consensus = consensus;
     this.forwarder = new Forwarder({
       forward: (to, boot, forwarded) => consensus.forward(to, boot, forwarded),
-      askTimeoutTicks: times.callTimeoutTicks,
-      onRequest: (from, request, answer) => this.#requests.handle(from, request, answer),
+      requestTimeoutTicks: times.callTimeoutTicks,
+      onRequest: (from, request, respond) => this.#requests.handle(from, request, respond),
       onMalformed: (from, error) => options.observer.event({ kind: 'malformed-forward', from, problem: error.message }),
       onFailed: (to, error) => options.observer.event({ kind: 'forward-failed', to, problem: String(error) }),
     });
@@ -76,7 +76,7 @@ export class Serving {
       memberId,
       timeoutTicks: times.callTimeoutTicks,
       propose: (id, data) => this.#consensus.propose(id, data),
-      ask: (to, request, onAnswer, isRepeatable) => this.forwarder.ask(to, request, onAnswer, isRepeatable),
+      request: (to, request, onResponse, isRepeatable) => this.forwarder.request(to, request, onResponse, isRepeatable),
     });
     this.#barriers = new ReadBarriers({
       memberId,
@@ -101,26 +101,26 @@ export class Serving {
       onFatal: (error) => this.onFatal(error),
     });
     this.leases = this.#makeLeases();
-    this.orders = this.#makeOrders();
+    this.operations = this.#makeOperations();
     this.#hashes = this.#makeHashes();
-    const duty: LeaderTaskContext = {
+    const task: LeaderTaskContext = {
       tickMs: times.tickMs,
       state: () => this.state.registry,
       propose: (body, reason) => this.execute({ actor: 'system', origin: memberId, reason, requestId: '', body }),
     };
-    this.#duties = new LeaderTasks([
+    this.#leaderTasks = new LeaderTasks([
       this.leases,
-      new LockReleases(duty, heldLocks),
-      new LockReleases(duty, heldKeys),
+      new LockReleases(task, heldLocks),
+      new LockReleases(task, heldKeys),
       this.#hashes,
       this.fullDisk,
       this.memory,
       new HistoryLimiter(
-        duty,
+        task,
         () => this.memory.shortage,
         (error) => this.onFatal(error),
       ),
-      ...(options.duties?.(duty) ?? []),
+      ...(options.leaderTasks?.(task) ?? []),
     ]);
     this.#requests = this.#makeRequests();
   }
@@ -167,15 +167,15 @@ export class Serving {
   }
 
   /**
-   * @param isPatient The barrier may wait for the next heartbeat, as for renewals and for the age of stale responses.
+   * @param isPiggybacked The barrier may wait for the next heartbeat, as for renewals and for the age of stale responses.
    */
-  async readBarrier(isPatient: boolean = false): Promise<void> {
+  async readBarrier(isPiggybacked: boolean = false): Promise<void> {
     this.assertServing();
-    const barrier = isPatient ? this.#barriers.patientBarrier() : this.#barriers.barrier();
+    const barrier = isPiggybacked ? this.#barriers.piggybackedBarrier() : this.#barriers.barrier();
     this.#schedule();
-    const askedMs = this.#options.clock.monotonicMs();
+    const requestedMs = this.#options.clock.monotonicMs();
     await barrier;
-    this.freshness.confirmed(askedMs);
+    this.freshness.confirmed(requestedMs);
   }
 
   waitForRevision(revision: number): Promise<void> {
@@ -190,14 +190,14 @@ export class Serving {
   onTurn(turn: ConsensusTurn): void {
     if (this.#stopped) return;
     if (turn.membership !== undefined) {
-      this.orders.known(turn.membership);
+      this.operations.known(turn.membership);
       this.#options.onMembership(turn.membership);
     }
-    this.orders.transfersEnded(turn.transfersEnded);
+    this.operations.transfersEnded(turn.transfersEnded);
     for (const end of turn.transfersEnded) this.#options.observer.event({ kind: 'transferred', ...end });
     if (turn.softState !== undefined) this.#roleChanged(turn.softState);
     for (const outcome of turn.proposed) this.#calls.proposed(outcome);
-    for (const context of turn.voidedReads) this.#barriers.voided(context);
+    for (const context of turn.abortedReads) this.#barriers.aborted(context);
     this.state.commit = turn.commit;
     if (turn.committed.length > 0) this.state.apply.push(turn.committed);
     for (const read of turn.confirmedReads) this.#barriers.confirmed(read);
@@ -218,11 +218,11 @@ export class Serving {
     this.forwarder.tick(this.#ticks);
     this.#calls.tick(this.#ticks);
     this.#barriers.tick(this.#ticks);
-    this.#duties.tick(this.#ticks, stalled);
-    this.orders.tick(this.#ticks);
+    this.#leaderTasks.tick(this.#ticks, stalled);
+    this.operations.tick(this.#ticks);
     this.state.skipped.tick();
     if (this.state.restore.isOpen) this.state.restore.tick(this.#ticks);
-    else if (!this.#fenced && this.#ticks % this.#options.times.heartbeatTicks === 0) this.freshness.ask();
+    else if (!this.#fenced && this.#ticks % this.#options.times.heartbeatTicks === 0) this.freshness.request();
     // Forwarded writes may have returned in the meantime.
     if (this.#isRetired) this.retire();
   }
@@ -251,17 +251,17 @@ export class Serving {
   /**
    * Rejects new calls, makes everything written durable, and closes the disk.
    *
-   * @param flatEndMs At this monotonic time, the member gives up writing the startup cache.
+   * @param startupCacheDeadlineMs At this monotonic time, the member gives up writing the startup cache.
    */
-  async stop(flatEndMs: number): Promise<void> {
+  async stop(startupCacheDeadlineMs: number): Promise<void> {
     if (this.#stopped) return;
     this.#stopped = true;
     this.#scheduled?.cancel();
-    this.#duties.follow();
+    this.#leaderTasks.follow();
     // Stop the forwarder first: that requeues the forwarded writes, which `endAll` then fails.
     this.forwarder.stop();
     this.#calls.endAll(stopping());
-    this.orders.stop(stopping());
+    this.operations.stop(stopping());
     this.#barriers.failAll(stopping());
     this.state.install.stop();
     this.#consensus.halt();
@@ -272,7 +272,7 @@ export class Serving {
       const { clock, recovered, storage } = this.#options;
       if (this.#fenced || this.state.restore.isOpen) return;
       if (unverifiedIndex(recovered.unchecked, recovered.directory.store) !== undefined) return;
-      const isLate = (): boolean => clock.monotonicMs() >= flatEndMs;
+      const isLate = (): boolean => clock.monotonicMs() >= startupCacheDeadlineMs;
       await saveStartupCache(this.state.registry, recovered.directory.store, storage.space, isLate);
     } finally {
       await closeRecovered(this.#options.recovered, this.#consensus);
@@ -293,20 +293,20 @@ export class Serving {
     this.#soft = soft;
     if (soft.role !== before.role || soft.term !== before.term || soft.leader !== before.leader) {
       this.#options.observer.event({ kind: 'role', role: soft.role, term: soft.term, leader: soft.leader });
-      if (soft.role !== 'leader' || soft.term !== before.term) this.#duties.follow();
+      if (soft.role !== 'leader' || soft.term !== before.term) this.#leaderTasks.follow();
       // Notify the forwarder first, so that the writes it requeues go to the new leader together with the others.
       this.forwarder.leaderChanged(soft.leader);
       this.#calls.leaderChanged(soft.leader);
-      this.orders.roleChanged();
+      this.operations.roleChanged();
     }
     this.#leadIfReady();
   }
 
   /** Leader tasks start once an entry of the current term is applied: only then is the state complete. */
   #leadIfReady(): void {
-    if (this.#duties.leading || this.#soft.role !== 'leader' || this.#fenced) return;
+    if (this.#leaderTasks.leading || this.#soft.role !== 'leader' || this.#fenced) return;
     if (this.state.registry.position.term !== this.#soft.term) return;
-    this.#duties.lead(this.#soft.term);
+    this.#leaderTasks.lead(this.#soft.term);
     this.#options.observer.event({
       kind: 'leading',
       term: this.#soft.term,
@@ -334,10 +334,10 @@ export class Serving {
     // A stop or a snapshot has closed the store.
     if (this.#stopped || kind === 'refused' || recovered.directory.store !== recovered.unchecked?.store) return;
     // A sole voter exits. Its next start reads the store, and repairs it from the startup cache or the log.
-    if (kind !== 'damaged' || this.orders.voters.every((id) => id === memberId)) this.onFatal(error);
+    if (kind !== 'damaged' || this.operations.voters.every((id) => id === memberId)) this.onFatal(error);
     else {
       const event = { kind: 'state-lost', from: 'leader', problem: (error as StorageError).message } as const;
-      this.#withdraw(event, (applied) => this.state.restore.damaged(applied));
+      this.#withdraw(event, (applied) => this.state.restore.corrupt(applied));
     }
   }
 
@@ -346,7 +346,7 @@ export class Serving {
     if (this.#fenced) return;
     this.#fenced = true;
     this.#options.observer.event(event);
-    this.#duties.follow();
+    this.#leaderTasks.follow();
     // Results from a wrong state may be wrong, too.
     this.#calls.endAll(fenced());
     this.#barriers.failAll(fenced());
@@ -362,7 +362,7 @@ export class Serving {
       ...this.#options.times,
       timeoutTicks: this.#options.times.callTimeoutTicks,
       state: () => this.state.registry,
-      barrier: (patient) => this.readBarrier(patient),
+      barrier: (piggybacked) => this.readBarrier(piggybacked),
       propose: (command, onOutcome) => {
         this.#calls.add(encodeCommand(command), 'own', onOutcome, { weight: weightOf(this.state.registry, command) });
         this.#schedule();
@@ -373,8 +373,8 @@ export class Serving {
   }
 
   #makeFullDisk(): FullDisk {
-    const { memberId, questions, times } = this.#options;
-    questions.set('disk', async (from, freeBytes) => {
+    const { memberId, queries, times } = this.#options;
+    queries.set('disk', async (from, freeBytes) => {
       this.fullDisk.reported(from, Number(Buffer.from(freeBytes).toString()) || 0);
       return new Uint8Array();
     });
@@ -383,25 +383,25 @@ export class Serving {
       ...times,
       storedBytes: () => this.state.registry.storedBytes,
       report: (leader, freeBytes) =>
-        void questions.ask(memberId, this.forwarder, leader, 'disk', Buffer.from(String(freeBytes))),
+        void queries.request(memberId, this.forwarder, leader, 'disk', Buffer.from(String(freeBytes))),
       cutLog: () => this.state.flusher.changed(),
-      transferLeadership: (to) => this.orders.transferLeadership(to),
+      transferLeadership: (to) => this.operations.transferLeadership(to),
       onFatal: (error) => this.onFatal(error),
     });
   }
 
   #makeMemoryGuard(): MemoryGuard {
-    const { memberId, questions, times } = this.#options;
-    questions.set('memory', async (from, isOnlyShort) => {
+    const { memberId, queries, times } = this.#options;
+    queries.set('memory', async (from, isOnlyShort) => {
       this.memory.reported(from, isOnlyShort.length > 0 ? 'short' : 'full');
       return new Uint8Array();
     });
     return new MemoryGuard({
       ...this.#options,
       ...times,
-      voters: () => this.orders.voters,
+      voters: () => this.operations.voters,
       report: (leader, shortage) =>
-        void questions.ask(memberId, this.forwarder, leader, 'memory', new Uint8Array(shortage === 'short' ? 1 : 0)),
+        void queries.request(memberId, this.forwarder, leader, 'memory', new Uint8Array(shortage === 'short' ? 1 : 0)),
       holdsTwoStates: () => this.state.install.isLoading,
       onFatal: (error) => this.onFatal(error),
     });
@@ -412,29 +412,29 @@ export class Serving {
     return new HashCheck({
       ...this.#options,
       ...times,
-      voters: () => this.orders.voters,
-      learners: () => this.orders.learners,
+      voters: () => this.operations.voters,
+      learners: () => this.operations.learners,
       stateHashes: this.state.hashes,
       forwarder: this.forwarder,
       appliedIndex: () => this.state.registry.position.index,
-      onOdd: (index, own, majority) => this.#fence(index, own, majority),
+      onDiverged: (index, own, majority) => this.#fence(index, own, majority),
       onSplit: (index, hashes) => {
         if (this.#split) return;
         this.#split = true;
         observer.event({ kind: 'hash-split', index, hashes: [...hashes].map((pair) => pair.join('=')).join(' ') });
       },
-      onCompared: (index, answers) => observer.event({ kind: 'hashes-compared', index, answers }),
+      onCompared: (index, responses) => observer.event({ kind: 'hashes-compared', index, answers: responses }),
     });
   }
 
-  #makeOrders(): AdminOperations {
+  #makeOperations(): AdminOperations {
     const { times } = this.#options;
     return new AdminOperations({
       ...this.#options,
       ...times,
       soft: () => this.#soft,
       featureLevel: () => this.state.registry.featureLevel,
-      ask: (to, request, onAnswer) => this.forwarder.ask(to, request, onAnswer),
+      request: (to, request, onResponse) => this.forwarder.request(to, request, onResponse),
       timeoutTicks: times.callTimeoutTicks,
       silentTicksMax: times.electionTicksMin,
       nowMs: () => this.#options.clock.monotonicMs(),
@@ -447,8 +447,8 @@ export class Serving {
       calls: this.#calls,
       leases: this.leases,
       hashes: this.#hashes,
-      orders: this.orders,
-      questions: this.#options.questions,
+      operations: this.operations,
+      queries: this.#options.queries,
       sendState: (to) => this.state.snapshots.send(to),
       nowMs: () => this.#options.clock.monotonicMs(),
       admit: (command) => {
@@ -467,12 +467,12 @@ export class Serving {
       fullDisk: this.fullDisk,
       forwarder: this.forwarder,
       soft: () => this.#soft,
-      voters: () => this.orders.voters,
+      voters: () => this.operations.voters,
       barrier: () => this.#barriers.barrier(),
       mayServe: () => !this.#fenced && !this.#stopped && !this.state.restore.isOpen,
       onEntry: (entry, outcome) => {
         this.#calls.applied(entry.index, entry.term, outcome.results);
-        this.#duties.applied(outcome);
+        this.#leaderTasks.applied(outcome);
       },
       onPosition: (index, revision) => this.#barriers.applied(index, revision),
       onSliceEnd: () => this.#leadIfReady(),

@@ -46,7 +46,7 @@ export class UnappliedEntryError extends Error {
 /** The next entry, while the other members are asked about it. */
 interface OpenEntry {
   readonly entry: EntryName;
-  isAsked: boolean;
+  isRequested: boolean;
   readonly waitsFor: Set<MemberId>;
 }
 
@@ -94,7 +94,7 @@ export class SkippedEntries {
     this.#dropFlushed();
     const { lastIndex } = this.#options.recovered.consensus;
     for (const entry of this.#named) {
-      if (entry.index > lastIndex) this.#tellVoid(entry, `the log ends at ${lastIndex}`);
+      if (entry.index > lastIndex) this.#reportAborted(entry, `the log ends at ${lastIndex}`);
     }
   }
 
@@ -105,11 +105,11 @@ export class SkippedEntries {
     const problem = problemOf(named, next);
     if (problem !== '') {
       this.#named = this.#named.filter((entry) => entry !== named);
-      this.#tellVoid(named, problem);
+      this.#reportAborted(named, problem);
       return true;
     }
     if (this.#open?.entry !== named) {
-      this.#open = { entry: named, isAsked: false, waitsFor: new Set() };
+      this.#open = { entry: named, isRequested: false, waitsFor: new Set() };
       this.#options.observer.event({ kind: 'skip-asked', entry: formatEntryName(named) });
     }
     return false;
@@ -122,7 +122,7 @@ export class SkippedEntries {
     try {
       if (!isSkipped) return state.apply(forState(entry));
       const outcome = state.apply({ index, term, data: new Uint8Array(0) });
-      this.#tellSkipped(entry, state);
+      this.#reportSkipped(entry, state);
       return outcome;
     } catch (error) {
       // The version or the disk is at fault, so the entry itself may be valid.
@@ -146,10 +146,10 @@ export class SkippedEntries {
     }
     // If there is a leader, a majority is connected. The others may still be starting, so they are asked repeatedly for
     // a while.
-    if (!open.isAsked || this.#ledTicks <= times.callTimeoutTicks) {
-      open.isAsked = true;
+    if (!open.isRequested || this.#ledTicks <= times.callTimeoutTicks) {
+      open.isRequested = true;
       for (const peer of voters()) {
-        if (peer !== memberId && !open.waitsFor.has(peer)) this.#ask(peer, open, open.entry.index);
+        if (peer !== memberId && !open.waitsFor.has(peer)) this.#request(peer, open, open.entry.index);
       }
     } else if (open.waitsFor.size === 0) {
       this.#open = undefined;
@@ -163,14 +163,14 @@ export class SkippedEntries {
    * hash. If a member has skipped the entry, its hash after the entry equals this member's hash before it. If a member
    * has forgotten that hash, a hash at a later index shows that it is past the entry.
    */
-  #ask(peer: MemberId, open: OpenEntry, index: number): void {
+  #request(peer: MemberId, open: OpenEntry, index: number): void {
     const { entry, waitsFor } = open;
-    const isSent = this.#options.forwarder.ask(peer, { kind: 'hash-query', index }, (answer) => {
+    const isSent = this.#options.forwarder.request(peer, { kind: 'hash-query', index }, (response) => {
       waitsFor.delete(peer);
-      if (this.#open !== open || answer?.kind !== 'hash') return;
-      const { hash } = answer;
+      if (this.#open !== open || response?.kind !== 'hash') return;
+      const { hash } = response;
       const commit = this.#options.commit();
-      if (hash === '' && index === entry.index && commit > index) this.#ask(peer, open, commit);
+      if (hash === '' && index === entry.index && commit > index) this.#request(peer, open, commit);
       else if (hash !== '' && (index > entry.index || hash !== this.#options.state().stateHash())) {
         this.#leaveTo(peer, entry);
       }
@@ -186,18 +186,18 @@ export class SkippedEntries {
 
   #dropFlushed(): void {
     const { observer, recovered } = this.#options;
-    const flushed = recovered.directory.store.mark.index;
+    const flushed = recovered.directory.store.checkpoint.index;
     for (const entry of this.#named) {
       if (entry.index <= flushed) observer.event({ kind: 'skip-over', entry: formatEntryName(entry) });
     }
     this.#named = this.#named.filter(({ index }) => index > flushed);
   }
 
-  #tellVoid(entry: EntryName, problem: string): void {
+  #reportAborted(entry: EntryName, problem: string): void {
     this.#options.observer.event({ kind: 'skip-void', entry: formatEntryName(entry), problem });
   }
 
-  #tellSkipped(entry: Entry, state: Registry): void {
+  #reportSkipped(entry: Entry, state: Registry): void {
     const { observer } = this.#options;
     observer.event({ kind: 'entry-skipped', entry: formatEntryName(entry), commands: kindsIn(entry) });
     for (const { actor, body, origin, reason } of commandsIn(entry)) {

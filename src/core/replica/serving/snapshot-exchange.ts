@@ -15,7 +15,7 @@ export interface SnapshotExchangeOptions {
   readonly soft: () => SoftState;
   readonly directory: StateDirectory;
   /** Rejects if the disk has no space for a snapshot. */
-  readonly awaitRoom: () => Promise<void>;
+  readonly awaitCapacity: () => Promise<void>;
   /** Flushes as much as possible, so that the snapshot is recent. */
   readonly flush: () => Promise<void>;
   /** Resolves once the member serves the state of this base. */
@@ -36,7 +36,7 @@ export class SnapshotExchange {
   readonly #options: SnapshotExchangeOptions;
   readonly #sending = new Set<MemberId>();
   /** By receiver: its snapshot ends at `index`. Once it has reached `until`, it has caught up. */
-  readonly #fed = new Map<MemberId, { readonly index: number; readonly until: number }>();
+  readonly #snapshotReceivers = new Map<MemberId, { readonly index: number; readonly until: number }>();
   #offered: { readonly base: LogBase; readonly staged: StagedState } | undefined;
 
   constructor(options: SnapshotExchangeOptions) {
@@ -49,12 +49,12 @@ export class SnapshotExchange {
    */
   get neededFrom(): number {
     const { core } = this.#options.consensus.status();
-    for (const [peer, { until }] of this.#fed) {
+    for (const [peer, { until }] of this.#snapshotReceivers) {
       const progress = core?.peers.find(({ id }) => id === peer);
       if (this.#sending.has(peer)) continue;
-      if (progress?.recentlyActive !== true || progress.match >= until) this.#fed.delete(peer);
+      if (progress?.recentlyActive !== true || progress.match >= until) this.#snapshotReceivers.delete(peer);
     }
-    return Math.min(...[...this.#fed.values()].map(({ index }) => index));
+    return Math.min(...[...this.#snapshotReceivers.values()].map(({ index }) => index));
   }
 
   /**
@@ -67,12 +67,12 @@ export class SnapshotExchange {
     this.#send(peer).then(
       (index) => {
         this.#sending.delete(peer);
-        this.#fed.set(peer, { index, until: this.#options.appliedIndex() });
+        this.#snapshotReceivers.set(peer, { index, until: this.#options.appliedIndex() });
         this.#options.consensus.reportSnapshot(peer, { ok: true, index });
       },
       (error: unknown) => {
         this.#sending.delete(peer);
-        this.#fed.delete(peer);
+        this.#snapshotReceivers.delete(peer);
         this.#endIfDiskFailed(error);
         this.#options.onSendFailed(peer, error);
         this.#options.consensus.reportSnapshot(peer, { ok: false });
@@ -120,7 +120,7 @@ export class SnapshotExchange {
   }
 
   #store(incoming: IncomingSnapshot): ReturnType<typeof receiveSnapshot> {
-    return receiveSnapshot(this.#withRoom(incoming.body), this.#options.directory, (head) => {
+    return receiveSnapshot(this.#withCapacity(incoming.body), this.#options.directory, (head) => {
       const { mark } = head;
       const { index, term, hash } = incoming.snapshot;
       if (mark.index === index && mark.term === term && mark.prefixHash === hash) return;
@@ -129,9 +129,9 @@ export class SnapshotExchange {
   }
 
   /** Checks free space before each chunk. A snapshot that fills the disk is aborted, and its space is freed. */
-  async *#withRoom(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, undefined> {
+  async *#withCapacity(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, undefined> {
     for await (const chunk of body) {
-      await this.#options.awaitRoom();
+      await this.#options.awaitCapacity();
       yield chunk;
     }
   }
@@ -165,13 +165,13 @@ export class SnapshotExchange {
     }
     const snapshot = await directory.store.openSnapshot();
     try {
-      const { mark } = snapshot;
-      const base: LogBase = { index: mark.index, term: mark.term, hash: mark.prefixHash };
-      const membership = await consensus.membershipAt(mark.index);
+      const { checkpoint } = snapshot;
+      const base: LogBase = { index: checkpoint.index, term: checkpoint.term, hash: checkpoint.prefixHash };
+      const membership = await consensus.membershipAt(checkpoint.index);
       if (membership === undefined) {
-        throw new RollcallError('NOT_PROPOSED', `the log no longer reaches back to index ${mark.index}`);
+        throw new RollcallError('NOT_PROPOSED', `the log no longer reaches back to index ${checkpoint.index}`);
       }
-      this.#fed.set(peer, { index: mark.index, until: mark.index });
+      this.#snapshotReceivers.set(peer, { index: checkpoint.index, until: checkpoint.index });
       const body = encodeSnapshot(snapshot, membership);
       await consensus.sendSnapshot(peer, term, base, body);
       this.#options.onSent(peer, base, this.#options.nowMs() - startMs);

@@ -67,7 +67,7 @@ export class StateBackups {
         await snapshot.close();
       }
     } catch (error) {
-      throw this.#refusalOf(error);
+      throw this.#rejectionOf(error);
     } finally {
       this.#open -= 1;
     }
@@ -75,7 +75,7 @@ export class StateBackups {
 
   async *#parts(snapshot: StateSnapshot, version: string): AsyncGenerator<BackupPart, void, undefined> {
     const { assertServing, clock, clusterId, consensus, memberId, state } = this.#options;
-    const { index: appliedIndex, revision } = snapshot.mark;
+    const { index: appliedIndex, revision } = snapshot.checkpoint;
     const membership = await consensus.membershipAt(appliedIndex);
     if (membership === undefined) throw unavailable(`the log no longer reaches back to index ${appliedIndex}`);
     const { featureLevel, storedBytes } = state();
@@ -105,18 +105,18 @@ export class StateBackups {
     assertServing();
     const { index, revision, term } = state().position;
     if (index === 0) throw unavailable('this member has not applied any entry yet');
-    if (directory.store.mark.index >= index) return directory.store.openSnapshot();
-    const mark = { index, term, revision, prefixHash: applied().hash, stateHash: state().stateHash() };
+    if (directory.store.checkpoint.index >= index) return directory.store.openSnapshot();
+    const checkpoint = { index, term, revision, prefixHash: applied().hash, stateHash: state().stateHash() };
     const changes = [...state().unflushed()];
     const stored = await directory.store.openSnapshot();
-    return stored.mark.index >= index ? stored : withChanges(stored, changes, mark);
+    return stored.checkpoint.index >= index ? stored : withChanges(stored, changes, checkpoint);
   }
 
   #rest(ms: number): Promise<void> {
     return new Promise((resolve) => void this.#options.clock.setTimer(ms, resolve));
   }
 
-  #refusalOf(error: unknown): unknown {
+  #rejectionOf(error: unknown): unknown {
     if (!(error instanceof StorageError)) return error;
     // LevelDB cannot be read between a failed write and its reopening, which needs free space.
     if (isDiskFullError(error)) {

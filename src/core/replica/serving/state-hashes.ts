@@ -27,7 +27,7 @@ export class StateHashes {
 }
 
 /** The result of comparing hashes at one index. */
-export type HashVerdict =
+export type HashComparison =
   /** Too few responses for a decision. */
   | { readonly kind: 'open' }
   | { readonly kind: 'agreed'; readonly hash: string }
@@ -37,7 +37,7 @@ export type HashVerdict =
   | { readonly kind: 'split' };
 
 /** Compares the hashes of members at one index. `voters` is the number of voters. */
-export function judgeHashes(hashes: ReadonlyMap<string, string>, voters: number): HashVerdict {
+export function judgeHashes(hashes: ReadonlyMap<string, string>, voters: number): HashComparison {
   const votes = new Map<string, number>();
   for (const hash of hashes.values()) votes.set(hash, (votes.get(hash) ?? 0) + 1);
   const quorum = Math.floor(voters / 2) + 1;

@@ -12,7 +12,7 @@ import type { ApplyLoop } from './apply-loop.ts';
 import type { Flusher } from './flusher.ts';
 
 /** How often this member asks the leader for its state, ms. */
-const askEveryMs = 2_000;
+const pollEveryMs = 2_000;
 
 export interface StateRestoreOptions {
   readonly memberId: MemberId;
@@ -29,7 +29,7 @@ export interface StateRestoreOptions {
   readonly onRestored: () => void;
   readonly onFatal: (error: unknown) => void;
   /** Asks the leader for a snapshot of its state. */
-  readonly ask: () => void;
+  readonly request: () => void;
 }
 
 /**
@@ -61,7 +61,7 @@ export class StateRestore {
     this.#options = options;
     // Clients know this address, and would mistake the responses for those of the former member.
     const isBack = !hasRejoined(memberId) || isVoter(consensus.membership, memberId);
-    this.#log = consensus.damage === undefined && isBack ? 'whole' : 'damaged';
+    this.#log = consensus.corruption === undefined && isBack ? 'whole' : 'damaged';
     this.#isOpen = lost !== undefined || this.#log !== 'whole';
     this.#needsState = lost?.from === 'leader';
     this.#appliedTo = consensus.appliedIndex;
@@ -73,8 +73,8 @@ export class StateRestore {
     if (!this.#isOpen) return '';
     if (this.#log !== 'whole') {
       const { memberId, recovered } = this.#options;
-      const { damage, lastIndex } = recovered.consensus;
-      if (damage === undefined) return `the cluster's data: it is replacing ${configuredIdOf(memberId)}`;
+      const { corruption, lastIndex } = recovered.consensus;
+      if (corruption === undefined) return `the cluster's data: it is replacing ${configuredIdOf(memberId)}`;
       return `the others to repair its damaged log: entries after ${lastIndex} may be missing here`;
     }
     if (this.#leftOut > 0) return `the state of a member that has applied entry ${this.#leftOut}`;
@@ -115,13 +115,13 @@ export class StateRestore {
   }
 
   /** Requests the leader's state, because the stored one is corrupt. A restart would detect the corruption again. */
-  damaged(appliedIndex: number): void {
+  corrupt(appliedIndex: number): void {
     this.#want(Math.max(appliedIndex, this.#appliedTo));
   }
 
   tick(nowTick: number): void {
     if (this.#needsState) {
-      if (nowTick % Math.ceil(askEveryMs / this.#options.tickMs) === 0) this.#options.ask();
+      if (nowTick % Math.ceil(pollEveryMs / this.#options.tickMs) === 0) this.#options.request();
     } else if (this.#log === 'damaged') {
       void this.#catchUp();
     } else if (typeof this.#log === 'number' && this.#options.consensus.durableIndex >= this.#log) {
@@ -200,7 +200,7 @@ export class StateRestore {
 
   async #endRepair(): Promise<void> {
     this.#log = 'ending';
-    if (this.#options.recovered.consensus.damage !== undefined) await this.#options.consensus.endRepair();
+    if (this.#options.recovered.consensus.corruption !== undefined) await this.#options.consensus.endRepair();
     this.#log = 'whole';
     this.applied(this.#applied);
   }

@@ -41,10 +41,10 @@ export interface WriteCallsOptions {
   readonly timeoutTicks: number;
   readonly propose: (id: number, data: Uint8Array) => void;
   /** See Forwarder.ask. */
-  readonly ask: (
+  readonly request: (
     to: MemberId,
     request: ForwardRequest,
-    onAnswer: (answer: ForwardResponse | undefined) => void,
+    onResponse: (response: ForwardResponse | undefined) => void,
     isIdempotentCommand: boolean,
   ) => boolean;
 }
@@ -66,7 +66,7 @@ export class WriteCalls {
    * Calls that were certainly not proposed. They wait for the next tick or leader, since a non-leader would reject them
    * at once.
    */
-  #refused: Call[] = [];
+  #rejected: Call[] = [];
   #open = 0;
   #nowTick = 0;
   #leader: MemberId = '';
@@ -156,7 +156,7 @@ export class WriteCalls {
   leaderChanged(leader: MemberId): void {
     this.#leader = leader;
     this.#lastStampMs = undefined;
-    if (leader !== '') this.#refusedGoAgain();
+    if (leader !== '') this.#retryRejected();
     if (leader === this.#options.memberId) return;
     for (const [index, accepted] of this.#byIndex) {
       this.#orphans.set(index, accepted);
@@ -241,7 +241,7 @@ export class WriteCalls {
     }
     if (this.#waiting.some((call) => call.settled)) this.#dropSettled();
     if (due.length > 0) this.#dropSettledOrphans();
-    this.#refusedGoAgain();
+    this.#retryRejected();
     this.dispatch();
   }
 
@@ -251,11 +251,11 @@ export class WriteCalls {
    */
   retire(error: RollcallError, hasAppliedAll: boolean): void {
     if (hasAppliedAll) this.endAll(error);
-    else this.#refuseWaiting(error);
+    else this.#rejectWaiting(error);
   }
 
-  #refuseWaiting(error: RollcallError): void {
-    this.#refusedGoAgain();
+  #rejectWaiting(error: RollcallError): void {
+    this.#retryRejected();
     for (const call of this.#waiting.splice(0)) this.#settle(call, { ok: false, error });
   }
 
@@ -264,7 +264,7 @@ export class WriteCalls {
    * unknown. Forwarded calls still wait for their responses.
    */
   endAll(error: RollcallError): void {
-    this.#refuseWaiting(error);
+    this.#rejectWaiting(error);
     for (const { calls } of this.#proposals.values()) for (const call of calls) this.#unknown(call);
     this.replaced(Number.MAX_SAFE_INTEGER);
   }
@@ -344,7 +344,7 @@ export class WriteCalls {
 
   #forwardWaiting(): void {
     while (this.#waiting.length > 0) {
-      const calls = this.#takeOfOneSort();
+      const calls = this.#dequeueSameIdempotency();
       if (calls.length === 0) continue;
       for (const call of calls) call.proposed = true;
       const nowMs = this.#options.clock.monotonicMs();
@@ -353,12 +353,12 @@ export class WriteCalls {
         commands: calls.map(({ command, deadlineMs }) => ({ command, remainingMs: deadlineMs - nowMs })),
       };
       const bytes = calls.reduce((sum, call) => sum + call.forwardBytes, 0);
-      const onAnswer = (answer: ForwardResponse | undefined): void => {
+      const onResponse = (response: ForwardResponse | undefined): void => {
         this.#windowBytes -= bytes;
-        this.#answered(calls, answer);
-        if (answer !== undefined && this.#waiting[0]?.isDeferred === true) this.dispatch();
+        this.#onResponses(calls, response);
+        if (response !== undefined && this.#waiting[0]?.isDeferred === true) this.dispatch();
       };
-      if (!this.#options.ask(this.#leader, request, onAnswer, calls.some(mayRepeat))) {
+      if (!this.#options.request(this.#leader, request, onResponse, calls.some(mayRepeat))) {
         // The leader is not connected. The calls wait for the next tick, or another leader.
         for (const call of calls) call.proposed = false;
         this.#waiting = [...calls, ...this.#waiting];
@@ -369,7 +369,7 @@ export class WriteCalls {
   }
 
   /** Dequeues only idempotent calls or only others, so that after a lost response the idempotent ones need not wait. */
-  #takeOfOneSort(): Call[] {
+  #dequeueSameIdempotency(): Call[] {
     const calls = this.#takeBatch();
     const repeatable = calls.filter(mayRepeat);
     if (repeatable.length === 0 || repeatable.length === calls.length) return calls;
@@ -377,24 +377,24 @@ export class WriteCalls {
     return repeatable;
   }
 
-  #answered(calls: readonly Call[], answer: ForwardResponse | undefined): void {
-    if (answer?.kind !== 'executed' || answer.outcomes.length !== calls.length) {
+  #onResponses(calls: readonly Call[], response: ForwardResponse | undefined): void {
+    if (response?.kind !== 'executed' || response.outcomes.length !== calls.length) {
       for (const call of calls) this.#lost(call);
       return;
     }
     calls.forEach((call, i) => {
-      const outcome = answer.outcomes[i];
+      const outcome = response.outcomes[i];
       if (outcome === undefined) this.#unknown(call);
-      else this.#answeredOne(call, outcome);
+      else this.#onResult(call, outcome);
     });
   }
 
-  #answeredOne(call: Call, outcome: ExecuteOutcome): void {
+  #onResult(call: Call, outcome: ExecuteOutcome): void {
     if (outcome.ok) {
       this.#settleWith(call, outcome.result);
       return;
     }
-    if (neverTaken.has(outcome.error.reason)) {
+    if (notProposedReasons.has(outcome.error.reason)) {
       call.proposed = false;
       this.#again([call]);
       return;
@@ -433,12 +433,12 @@ export class WriteCalls {
     for (const call of calls) {
       if (call.settled) continue;
       if (call.source !== 'client') this.#fail(call, 'NOT_PROPOSED', 'this member is no longer the leader', 50);
-      else this.#refused.push(call);
+      else this.#rejected.push(call);
     }
   }
 
-  #refusedGoAgain(): void {
-    for (const call of this.#refused.splice(0)) if (!call.settled) this.#waiting.push(call);
+  #retryRejected(): void {
+    for (const call of this.#rejected.splice(0)) if (!call.settled) this.#waiting.push(call);
   }
 
   #dropSettled(): void {
@@ -482,7 +482,7 @@ function unknownOutcome(): RollcallError {
 }
 
 /** Errors of a peer that has certainly not proposed the write, so another member may. */
-const neverTaken: ReadonlySet<string> = new Set(['NOT_PROPOSED', 'NO_LEADER', 'NOT_SERVING']);
+const notProposedReasons: ReadonlySet<string> = new Set(['NOT_PROPOSED', 'NO_LEADER', 'NOT_SERVING']);
 
 /** The response to the member that has forwarded a call. */
 export function toExecuteOutcome(outcome: WriteOutcome): ExecuteOutcome {

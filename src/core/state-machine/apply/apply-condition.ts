@@ -31,7 +31,7 @@ function applyJudge(turn: ApplyTurn, { term, verdicts }: Judge): CommandResult {
 }
 
 function applyMark(turn: ApplyTurn, { namespace, service, afterId }: Mark): CommandResult {
-  const { eventsPerRevisionMax, markedPerCommandMax } = turn.bounds;
+  const { eventsPerRevisionMax, markedPerCommandMax } = turn.limits;
   const arena = turn.catalog.service(namespace, service);
   const wrong: InstanceName[] = [];
   let seen = 0;
@@ -40,7 +40,7 @@ function applyMark(turn: ApplyTurn, { namespace, service, afterId }: Mark): Comm
   for (const slot of arena?.slots(afterId) ?? []) {
     const name = { namespace, service, id: (arena as ServiceArena).idAt(slot) };
     const view = (arena as ServiceArena).viewAt(slot);
-    if (!isMarkedRight(turn, name, view)) wrong.push(name);
+    if (!isMarkedCorrectly(turn, name, view)) wrong.push(name);
     seen += 1;
     if (seen < markedPerCommandMax && wrong.length < eventsPerRevisionMax) continue;
     lastId = name.id;
@@ -55,7 +55,7 @@ function applyMark(turn: ApplyTurn, { namespace, service, afterId }: Mark): Comm
   return { kind: 'drain-marked', revision: turn.revision, changed: marked.length, lastId };
 }
 
-function isMarkedRight(turn: ApplyTurn, name: InstanceName, view: Uint8Array): boolean {
+function isMarkedCorrectly(turn: ApplyTurn, name: InstanceName, view: Uint8Array): boolean {
   const spec = specOf(view);
   return (
     isSameMark(storedConditionOf(view)?.drain, drainFor(turn.drains, name, spec)) &&

@@ -17,7 +17,7 @@ export function applyInstanceChanges(
     const current = turn.metaOf(name);
     if (isInTerm && (current === undefined ? ifRevision === 0 : isSpecOf(ifRevision, current))) continue;
     const problem = current === undefined ? 'instance-absent' : 'instance-changed';
-    return turn.refuse('CHANGED_MEANWHILE', `items[${i}]`, problem, current?.modifyRevision ?? 0, i);
+    return turn.reject('CHANGED_MEANWHILE', `items[${i}]`, problem, current?.modifyRevision ?? 0, i);
   }
   const before = turn.revision;
   for (const item of items) {

@@ -43,9 +43,9 @@ function applyRevoke(turn: ApplyTurn, { leaseId }: Body<'revoke-lease'>, reason:
 function applyExpire(turn: ApplyTurn, body: Body<'expire-lease'>, reason: string): CommandResult {
   const { leaseId } = body;
   const info = turn.leases.info(leaseId);
-  if (info === undefined || info.ended) return turn.refuse('UNKNOWN_LEASE', 'lease_id', 'lease-absent');
-  if (body.term !== turn.term) return turn.refuse('UNKNOWN_LEASE', 'term', 'expiry-of-other-term', turn.term);
-  if (body.epoch !== info.epoch) return turn.refuse('UNKNOWN_LEASE', 'epoch', 'expiry-of-other-epoch', info.epoch);
+  if (info === undefined || info.ended) return turn.reject('UNKNOWN_LEASE', 'lease_id', 'lease-absent');
+  if (body.term !== turn.term) return turn.reject('UNKNOWN_LEASE', 'term', 'expiry-of-other-term', turn.term);
+  if (body.epoch !== info.epoch) return turn.reject('UNKNOWN_LEASE', 'epoch', 'expiry-of-other-epoch', info.epoch);
   return endLease(turn, leaseId, 'expired', reason);
 }
 
@@ -56,7 +56,7 @@ function applyReap(turn: ApplyTurn, { leaseId }: Body<'reap-lease'>): CommandRes
   if (info === undefined) {
     return { kind: 'lease-ended', revision: turn.revision, existed: false, instances: 0, remaining: 0 };
   }
-  if (!info.ended) return turn.refuse('UNKNOWN_LEASE', 'lease_id', 'lease-not-ended');
+  if (!info.ended) return turn.reject('UNKNOWN_LEASE', 'lease_id', 'lease-not-ended');
   const remaining = removeInstances(turn, leaseId, info.instances);
   return {
     kind: 'lease-ended',
@@ -86,7 +86,7 @@ export function endLease(turn: ApplyTurn, leaseId: number, end: LeaseEnd, reason
 /** Removes the first instances of an ended lease in byte order of their keys; returns how many are left. */
 function removeInstances(turn: ApplyTurn, leaseId: number, instances: number): number {
   const { end, reason } = turn.leases.endOf(leaseId);
-  const members = turn.fitting(turn.leases.members(leaseId, turn.bounds.eventsPerRevisionMax));
+  const members = turn.fitting(turn.leases.members(leaseId, turn.limits.eventsPerRevisionMax));
   const remaining = instances - members.length;
   turn.openRevision();
   let gone = false;

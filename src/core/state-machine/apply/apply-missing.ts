@@ -23,7 +23,7 @@ import type { StoredTable, TableEntry } from '../tables/table-store.ts';
 import type { InstanceName, StateMachineLimits } from '../types.ts';
 
 interface Parts {
-  readonly bounds: StateMachineLimits;
+  readonly limits: StateMachineLimits;
   readonly missing: StoredTable;
   readonly policies: TableReader;
 }
@@ -38,16 +38,16 @@ export class MissingChanges {
   constructor(parts: Parts, entry: TableEntry) {
     this.#parts = parts;
     this.#entry = entry;
-    this.#addressMatchesLeft = parts.bounds.eventsPerRevisionMax;
+    this.#addressMatchesLeft = parts.limits.eventsPerRevisionMax;
   }
 
   /** Keeps an instance even if its check got no response: a partition can fail the check before the lease ends. */
   expired(name: InstanceName, view: Uint8Array): void {
-    const { bounds, missing, policies } = this.#parts;
+    const { limits, missing, policies } = this.#parts;
     if (!this.#entry.allows('missing-instances') || failOpenOf(policies, name).mode !== 'full') return;
-    if (countMissing(missing, name) >= bounds.missingPerServiceMax) return;
+    if (countMissing(missing, name) >= limits.missingPerServiceMax) return;
     const fits =
-      countMissing(missing) < bounds.missingMax && missing.size.bytes + view.length <= bounds.missingBytesMax;
+      countMissing(missing) < limits.missingMax && missing.size.bytes + view.length <= limits.missingBytesMax;
     if (!fits && !this.#fitsReserve(name.namespace, view)) return;
     const failure = storedConditionOf(view)?.failure ?? 0;
     if (!isOffered(view) || (failure !== 0 && !isSilence(failure)) || socketsOf(specOf(view)).length === 0) return;
@@ -81,8 +81,8 @@ export class MissingChanges {
   /** A further tenth of both limits is for namespaces that use at most a hundredth of each. */
   #fitsReserve(namespace: string, view: Uint8Array): boolean {
     if (!this.#entry.allows('missing-reserve')) return false;
-    const { bounds, missing } = this.#parts;
-    const { missingBytesMax, missingMax } = bounds;
+    const { limits, missing } = this.#parts;
+    const { missingBytesMax, missingMax } = limits;
     const fits = (count: number, bytes: number, percent: number): boolean =>
       100 * (count + 1) <= percent * missingMax && 100 * (bytes + view.length) <= percent * missingBytesMax;
     let [count, bytes] = [0, 0];

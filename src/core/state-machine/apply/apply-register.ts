@@ -31,8 +31,8 @@ export const registerCommands = {
 function applyRegister(turn: ApplyTurn, body: Register): CommandResult {
   const { name, lifetime } = body;
   const current = turn.metaOf(name);
-  const refusal = preconditionRejection(turn, body, current) ?? leaseRejection(turn, lifetime);
-  if (refusal !== undefined) return refusal;
+  const rejection = preconditionRejection(turn, body, current) ?? leaseRejection(turn, lifetime);
+  if (rejection !== undefined) return rejection;
 
   const revision = turn.openRevision();
   const leaseId = takeLease(turn, lifetime);
@@ -52,12 +52,12 @@ function applyBatchRegister(turn: ApplyTurn, { lifetime, items }: BatchRegister)
   for (const [i, item] of items.entries()) {
     const view = turn.catalog.view(item.name);
     const current = view === undefined ? undefined : metaOf(view);
-    const refusal = preconditionRejection(turn, item, current, `items[${i}].`, i);
-    if (refusal !== undefined) return refusal;
+    const rejection = preconditionRejection(turn, item, current, `items[${i}].`, i);
+    if (rejection !== undefined) return rejection;
     if (view !== undefined && current !== undefined && isKept(item, lifetime, view, current)) kept.add(item);
   }
-  const refusal = leaseRejection(turn, lifetime);
-  if (refusal !== undefined) return refusal;
+  const denial = leaseRejection(turn, lifetime);
+  if (denial !== undefined) return denial;
 
   if (kept.size < items.length) turn.openRevision();
   const leaseId = takeLease(turn, lifetime);
@@ -116,20 +116,20 @@ function preconditionRejection(
 ): CommandRejection | undefined {
   if (current === undefined) {
     if (ifIncarnation === 0) return undefined;
-    return turn.refuse('UNKNOWN_INSTANCE', `${path}if_incarnation`, 'instance-absent', 0, item);
+    return turn.reject('UNKNOWN_INSTANCE', `${path}if_incarnation`, 'instance-absent', 0, item);
   }
   const { incarnation } = current;
-  if (ifAbsent) return turn.refuse('ALREADY_REGISTERED', `${path}if_absent`, 'instance-there', incarnation, item);
+  if (ifAbsent) return turn.reject('ALREADY_REGISTERED', `${path}if_absent`, 'instance-there', incarnation, item);
   if (ifIncarnation === 0 || ifIncarnation === incarnation) return undefined;
-  return turn.refuse('SUPERSEDED', `${path}if_incarnation`, 'instance-there', incarnation, item);
+  return turn.reject('SUPERSEDED', `${path}if_incarnation`, 'instance-there', incarnation, item);
 }
 
 /** A session's lease accepts registrations only through that session. */
 function leaseRejection(turn: ApplyTurn, lifetime: Lifetime): CommandRejection | undefined {
   if (lifetime.kind !== 'lease') return undefined;
   const { leaseId } = lifetime;
-  if (turn.sessions.has(leaseId)) return turn.refuse('UNKNOWN_LEASE', 'lease_id', 'lease-of-session');
-  return turn.leases.isLive(leaseId) ? undefined : turn.refuse('UNKNOWN_LEASE', 'lease_id', 'lease-absent');
+  if (turn.sessions.has(leaseId)) return turn.reject('UNKNOWN_LEASE', 'lease_id', 'lease-of-session');
+  return turn.leases.isLive(leaseId) ? undefined : turn.reject('UNKNOWN_LEASE', 'lease_id', 'lease-absent');
 }
 
 /** Grants or restarts the lease for the new incarnations. Returns its id, or 0 if they are persistent. */

@@ -66,8 +66,8 @@ function applyWriteSession(turn: ApplyTurn, body: Write): CommandResult {
   if (record.attachment !== body.attachment) return taken(turn, record);
   const { lastSequence } = record;
   if (sequence === lastSequence) return repeated(turn, body, record);
-  if (sequence < lastSequence) return turn.refuse('SUPERSEDED', 'write.sequence', 'write-applied', lastSequence);
-  if (sequence > lastSequence + 1) return turn.refuse('INVALID_FIELD', 'write.sequence', 'write-missing', lastSequence);
+  if (sequence < lastSequence) return turn.reject('SUPERSEDED', 'write.sequence', 'write-applied', lastSequence);
+  if (sequence > lastSequence + 1) return turn.reject('INVALID_FIELD', 'write.sequence', 'write-missing', lastSequence);
   const outcomes = body.operations.map((operation) => applyOperation(turn, sessionId, operation));
   const result = { kind: 'session-written', revision: turn.revision, sequence, outcomes } as const;
   turn.sessions.written(sessionId, result);
@@ -79,7 +79,7 @@ function repeated(turn: ApplyTurn, { operations }: Write, record: SessionRecord)
   const result = decodeResult(record.result);
   assert(result.kind === 'session-written', 'the stored result of a session is of the wrong kind');
   if (result.outcomes.length === operations.length) return result;
-  return turn.refuse('REQUEST_ID_REUSED', 'write.sequence', 'write-differs', result.outcomes.length);
+  return turn.reject('REQUEST_ID_REUSED', 'write.sequence', 'write-differs', result.outcomes.length);
 }
 
 /** Closes the session at its owner's request and removes its instances. */
@@ -135,14 +135,14 @@ function restore(
   if (view === undefined || current === undefined) {
     // If the list of lost instances overflowed, this instance may be missing from it.
     const mayBeLost = isLost || turn.sessions.get(sessionId)?.moreLost === true;
-    return mayBeLost ? refused('SUPERSEDED', undefined) : start(turn, sessionId, operation, undefined);
+    return mayBeLost ? rejected('SUPERSEDED', undefined) : start(turn, sessionId, operation, undefined);
   }
   // The client had replaced this instance before a restored backup brought it back.
   const isOutdated = current.incarnation < ownIncarnation && current.incarnation <= turn.restoredAt && !isLost;
   if (isOutdated && turn.allows('restore-over-backup')) return start(turn, sessionId, operation, current);
   if (current.leaseId === sessionId && Buffer.compare(specOf(view), spec) === 0) return unchanged(current);
   const isOwn = ownIncarnation > 0 && ownIncarnation === current.incarnation && !isLost;
-  return isOwn ? start(turn, sessionId, operation, current) : refused('SUPERSEDED', current);
+  return isOwn ? start(turn, sessionId, operation, current) : rejected('SUPERSEDED', current);
 }
 
 function update(
@@ -151,9 +151,9 @@ function update(
   { name, spec, incarnation }: Operation<'update'>,
   view: Uint8Array | undefined,
 ): SessionOutcome {
-  if (view === undefined) return refused('UNKNOWN_INSTANCE', undefined);
+  if (view === undefined) return rejected('UNKNOWN_INSTANCE', undefined);
   const current = metaOf(view);
-  if (!isHeld(sessionId, current, incarnation)) return refused('SUPERSEDED', current);
+  if (!isHeld(sessionId, current, incarnation)) return rejected('SUPERSEDED', current);
   if (Buffer.compare(specOf(view), spec) === 0) return unchanged(current);
   turn.obtainRevision();
   turn.replaceSpec(name, spec, view);
@@ -168,7 +168,7 @@ function deregister(
 ): SessionOutcome {
   if (view === undefined) return { status: 'absent', incarnation: 0, reason: '' };
   const current = metaOf(view);
-  if (!isHeld(sessionId, current, incarnation)) return refused('SUPERSEDED', current);
+  if (!isHeld(sessionId, current, incarnation)) return rejected('SUPERSEDED', current);
   turn.obtainRevision();
   assert(!turn.removeInstance(name, 'deregistered', reason), 'removing an instance deleted the lease of its session');
   return { status: 'deregistered', incarnation: 0, reason: '' };
@@ -183,14 +183,14 @@ function unchanged({ incarnation }: InstanceMeta): SessionOutcome {
   return { status: 'unchanged', incarnation, reason: '' };
 }
 
-function refused(reason: RejectionReason, current: InstanceMeta | undefined): SessionOutcome {
+function rejected(reason: RejectionReason, current: InstanceMeta | undefined): SessionOutcome {
   return { status: 'refused', incarnation: current?.incarnation ?? 0, reason };
 }
 
 function unknownSession(turn: ApplyTurn): CommandRejection {
-  return turn.refuse('UNKNOWN_SESSION', sessionField, 'session-absent');
+  return turn.reject('UNKNOWN_SESSION', sessionField, 'session-absent');
 }
 
 function taken(turn: ApplyTurn, { attachment }: SessionRecord): CommandRejection {
-  return turn.refuse('SESSION_TAKEN', sessionField, 'session-taken', attachment);
+  return turn.reject('SESSION_TAKEN', sessionField, 'session-taken', attachment);
 }

@@ -42,7 +42,7 @@ export interface Counters {
 
 /** The parts of the state that commands work on. */
 export interface StateParts {
-  readonly bounds: StateMachineLimits;
+  readonly limits: StateMachineLimits;
   readonly counters: Counters;
   readonly catalog: Catalog;
   readonly leases: LeaseTable;
@@ -60,7 +60,7 @@ const writer = new WireWriter();
 
 /** Context for applying one entry: its timestamps, the state that it changes, and its outputs. */
 export class ApplyTurn {
-  readonly bounds: StateMachineLimits;
+  readonly limits: StateMachineLimits;
   readonly catalog: Catalog;
   readonly leases: LeaseTable;
   readonly sessions: SessionTable;
@@ -83,7 +83,7 @@ export class ApplyTurn {
   #eventsOpen = -1;
 
   constructor(parts: StateParts, term: number, wallMs: number) {
-    this.bounds = parts.bounds;
+    this.limits = parts.limits;
     this.catalog = parts.catalog;
     this.leases = parts.leases;
     this.sessions = parts.sessions;
@@ -158,7 +158,7 @@ export class ApplyTurn {
     let bytes = 0;
     const end = names.findIndex((name, i) => {
       bytes += this.catalog.view(name)?.length ?? 0;
-      return i > 0 && bytes > this.bounds.revisionBytesMax;
+      return i > 0 && bytes > this.limits.revisionBytesMax;
     });
     return end < 0 ? names : names.slice(0, end);
   }
@@ -266,7 +266,7 @@ export class ApplyTurn {
   }
 
   /** Builds a rejection. See RejectionFacts for `found` and `item`. */
-  refuse(reason: RejectionReason, field: string, problem: RejectionProblem, found = 0, item = 0): CommandRejection {
+  reject(reason: RejectionReason, field: string, problem: RejectionProblem, found = 0, item = 0): CommandRejection {
     assert(this.#eventsOpen < 0, 'command rejected after it changed the state');
     const head = { kind: 'refused', revision: this.revision, reason, field } as const;
     const facts = { problem, found, item };
@@ -284,6 +284,6 @@ export class ApplyTurn {
   #countEvent(): void {
     assert(this.#eventsOpen >= 0, 'change without a revision');
     this.#eventsOpen += 1;
-    assert(this.#eventsOpen <= this.bounds.eventsPerRevisionMax, 'too many events in one revision');
+    assert(this.#eventsOpen <= this.limits.eventsPerRevisionMax, 'too many events in one revision');
   }
 }

@@ -17,13 +17,13 @@ export const updateCommands = {
 function applyUpdate(turn: ApplyTurn, body: Update): CommandResult {
   const { name, spec, incarnation } = body;
   const view = turn.catalog.view(name);
-  if (view === undefined) return turn.refuse('UNKNOWN_INSTANCE', 'instance.id', 'instance-absent');
+  if (view === undefined) return turn.reject('UNKNOWN_INSTANCE', 'instance.id', 'instance-absent');
   const current = metaOf(view);
   if (current.incarnation !== incarnation) return superseded(turn, current.incarnation);
-  if (isEnding(turn, current)) return turn.refuse('UNKNOWN_INSTANCE', 'instance.id', 'instance-ending');
+  if (isEnding(turn, current)) return turn.reject('UNKNOWN_INSTANCE', 'instance.id', 'instance-ending');
   // A check or drain may have changed the condition since, which is no reason to reject the update.
   if (body.kind === 'update-at' && !isSpecOf(body.modifyRevision, current)) {
-    return turn.refuse('CHANGED_MEANWHILE', 'if_modify_revision', 'instance-changed', current.modifyRevision);
+    return turn.reject('CHANGED_MEANWHILE', 'if_modify_revision', 'instance-changed', current.modifyRevision);
   }
   if (Buffer.compare(specOf(view), spec) === 0) return { kind: 'updated', revision: turn.revision, changed: false };
   return replaceSpec(turn, name, spec, view);
@@ -37,10 +37,10 @@ export function isSpecOf(revision: number, meta: InstanceMeta): boolean {
 /** Changes only the status that the instance reports. */
 function applySetStatus(turn: ApplyTurn, { name, incarnation, status }: SetStatus): CommandResult {
   const view = turn.catalog.view(name);
-  if (view === undefined) return turn.refuse('UNKNOWN_INSTANCE', 'key.id', 'instance-absent');
+  if (view === undefined) return turn.reject('UNKNOWN_INSTANCE', 'key.id', 'instance-absent');
   const current = metaOf(view);
   if (incarnation !== 0 && incarnation !== current.incarnation) return superseded(turn, current.incarnation);
-  if (isEnding(turn, current)) return turn.refuse('UNKNOWN_INSTANCE', 'key.id', 'instance-ending');
+  if (isEnding(turn, current)) return turn.reject('UNKNOWN_INSTANCE', 'key.id', 'instance-ending');
   const spec = specOf(view);
   if (statusOf(spec) === status) return { kind: 'updated', revision: turn.revision, changed: false };
   return replaceSpec(turn, name, withStatus(spec, status), view);
@@ -78,5 +78,5 @@ export function removeRegistered(turn: ApplyTurn, name: InstanceName, current: I
 }
 
 function superseded(turn: ApplyTurn, incarnation: number): CommandResult {
-  return turn.refuse('SUPERSEDED', 'incarnation', 'instance-there', incarnation);
+  return turn.reject('SUPERSEDED', 'incarnation', 'instance-there', incarnation);
 }

@@ -42,7 +42,7 @@ export type SessionWritten = Extract<CommandResult, { kind: 'session-written' }>
  * arena by lease slot; only sessions that have lost an instance need an object.
  */
 export class SessionTable {
-  readonly #bounds: SessionTableLimits;
+  readonly #limits: SessionTableLimits;
   readonly #records: PersistedRecords;
   readonly #leases: LeaseTable;
   readonly #sessions = new SlotArena();
@@ -50,8 +50,8 @@ export class SessionTable {
   /** By session: names of lost instances (as in keys) with the incarnation that took over, 0 for deregistered. */
   readonly #lost = new Map<number, Map<string, number>>();
 
-  constructor(bounds: SessionTableLimits, records: PersistedRecords, leases: LeaseTable) {
-    this.#bounds = bounds;
+  constructor(limits: SessionTableLimits, records: PersistedRecords, leases: LeaseTable) {
+    this.#limits = limits;
     this.#records = records;
     this.#leases = leases;
   }
@@ -118,7 +118,7 @@ export class SessionTable {
     }
     const text = instanceText(name);
     assert(!lost.has(text), 'instance lost twice');
-    if (lost.size < this.#bounds.lostPerSessionMax) {
+    if (lost.size < this.#limits.lostPerSessionMax) {
       lost.set(text, incarnation);
       this.#records.changed(lostKey(sessionId, text), undefined, encodeLost(incarnation));
     } else {
@@ -184,7 +184,7 @@ export class SessionTable {
     });
     assert(incarnation <= revisionMax, 'instance lost in the future');
     const lost = this.#lost.get(sessionId) ?? new Map<string, number>();
-    assert(lost.size < this.#bounds.lostPerSessionMax, 'a session has more lost instances than the limit');
+    assert(lost.size < this.#limits.lostPerSessionMax, 'a session has more lost instances than the limit');
     lost.set(instanceText(name), incarnation);
     this.#lost.set(sessionId, lost);
   }

@@ -47,21 +47,21 @@ export interface StateRecord {
  */
 export class RestoredState {
   readonly #from: Pick<Registry, 'lease' | 'nextLeaseId' | 'position'>;
-  readonly #order: RestoredStateOptions;
+  readonly #options: RestoredStateOptions;
   readonly #leaseShift: number;
 
   /** @param from The state that the records come from. */
-  constructor(from: Registry, order: RestoredStateOptions) {
+  constructor(from: Registry, options: RestoredStateOptions) {
     this.#from = from;
-    this.#order = order;
+    this.#options = options;
     const firstFormerId = from.liveLeases(0, 1)[0]?.leaseId ?? from.nextLeaseId;
     const firstEndedId = [...from.endedLeases()][0]?.leaseId ?? firstFormerId;
-    this.#leaseShift = order.firstLeaseId - (firstFormerId < firstEndedId ? firstFormerId : firstEndedId);
+    this.#leaseShift = options.firstLeaseId - (firstFormerId < firstEndedId ? firstFormerId : firstEndedId);
   }
 
   /** The first record. */
   counters(): StateRecord {
-    const { featureLevel, revision } = this.#order;
+    const { featureLevel, revision } = this.#options;
     const { replicatedTimeMs } = this.#from.position;
     const value = encodeMeta({
       revision,
@@ -111,7 +111,7 @@ export class RestoredState {
     stored: Uint8Array,
   ): StateRecord | undefined {
     const key = tableRecordKey(table, scope, id);
-    if (table === accessTableName && this.#order.revokesTokens && isTokenScope(scope)) return undefined;
+    if (table === accessTableName && this.#options.revokesTokens && isTokenScope(scope)) return undefined;
     if (table === missingTableName) return undefined;
     const restore = restorers[table];
     if (restore === undefined) return { key, value: stored };

@@ -217,7 +217,7 @@ function change(turn: TableTurn, command: AccessCommand): Applied {
       const value = encoded(roleShape, { rules, identities });
       if (before !== undefined && Buffer.compare(encoded(roleShape, before), value) === 0) return 'unchanged';
       turn.put('role', name, value, '');
-      return before !== undefined && takesAway(before, command) ? 'withdrawn' : 'changed';
+      return before !== undefined && revokesPermission(before, command) ? 'withdrawn' : 'changed';
     }
     case 'delete-role':
       return remove(turn, 'role', command.name);
@@ -294,7 +294,7 @@ function remove(turn: TableTurn, scope: string, id: string): Applied {
 }
 
 /** Whether the change removes an identity or a rule from the role. */
-function takesAway(before: Role, after: Role): boolean {
+function revokesPermission(before: Role, after: Role): boolean {
   const ruleTexts = new Set(after.rules.map((rule) => JSON.stringify(rule)));
   const identities = new Set(after.identities);
   return (

@@ -301,7 +301,7 @@ export function writeKey(turn: TableTurn, within: string, name: string, content:
     keep(turn, within, name, before.version, { ...present, version: present.value });
   }
   noteHold(turn, `${within}/${name}`, before?.hold, content.isDeleted ? undefined : content.hold);
-  const excess = former.length + 1 + Number(isKept) - turn.bounds.keyVersionsMax;
+  const excess = former.length + 1 + Number(isKept) - turn.limits.keyVersionsMax;
   for (const { id } of excess > 0 ? former.slice(0, excess) : []) turn.remove(versionsScope(within), id, '');
   if (!content.isDeleted) {
     turn.put(scope, name, written, '');
@@ -420,7 +420,7 @@ function noteDeleted(turn: TableTurn, revision: number, within: string, name: st
 
 /** Purges the oldest deleted keys until the others fit the limits. */
 export function purgeDeletedKeys(turn: TableTurn): void {
-  const { deletedKeyBytesMax, deletedKeysMax } = turn.bounds;
+  const { deletedKeyBytesMax, deletedKeysMax } = turn.limits;
   while (turn.count(deletedScope) > deletedKeysMax || totalOf(turn).bytes > deletedKeyBytesMax) {
     const id = must(firstOf(turn.records(deletedScope)), 'a deleted key').id;
     const [, ofNamespace = '', ofKey = ''] = /^\d+\/([^/]*)\/(.*)$/s.exec(id) ?? [];

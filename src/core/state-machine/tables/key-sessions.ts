@@ -139,8 +139,8 @@ function keysToFree(turn: TableTurn, leaseId: number): readonly string[] {
   for (const { id } of turn.records(heldScope(leaseId))) {
     const at = id.indexOf('/');
     bytes += configKeyIn(turn, id.slice(0, at), id.slice(at + 1))?.value.length ?? 0;
-    if (ids.length === turn.bounds.locksReleasedMax) break;
-    if (ids.length > 0 && bytes > turn.bounds.revisionBytesMax) break;
+    if (ids.length === turn.limits.locksReleasedMax) break;
+    if (ids.length > 0 && bytes > turn.limits.revisionBytesMax) break;
     ids.push(id);
   }
   return ids;

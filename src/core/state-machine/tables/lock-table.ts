@@ -231,7 +231,7 @@ function release(turn: TableTurn, { leaseId, term }: Extract<LockCommand, { kind
   const ids: string[] = [];
   for (const { id } of turn.records(leaseScope(leaseId))) {
     ids.push(id);
-    if (ids.length === turn.bounds.locksReleasedMax) break;
+    if (ids.length === turn.limits.locksReleasedMax) break;
   }
   for (const id of ids) giveUp(turn, leaseId, id);
   return { outcome: ids.length > 0 ? 'released' : 'absent', fence: 0 };

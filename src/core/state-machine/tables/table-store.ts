@@ -78,8 +78,8 @@ const stringBytesMax = 128;
 export class TableStore {
   readonly #tables: ReadonlyMap<string, StoredTable>;
 
-  constructor(tables: readonly Table<unknown, unknown>[], bounds: StateMachineLimits, records: PersistedRecords) {
-    this.#tables = new Map(tables.map((table) => [table.name, new StoredTable(table, bounds, records)]));
+  constructor(tables: readonly Table<unknown, unknown>[], limits: StateMachineLimits, records: PersistedRecords) {
+    this.#tables = new Map(tables.map((table) => [table.name, new StoredTable(table, limits, records)]));
     assert(this.#tables.size === tables.length, 'two tables of one name');
   }
 
@@ -106,7 +106,7 @@ export class TableStore {
 /** One table with its records in memory. */
 export class StoredTable implements TableReader {
   readonly #table: Table<unknown, unknown>;
-  readonly #bounds: StateMachineLimits;
+  readonly #limits: StateMachineLimits;
   readonly #records: PersistedRecords;
   /** By scope: the records by their sort key. */
   readonly #scopes = new Map<string, SortedStrings<CompactBytes>>();
@@ -118,9 +118,9 @@ export class StoredTable implements TableReader {
   #followed = 0;
   #bytes = 0;
 
-  constructor(table: Table<unknown, unknown>, bounds: StateMachineLimits, records: PersistedRecords) {
+  constructor(table: Table<unknown, unknown>, limits: StateMachineLimits, records: PersistedRecords) {
     this.#table = table;
-    this.#bounds = bounds;
+    this.#limits = limits;
     this.#records = records;
   }
 
@@ -149,7 +149,7 @@ export class StoredTable implements TableReader {
   apply(command: Uint8Array, entry: TableEntry): Uint8Array | undefined {
     const draft = newDraft(entry.revision + 1);
     const result = this.#table.apply(this.#turn(draft, entry), this.#decoded(command));
-    if (draft.isTooLarge || draft.followed.length > this.#bounds.eventsPerRevisionMax) {
+    if (draft.isTooLarge || draft.followed.length > this.#limits.eventsPerRevisionMax) {
       for (const { id, scope, stored } of draft.before.values()) this.#set(scope, id, stored);
       return undefined;
     }
@@ -169,7 +169,7 @@ export class StoredTable implements TableReader {
 
   /** Forgets the oldest changes until the others fit their limit in bytes. */
   trimChanges(): void {
-    const bytesMax = this.#table.changeBytesMax?.(this.#bounds) ?? Infinity;
+    const bytesMax = this.#table.changeBytesMax?.(this.#limits) ?? Infinity;
     while (this.#changes.bytes > bytesMax && this.#changes.count > 1) this.#forget();
   }
 
@@ -211,7 +211,7 @@ export class StoredTable implements TableReader {
 
   *changes(scope: string | undefined, from: number, to: number): Generator<TableChange, void, undefined> {
     assert(from >= this.floor, () => `changes after ${from} requested, but the history begins after ${this.floor}`);
-    for (let at = this.#firstBehind(from); at < this.#changes.next; at += 1) {
+    for (let at = this.#firstAfter(from); at < this.#changes.next; at += 1) {
       const { before, after, hadValue, hasValue, ...change } = decoded(changeShape, this.#changes.get(at));
       if (change.revision > to) return;
       if (scope !== undefined && change.scope !== scope) continue;
@@ -246,7 +246,7 @@ export class StoredTable implements TableReader {
 
   #turn(draft: Draft, entry: TableEntry): TableTurn {
     return {
-      bounds: this.#bounds,
+      limits: this.#limits,
       wallMs: entry.wallMs,
       term: entry.term,
       replicatedMs: entry.replicatedMs,
@@ -341,7 +341,7 @@ export class StoredTable implements TableReader {
   }
 
   #remember(revision: number, scope: string, change: Uint8Array): void {
-    const { changesMax = this.#bounds.tableChangesMax } = this.#table;
+    const { changesMax = this.#limits.tableChangesMax } = this.#table;
     const key = tableChangeKey(this.#table.name, this.#changes.next);
     this.#records.changed(key, undefined, this.#changes.push(change));
     this.#changedAt.set(scope, revision);
@@ -361,7 +361,7 @@ export class StoredTable implements TableReader {
   }
 
   /** Sequence of the first change after a revision. */
-  #firstBehind(revision: number): number {
+  #firstAfter(revision: number): number {
     let low = this.#changes.first;
     let high = this.#changes.next;
     while (low < high) {

@@ -68,7 +68,7 @@ export function* recordsWith(
 
 /** The application of one command to a table. */
 export interface TableTurn extends TableReader {
-  readonly bounds: StateMachineLimits;
+  readonly limits: StateMachineLimits;
   /** Unix ms on the leader's clock, for display only. */
   readonly wallMs: number;
   readonly term: number;

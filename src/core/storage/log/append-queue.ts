@@ -59,13 +59,13 @@ export class AppendQueue {
     const entries: Entry[] = [];
     const waiters: Waiter[] = [];
     let commit = 0;
-    let room = payloadBytesMax;
+    let capacity = payloadBytesMax;
     let done = 0;
     for (const item of this.#items) {
       while (item.from < item.to) {
         const entry = must(item.entries[item.from], 'entry that waits');
-        room -= entryBytes(entry);
-        if (room < 0) break;
+        capacity -= entryBytes(entry);
+        if (capacity < 0) break;
         assert(entries.length === 0 || entries.at(-1)?.index === entry.index - 1, 'entries that wait are contiguous');
         entries.push(entry);
         item.from += 1;

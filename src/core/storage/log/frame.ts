@@ -150,11 +150,11 @@ export class FrameEncoder {
   #put(bytes: Uint8Array): void {
     let from = 0;
     while (from < bytes.byteLength) {
-      const room = pageBytes - (this.#at % pageBytes);
-      const taken = Math.min(room, bytes.byteLength - from);
+      const capacity = pageBytes - (this.#at % pageBytes);
+      const taken = Math.min(capacity, bytes.byteLength - from);
       this.#buffer.set(taken === bytes.byteLength ? bytes : bytes.subarray(from, from + taken), this.#at);
       from += taken;
-      this.#at += taken === room ? room + pageHeadBytes : taken;
+      this.#at += taken === capacity ? capacity + pageHeadBytes : taken;
     }
   }
 }
@@ -300,11 +300,11 @@ function gather(bytes: Buffer, at: number, frame: Frame, scratch: Buffer | undef
   let done = 0;
   let from = at + pageHeadBytes + frameHeadBytes;
   while (done < payload.byteLength) {
-    const room = pageBytes - (from % pageBytes);
-    const taken = Math.min(room, payload.byteLength - done);
+    const capacity = pageBytes - (from % pageBytes);
+    const taken = Math.min(capacity, payload.byteLength - done);
     bytes.copy(payload, done, from, from + taken);
     done += taken;
-    from += room + pageHeadBytes;
+    from += capacity + pageHeadBytes;
   }
   return payload;
 }

@@ -52,13 +52,13 @@ export async function openHardState(disk: Disk, options: OpenHardStateOptions): 
   // In a new directory, a file whose creation was interrupted by a crash cannot have held a vote.
   if (isNewDirectory && !(await hasSlots(disk))) await disk.createZeroFilled(hardStatePath, slots.length * slotBytes);
   if (!(await disk.exists(hardStatePath))) {
-    throw damaged(0, `is missing, so this directory was emptied or is not the member's own. ${advice}`);
+    throw corrupt(0, `is missing, so this directory was emptied or is not the member's own. ${advice}`);
   }
   await disk.syncDirectory('');
   const file = await disk.open(hardStatePath);
   try {
     if (file.sizeBytes !== slots.length * slotBytes) {
-      throw damaged(0, `has ${file.sizeBytes} bytes, expected ${slots.length * slotBytes}. ${advice}`);
+      throw corrupt(0, `has ${file.sizeBytes} bytes, expected ${slots.length * slotBytes}. ${advice}`);
     }
     const readings = readSlots(await file.read(0, file.sizeBytes));
     const current = choose(readings, isNewDirectory);
@@ -148,11 +148,11 @@ function readSlots(bytes: Buffer): readonly SlotReading[] {
 function choose(readings: readonly SlotReading[], isNewDirectory: boolean): Slot {
   if (isNewDirectory && readings.every((reading) => reading === 'zero')) return { number: 1, record: none };
   const [first, second] = readings.filter((reading) => typeof reading === 'object');
-  if (first === undefined) throw damaged(0, `neither slot can be read. ${advice}`);
+  if (first === undefined) throw corrupt(0, `neither slot can be read. ${advice}`);
   if (second === undefined) return first;
   if (first.number !== second.number) return first.number > second.number ? first : second;
   const same = (['term', 'vote', 'boot'] as const).every((name) => first.record[name] === second.record[name]);
-  if (!same) throw damaged(slotBytes, `the slots hold different records of the same number ${first.number}. ${advice}`);
+  if (!same) throw corrupt(slotBytes, `the slots hold different records of the same number ${first.number}. ${advice}`);
   return first;
 }
 
@@ -190,6 +190,6 @@ function readSlot(bytes: Buffer, slot: number): SlotReading {
   return { number, record: { term, vote, boot } };
 }
 
-function damaged(offset: number, text: string): StorageError {
+function corrupt(offset: number, text: string): StorageError {
   return new StorageError('damaged', hardStatePath, text, { offset });
 }

@@ -41,10 +41,10 @@ const advice =
 const fields = ['format', 'base', 'membership', 'firstSegment', 'firstSequence', 'durableSequence'] as const;
 
 /** Replaces the checkpoint atomically. Durable when it resolves. */
-export async function writeLogCheckpoint(disk: Disk, mark: LogCheckpoint): Promise<void> {
-  const content = encodeLogCheckpoint(mark);
+export async function writeLogCheckpoint(disk: Disk, checkpoint: LogCheckpoint): Promise<void> {
+  const content = encodeLogCheckpoint(checkpoint);
   // Verify the encoding first: an unreadable checkpoint would make the log impossible to open.
-  must(markOf(decodeCheckedJson(logCheckpointPath, content, advice)), 'log checkpoint, read back');
+  must(checkpointOf(decodeCheckedJson(logCheckpointPath, content, advice)), 'log checkpoint, read back');
   await replaceFile(disk, logCheckpointCopyPath, content);
   await replaceFile(disk, logCheckpointPath, content);
 }
@@ -92,14 +92,14 @@ export async function readCheckpoint(disk: Disk): Promise<LogCheckpoint | undefi
 
 /** @throws StorageError 'damaged' if the content is not a valid checkpoint. */
 export function decodeLogCheckpoint(content: Buffer): LogCheckpoint {
-  const mark = markOf(decodeCheckedJson(logCheckpointPath, content, advice));
-  if (mark === undefined)
+  const checkpoint = checkpointOf(decodeCheckedJson(logCheckpointPath, content, advice));
+  if (checkpoint === undefined)
     throw new StorageError('damaged', logCheckpointPath, `holds no log checkpoint of format 1. ${advice}`);
-  return mark;
+  return checkpoint;
 }
 
-export function encodeLogCheckpoint(mark: LogCheckpoint): Buffer {
-  const { base, membership, firstSegment, firstSequence, durableSequence } = mark;
+export function encodeLogCheckpoint(checkpoint: LogCheckpoint): Buffer {
+  const { base, membership, firstSegment, firstSequence, durableSequence } = checkpoint;
   assert(durableSequence >= firstSequence, () => `durable sequence ${durableSequence} before ${firstSequence}`);
   return encodeCheckedJson({
     format: 1,
@@ -111,7 +111,7 @@ export function encodeLogCheckpoint(mark: LogCheckpoint): Buffer {
   });
 }
 
-function markOf(value: unknown): LogCheckpoint | undefined {
+function checkpointOf(value: unknown): LogCheckpoint | undefined {
   const record = recordOf(value, fields);
   if (record === undefined || record.format !== 1) return undefined;
   const base = baseOf(record.base);

@@ -24,12 +24,12 @@ const wipeSliceBytes = 1_024 * 1_024;
 
 /** A log that is ready for writing. All of its content is durable. */
 export interface RecoveredSegments {
-  readonly mark: LogCheckpoint;
+  readonly checkpoint: LogCheckpoint;
   readonly scanned: ScannedLog;
   /** The active segment's file. */
   readonly file: DiskFile;
   /** Why the checkpoint was read from its copy. Undefined if it was intact. */
-  readonly markProblem: StorageError | undefined;
+  readonly checkpointProblem: StorageError | undefined;
 }
 
 /** The segments of a log as they were found. Valid until something is written to the log. */
@@ -98,7 +98,7 @@ export async function recoverLog(
   known: KnownProgress,
   keepsEarlier: boolean = false,
 ): Promise<RecoveredSegments> {
-  const { mark, problem: markProblem } = found;
+  const { mark, problem: checkpointProblem } = found;
   const scanned = scan.finish(known);
   // Writes begin here. Sync the directories first: the checkpoint's rename must be durable before segments are removed.
   await disk.syncDirectory('');
@@ -115,7 +115,7 @@ export async function recoverLog(
   const file = await disk.open(active.path);
   if (scanned.torn?.segment === active.number) await wipe(file, scanned.torn);
   if (scanned.lastFrame !== undefined) await confirm(file, scanned.lastFrame);
-  return { mark, scanned, file, markProblem };
+  return { checkpoint: mark, scanned, file, checkpointProblem };
 }
 
 /** @throws StorageError 'damaged' if there is no readable checkpoint. */

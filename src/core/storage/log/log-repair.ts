@@ -41,9 +41,9 @@ export function membershipAfter(before: MembershipRecord, entries: readonly Entr
 }
 
 /** Starts the log at this checkpoint in a new segment. Earlier segments are left untouched. */
-export async function beginLogAt(disk: Disk, mark: LogCheckpoint, segmentBytes: number): Promise<void> {
-  await createSegment(disk, mark.firstSegment, segmentBytes);
-  await writeLogCheckpoint(disk, mark);
+export async function beginLogAt(disk: Disk, checkpoint: LogCheckpoint, segmentBytes: number): Promise<void> {
+  await createSegment(disk, checkpoint.firstSegment, segmentBytes);
+  await writeLogCheckpoint(disk, checkpoint);
 }
 
 /** Removes the remains of a corrupt log. `first` is the first segment of its replacement. */
@@ -53,10 +53,14 @@ export async function removeSegmentsBefore(disk: Disk, first: number): Promise<v
 }
 
 /** The entries between the checkpoint and the first corruption. */
-async function intactEntries(disk: Disk, mark: LogCheckpoint, numbers: readonly number[]): Promise<readonly Entry[]> {
-  const scan = new LogScan(mark, 'evict');
+async function intactEntries(
+  disk: Disk,
+  checkpoint: LogCheckpoint,
+  numbers: readonly number[],
+): Promise<readonly Entry[]> {
+  const scan = new LogScan(checkpoint, 'evict');
   try {
-    for (let number = mark.firstSegment; numbers.includes(number); number++) {
+    for (let number = checkpoint.firstSegment; numbers.includes(number); number++) {
       const bytes = await readSegment(disk, number);
       scan.add(number, bytes);
       release(bytes);

@@ -66,7 +66,7 @@ interface Place {
  * checkpoint nor the flushed state shows that the frame was durable. Anything else is CORRUPT and throws.
  */
 export class LogScan {
-  readonly #mark: LogCheckpoint;
+  readonly #checkpoint: LogCheckpoint;
   readonly #segments: Segment[] = [];
   readonly #frames = new FrameIndex();
   /** Set if entries are evicted: all frames are then decoded in this buffer. */
@@ -80,10 +80,10 @@ export class LogScan {
   /** Contiguous; the first may lie before the checkpoint's base. Undefined until the first frame. */
   #list: { start: number; hashBefore: string; entries: Entry[] } | undefined;
 
-  constructor(mark: LogCheckpoint, data: EntryData = 'keep') {
+  constructor(checkpoint: LogCheckpoint, data: EntryData = 'keep') {
     this.#scratch = data === 'evict' ? Buffer.allocUnsafeSlow(frameBytesMax) : undefined;
-    this.#mark = mark;
-    this.#nextSequence = mark.firstSequence;
+    this.#checkpoint = checkpoint;
+    this.#nextSequence = checkpoint.firstSequence;
   }
 
   /** @param bytes Whole content of the segment, of which nothing is kept. */
@@ -108,31 +108,31 @@ export class LogScan {
     this.#segments.push({ number, path, pages: whole.byteLength / pageBytes, first, usedBytes: at });
     // A frame that does not fit into the rest of a segment goes at the start of the next.
     if (first !== undefined || this.#end === undefined) this.#end = { path, at };
-    if (at < whole.byteLength) this.#judgeRest(number, path, whole, at, reading);
+    if (at < whole.byteLength) this.#classifyTail(number, path, whole, at, reading);
   }
 
   /** The entries after the base that were read so far. Only `finish` checks that they follow it. */
   entries(): readonly Entry[] {
     const list = this.#list;
-    return list === undefined ? [] : list.entries.slice(Math.max(0, this.#mark.base.index + 1 - list.start));
+    return list === undefined ? [] : list.entries.slice(Math.max(0, this.#checkpoint.base.index + 1 - list.start));
   }
 
   finish({ appliedIndex, installedIndex }: KnownProgress): ScannedLog {
-    const { base, durableSequence } = this.#mark;
+    const { base, durableSequence } = this.#checkpoint;
     const end = must(this.#end, 'end of the log');
     const lastIndex = this.#lastIndex();
     this.#checkBase();
     if (this.#nextSequence < durableSequence) {
-      throw damaged(end, `frame ${this.#nextSequence} is gone; all before frame ${durableSequence} were durable`);
+      throw corrupt(end, `frame ${this.#nextSequence} is gone; all before frame ${durableSequence} were durable`);
     }
     const restartDue = installedIndex !== undefined && lastIndex < installedIndex;
     if (lastIndex < appliedIndex && !restartDue) {
-      throw damaged(end, `the log ends with entry ${lastIndex}, but entries up to ${appliedIndex} were applied`);
+      throw corrupt(end, `the log ends with entry ${lastIndex}, but entries up to ${appliedIndex} were applied`);
     }
     const commit = Math.max(this.#commit, base.index);
     const head = this.#torn?.head;
     if (head !== undefined && head.firstIndex <= Math.max(commit, restartDue ? 0 : appliedIndex)) {
-      throw damaged(end, `the frame is incomplete, but its first entry ${head.firstIndex} was committed`);
+      throw corrupt(end, `the frame is incomplete, but its first entry ${head.firstIndex} was committed`);
     }
     assert(commit <= lastIndex, () => `commit is ${commit}, the last entry ${lastIndex}`);
     const entries = this.entries();
@@ -157,8 +157,8 @@ export class LogScan {
   #checkedSize(number: number, path: string, bytes: Buffer): Buffer {
     const wholeBytes = bytes.byteLength - (bytes.byteLength % pageBytes);
     const unfinished = wholeBytes !== bytes.byteLength || wholeBytes < 2 * pageBytes;
-    if (unfinished && (number === this.#mark.firstSegment || bytes.some((byte) => byte !== 0))) {
-      throw damaged({ path, at: bytes.byteLength }, `the file ends here, which is not a valid segment size`);
+    if (unfinished && (number === this.#checkpoint.firstSegment || bytes.some((byte) => byte !== 0))) {
+      throw corrupt({ path, at: bytes.byteLength }, `the file ends here, which is not a valid segment size`);
     }
     return bytes.subarray(0, wholeBytes);
   }
@@ -166,15 +166,15 @@ export class LogScan {
   #accept(path: string, at: number, bytes: Buffer, frame: Frame): void {
     const place = { path, at };
     const entries = readEntries(bytes, at, frame, this.#scratch);
-    if (typeof entries === 'string') throw damaged(place, entries);
+    if (typeof entries === 'string') throw corrupt(place, entries);
     this.#join(place, frame, this.#scratch === undefined ? entries : entries.map(evicted));
     const { firstIndex, segment, pages } = frame;
     if (entries.length > 0) this.#frames.push({ firstIndex, segment, at, pages });
     if (frame.entryCount > 0 && frame.firstIndex <= this.#commit) {
-      throw damaged(place, `entry ${frame.firstIndex} is superseded, but commit was ${this.#commit} before`);
+      throw corrupt(place, `entry ${frame.firstIndex} is superseded, but commit was ${this.#commit} before`);
     }
     const lastIndex = this.#lastIndex();
-    if (frame.commit > lastIndex) throw damaged(place, `commit is ${frame.commit}, the last entry ${lastIndex}`);
+    if (frame.commit > lastIndex) throw corrupt(place, `commit is ${frame.commit}, the last entry ${lastIndex}`);
     this.#commit = Math.max(this.#commit, frame.commit);
     this.#nextSequence = frame.sequence + 1;
     const end = at + frame.pages * pageBytes;
@@ -183,13 +183,13 @@ export class LogScan {
 
   /** Appends the frame's entries and drops any that they supersede. */
   #join(place: Place, frame: Frame, entries: readonly Entry[]): void {
-    const { base } = this.#mark;
+    const { base } = this.#checkpoint;
     const { firstIndex, previousHash } = frame;
     const list = this.#list;
     const next = list === undefined ? base.index + 1 : list.start + list.entries.length;
-    if (firstIndex > next) throw damaged(place, `the frame begins with entry ${firstIndex}, expected at most ${next}`);
+    if (firstIndex > next) throw corrupt(place, `the frame begins with entry ${firstIndex}, expected at most ${next}`);
     if (entries.length === 0 && list !== undefined && firstIndex !== next) {
-      throw damaged(place, `the empty frame says that entry ${firstIndex} comes next, expected ${next}`);
+      throw corrupt(place, `the empty frame says that entry ${firstIndex} comes next, expected ${next}`);
     }
     if (list === undefined || firstIndex < list.start) {
       // Earlier entries were in removed segments. A later frame that begins at or below the base may still supersede
@@ -207,42 +207,42 @@ export class LogScan {
 
   #lastIndex(): number {
     const list = this.#list;
-    return list === undefined ? this.#mark.base.index : list.start + list.entries.length - 1;
+    return list === undefined ? this.#checkpoint.base.index : list.start + list.entries.length - 1;
   }
 
   /** Verifies the checkpoint against the hash before the first entry, or against the base entry if it still exists. */
   #checkBase(): void {
-    const { base } = this.#mark;
+    const { base } = this.#checkpoint;
     const list = this.#list;
     if (list === undefined) return;
     const names = `the mark names term ${base.term} and prefix hash ${base.hash}`;
     const place = this.#end ?? { path: logCheckpointPath, at: 0 };
     if (list.start === base.index + 1) {
       if (list.hashBefore === base.hash) return;
-      throw damaged(place, `entry ${list.start} follows prefix hash ${list.hashBefore}, ${names}`);
+      throw corrupt(place, `entry ${list.start} follows prefix hash ${list.hashBefore}, ${names}`);
     }
     const found = list.entries[base.index - list.start];
     if (found !== undefined && found.term === base.term && found.hash === base.hash) return;
     const says = found === undefined ? 'is gone' : `has term ${found.term} and prefix hash ${found.hash}`;
-    throw damaged(place, `entry ${base.index} ${says}, ${names}`);
+    throw corrupt(place, `entry ${base.index} ${says}, ${names}`);
   }
 
   /** Classifies the rest of a segment from `at`, where the expected frame is missing, as empty, torn or corrupt. */
-  #judgeRest(number: number, path: string, bytes: Buffer, at: number, reading: FrameReading): void {
+  #classifyTail(number: number, path: string, bytes: Buffer, at: number, reading: FrameReading): void {
     const rest = examineRest(bytes, at, number, this.#torn === undefined ? this.#nextSequence : undefined);
     const torn = this.#torn;
     if (rest.lastPageAt === undefined && torn === undefined) return;
     if (reading.kind === 'bad' && torn === undefined && !isZeroPage(bytes, reading.at)) {
-      throw damaged({ path, at: reading.at }, `${reading.problem}${entriesOf(reading.head)}`);
+      throw corrupt({ path, at: reading.at }, `${reading.problem}${entriesOf(reading.head)}`);
     }
     const end = must(this.#end, 'end of the log');
     if (rest.intact !== undefined) {
       const missing = torn ?? (reading.kind === 'bad' ? { path, at: reading.at } : end);
       const text = `frame ${this.#nextSequence} is incomplete here, but a later frame is intact in ${path} at byte`;
-      throw damaged({ path: missing.path, at: torn?.badAt ?? missing.at }, `${text} ${rest.intact}`);
+      throw corrupt({ path: missing.path, at: torn?.badAt ?? missing.at }, `${text} ${rest.intact}`);
     }
     if (rest.strayAt !== undefined) {
-      throw damaged({ path, at: rest.strayAt }, `the page is neither zero nor a page of frame ${this.#nextSequence}`);
+      throw corrupt({ path, at: rest.strayAt }, `the page is neither zero nor a page of frame ${this.#nextSequence}`);
     }
     if (torn !== undefined) return;
     const pages = (must(rest.lastPageAt, 'last page of a torn frame') - at) / pageBytes + 1;
@@ -284,13 +284,13 @@ function examineRest(bytes: Buffer, at: number, segment: number, sequence: numbe
   return { lastPageAt, strayAt, intact };
 }
 
-function damaged(place: Place, problem: string): StorageError {
+function corrupt(place: Place, problem: string): StorageError {
   return new StorageError('damaged', place.path, `the log is damaged: ${problem}`, { offset: place.at });
 }
 
 function hashBreak(place: Place, frame: Frame, expected: string): StorageError {
   const text = `the frame follows prefix hash ${frame.previousHash}, but entry ${frame.firstIndex - 1} has ${expected}`;
-  return damaged(place, text);
+  return corrupt(place, text);
 }
 
 function entriesOf(head: Frame | undefined): string {

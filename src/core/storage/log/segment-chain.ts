@@ -59,7 +59,7 @@ export class SegmentChain {
   }
 
   /** Switches to the spare segment if `pages` do not fit into the active one. */
-  async makeRoom(pages: number): Promise<void> {
+  async makeSpace(pages: number): Promise<void> {
     const { active } = this;
     if (active.usedBytes / pageBytes + pages <= active.pages) return;
     const next = await this.#spare;
@@ -126,7 +126,7 @@ export class SegmentChain {
   }
 
   #prepare(number = this.active.number + 1): Promise<Segment> {
-    const spare = createSegment(this.#disk, number, this.#segmentBytes, (path) => this.#createWithRoom(path));
+    const spare = createSegment(this.#disk, number, this.#segmentBytes, (path) => this.#createWithSpace(path));
     spare.catch((error: unknown) => {
       if (!this.#isClosed) this.#onFailure(error);
     });
@@ -134,7 +134,7 @@ export class SegmentChain {
   }
 
   /** The file is still empty, so after a failure it can be created again. */
-  async #createWithRoom(path: string): Promise<void> {
+  async #createWithSpace(path: string): Promise<void> {
     for (;;) {
       try {
         return await this.#disk.createZeroFilled(path, this.#segmentBytes);

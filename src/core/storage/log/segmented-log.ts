@@ -72,7 +72,7 @@ export class SegmentedLog implements EntryLog {
   /** Describes the log including pending appends. */
   readonly #index: PrefixIndex;
   readonly #frames: FrameIndex;
-  #mark: LogCheckpoint;
+  #checkpoint: LogCheckpoint;
   /** Highest reported commit index. Invariant: no entry at or below it is superseded any more. */
   #commit: number;
   /** Last index in the frames that are durable. */
@@ -95,15 +95,15 @@ export class SegmentedLog implements EntryLog {
 
   private constructor(disk: Disk, options: SegmentedLogOptions, found: RecoveredSegments) {
     const segmentBytes = options.segmentBytes ?? segmentBytesDefault;
-    const { mark, scanned, file } = found;
+    const { checkpoint, scanned, file } = found;
     this.#disk = disk;
     this.#clock = options.clock;
     this.#sealIdleMs = options.sealIdleMs ?? sealIdleMsDefault;
     this.#framePages = Math.min(framePagesMax, segmentBytes / pageBytes);
     this.#onFailure = options.onFailure;
-    this.#index = new PrefixIndex(mark.base);
+    this.#index = new PrefixIndex(checkpoint.base);
     for (const entry of scanned.entries) this.#index.push(entry);
-    this.#mark = mark;
+    this.#checkpoint = checkpoint;
     this.#commit = scanned.commit;
     this.#frames = scanned.frames;
     this.#writtenIndex = this.#index.lastIndex;
@@ -144,10 +144,10 @@ export class SegmentedLog implements EntryLog {
   ): Promise<{ readonly log: SegmentedLog; readonly recovered: RecoveredLog }> {
     assertSegmentBytes(options.segmentBytes ?? segmentBytesDefault);
     const found = await recoverLog(disk, read ?? (await readLog(disk)), options, options.keepsEarlier);
-    const { base, membership } = found.mark;
+    const { base, membership } = found.checkpoint;
     const { entries, commit, torn } = found.scanned;
     const wiped = torn && { file: torn.path, offset: torn.at, pages: torn.pages };
-    const recovered = { base, membership, entries, commit, torn: wiped, repaired: found.markProblem?.message };
+    const recovered = { base, membership, entries, commit, torn: wiped, repaired: found.checkpointProblem?.message };
     return { log: new SegmentedLog(disk, options, found), recovered };
   }
 
@@ -202,12 +202,12 @@ export class SegmentedLog implements EntryLog {
       this.#index.compact(base);
       const needed = this.#chain.firstNeeded(base.index);
       const firstSequence =
-        needed.number === this.#mark.firstSegment ? this.#mark.firstSequence : needed.first?.sequence;
+        needed.number === this.#checkpoint.firstSegment ? this.#checkpoint.firstSequence : needed.first?.sequence;
       assert(firstSequence !== undefined, () => `segment ${needed.number} holds no frame, but one is needed`);
       const durableSequence = this.#nextSequence;
-      const mark = { base, membership, firstSegment: needed.number, firstSequence, durableSequence };
-      await writeLogCheckpoint(this.#disk, mark);
-      this.#mark = mark;
+      const checkpoint = { base, membership, firstSegment: needed.number, firstSequence, durableSequence };
+      await writeLogCheckpoint(this.#disk, checkpoint);
+      this.#checkpoint = checkpoint;
       this.#frames.dropBefore(needed.number);
       await this.#chain.removeBefore(needed.number);
     });
@@ -314,7 +314,7 @@ export class SegmentedLog implements EntryLog {
     this.#inFlight = batch;
     let payloadBytes = 0;
     for (const entry of entries) payloadBytes += entryBytes(entry);
-    await this.#chain.makeRoom(pagesFor(payloadBytes));
+    await this.#chain.makeSpace(pagesFor(payloadBytes));
     const { number: segment, pages: segmentPages, usedBytes: at } = this.#chain.active;
     const commit = Math.min(batch.commit, lastIndex);
     const sequence = this.#nextSequence;
@@ -343,15 +343,15 @@ export class SegmentedLog implements EntryLog {
     await this.#exclusively(async () => {
       const next = await this.#chain.next();
       const sequence = this.#nextSequence;
-      const mark = {
+      const checkpoint = {
         base,
         membership,
         firstSegment: next.number,
         firstSequence: sequence,
         durableSequence: sequence,
       };
-      await writeLogCheckpoint(this.#disk, mark);
-      this.#mark = mark;
+      await writeLogCheckpoint(this.#disk, checkpoint);
+      this.#checkpoint = checkpoint;
       this.#frames.dropBefore(next.number);
       await this.#chain.restart(next);
     });

@@ -55,7 +55,7 @@ export function encodeHead(head: SnapshotHeader): Buffer {
 /** undefined for anything that `encodeHead` does not write. */
 export function decodeHeadJson(json: Uint8Array): SnapshotHeader | undefined {
   const record = recordOf(parsedJson(json), ['mark', 'membership']);
-  const mark = stateCheckpointOf(record?.mark);
+  const checkpoint = stateCheckpointOf(record?.mark);
   const membership = membershipOf(record?.membership);
-  return mark === undefined || membership === undefined ? undefined : { mark, membership };
+  return checkpoint === undefined || membership === undefined ? undefined : { mark: checkpoint, membership };
 }

@@ -1,15 +1,15 @@
 import type { StateChange, StateCheckpoint, StateSnapshot } from '../state/state-store.ts';
 
-/** The snapshot as it would be after a flush of `changes` and `mark`. Writes nothing. */
+/** The snapshot as it would be after a flush of `changes` and `checkpoint`. Writes nothing. */
 export function withChanges(
   snapshot: StateSnapshot,
   changes: readonly StateChange[],
-  mark: StateCheckpoint,
+  checkpoint: StateCheckpoint,
 ): StateSnapshot {
   const changed = new Set(changes.map(({ key }) => key));
   const written = changes.filter(({ value }) => value !== undefined).toSorted((a, b) => (a.key < b.key ? -1 : 1));
   return {
-    mark,
+    checkpoint,
     close: () => snapshot.close(),
     async *read(batchMax) {
       let at = 0;

@@ -29,7 +29,7 @@ export async function* encodeSnapshot(
   membership: MembershipRecord,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const writer = new ChunkWriter();
-  writer.add(encodeHead({ mark: snapshot.mark, membership }));
+  writer.add(encodeHead({ mark: snapshot.checkpoint, membership }));
   let records = 0;
   for await (const batch of snapshot.read(readBatchMax)) {
     for (const { key, value } of batch) {

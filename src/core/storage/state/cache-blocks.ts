@@ -51,7 +51,7 @@ export class BlockPacker implements RecordPacker {
   }
 
   /** Like `add`, for a value in its envelope. Throws if the envelope's checksum does not match. */
-  addSealed(key: string, sealed: Buffer): boolean {
+  addEnvelope(key: string, sealed: Buffer): boolean {
     if (sealed.length < envelopeHeadBytes) throw new Error(mismatch);
     const keyAt = this.#reserve(key.length, sealed.length - envelopeHeadBytes);
     // The key and header then overwrite the envelope. Slicing it off first would allocate.

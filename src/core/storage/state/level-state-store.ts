@@ -32,7 +32,7 @@ type KeyRange = { readonly gte: string; readonly lt?: string };
 
 const allKeys: KeyRange = { gte: firstStateKey.toString() };
 /** Pairs in one read that fills blocks. */
-const flatBatchMax = 1_000;
+const startupCacheBatchMax = 1_000;
 /** For a smaller database, starting a thread takes more time than it saves. */
 export const threadBytesMin: number = 2 * 1_024 * 1_024;
 
@@ -43,21 +43,21 @@ export type ThreadReader = (path: string, add: PackedRecordSink) => Promise<void
 export const sliceChangesMax = 500;
 export const sliceBytesMax = 512 * 1_024;
 
-/** Receives one change in its stored form. An undefined `sealed` is a deletion. */
-type TakeChange = (key: Buffer, sealed: Buffer | undefined) => void;
+/** Receives one change in its stored form. An undefined `envelope` is a deletion. */
+type TakeChange = (key: Buffer, envelope: Buffer | undefined) => void;
 
 /**
  * The state in one LevelDB directory. Flushes run one at a time; reads and snapshots may run concurrently. After the
  * first error every call is rejected, because LevelDB itself would keep accepting writes and lose them.
  */
 export class LevelStateStore implements StateStore {
-  readonly flat: StartupCache | undefined;
+  readonly startupCache: StartupCache | undefined;
   readonly #path: string;
   #database: LevelDatabase;
   readonly #clock: Clock;
   readonly #reader: ThreadReader | undefined;
   readonly #stop: FailStop;
-  #mark: StateCheckpoint;
+  #checkpoint: StateCheckpoint;
   #flushing: Promise<void> | undefined;
   #closed: Promise<void> | undefined;
 
@@ -65,16 +65,16 @@ export class LevelStateStore implements StateStore {
     path: string,
     database: LevelDatabase,
     clock: Clock,
-    mark: StateCheckpoint,
-    fast: { readonly flat: StartupCache | undefined; readonly reader: ThreadReader | undefined },
+    checkpoint: StateCheckpoint,
+    fast: { readonly startupCache: StartupCache | undefined; readonly reader: ThreadReader | undefined },
   ) {
-    this.flat = fast.flat;
+    this.startupCache = fast.startupCache;
     this.#reader = fast.reader;
     this.#path = path;
     this.#database = database;
     this.#clock = clock;
     this.#stop = new FailStop(path);
-    this.#mark = mark;
+    this.#checkpoint = checkpoint;
   }
 
   /**
@@ -83,19 +83,22 @@ export class LevelStateStore implements StateStore {
    * @throws StorageError 'damaged' if its files or checkpoint are missing or corrupt; nothing is changed.
    */
   static async open(path: string, clock: Clock, reader?: ThreadReader): Promise<LevelStateStore> {
-    const flatOf = await findStartupCache(path);
+    const startupCacheOf = await findStartupCache(path);
     const database = await openLevel(path, 'existing');
     try {
-      const mark = await readCheckpoint(database, path, undefined);
-      return new LevelStateStore(path, database, clock, mark, { flat: flatOf(mark), reader });
+      const checkpoint = await readCheckpoint(database, path, undefined);
+      return new LevelStateStore(path, database, clock, checkpoint, {
+        startupCache: startupCacheOf(checkpoint),
+        reader,
+      });
     } catch (error) {
       await database.close();
       throw error;
     }
   }
 
-  get mark(): StateCheckpoint {
-    return this.#mark;
+  get checkpoint(): StateCheckpoint {
+    return this.#checkpoint;
   }
 
   readAll(batchMax: number): AsyncIterable<readonly StateChange[]> {
@@ -105,9 +108,9 @@ export class LevelStateStore implements StateStore {
   /** All records, packed for `unpackRecords`. Each block is valid until the next one is asked for. */
   async *readPacked(): AsyncIterable<Buffer> {
     const packer = new BlockPacker();
-    const batches = readSealed(this.#database, this.#path, flatBatchMax, undefined, allKeys);
+    const batches = readEnvelope(this.#database, this.#path, startupCacheBatchMax, undefined, allKeys);
     for await (const pairs of this.#stop.guardEach(batches)) {
-      for (const pair of pairs) if (packer.addSealed(pair[0], pair[1])) yield packer.takeRecords();
+      for (const pair of pairs) if (packer.addEnvelope(pair[0], pair[1])) yield packer.takeRecords();
     }
     if (!packer.isEmpty) yield packer.takeRecords();
   }
@@ -119,22 +122,22 @@ export class LevelStateStore implements StateStore {
       await closeLevel(this.#database, this.#path);
       const [read] = await Promise.allSettled([this.#reader(this.#path, add)]);
       this.#database = await openLevel(this.#path, 'existing');
-      if (sameCheckpoint(await readCheckpoint(this.#database, this.#path, undefined), this.#mark))
+      if (sameCheckpoint(await readCheckpoint(this.#database, this.#path, undefined), this.#checkpoint))
         return read.status === 'fulfilled';
       throw new StorageError('damaged', this.#path, 'its checkpoint changed while it was being read');
     });
   }
 
-  async flush(changes: Iterable<StateChange>, mark: StateCheckpoint): Promise<void> {
+  async flush(changes: Iterable<StateChange>, checkpoint: StateCheckpoint): Promise<void> {
     this.#stop.check();
     assert(this.#flushing === undefined, 'flush of a state store while another is under way');
     this.#flushing = this.#stop.guard(async () => {
-      assertFollows(mark, this.#mark);
-      await writeBatch(this.#database, this.#path, this.#clock, changes, mark);
+      assertFollows(checkpoint, this.#checkpoint);
+      await writeBatch(this.#database, this.#path, this.#clock, changes, checkpoint);
     });
     try {
       await this.#flushing;
-      this.#mark = mark;
+      this.#checkpoint = checkpoint;
     } finally {
       this.#flushing = undefined;
     }
@@ -149,8 +152,8 @@ export class LevelStateStore implements StateStore {
       const snapshot = this.#database.snapshot();
       try {
         // A flush may end at any moment: the checkpoint is taken from the snapshot itself.
-        const mark = await readCheckpoint(this.#database, this.#path, snapshot);
-        return new LevelStateSnapshot(this.#database, this.#path, snapshot, mark, this.#stop);
+        const checkpoint = await readCheckpoint(this.#database, this.#path, snapshot);
+        return new LevelStateSnapshot(this.#database, this.#path, snapshot, checkpoint, this.#stop);
       } catch (error) {
         await snapshot.close();
         throw error;
@@ -164,14 +167,14 @@ export class LevelStateStore implements StateStore {
     return this.#closed;
   }
 
-  removeFlat(): Promise<void> {
+  removeStartupCache(): Promise<void> {
     return removeStartupCache(this.#path);
   }
 
-  closeWithFlat(held: readonly HeldRange[], isLate: () => boolean): Promise<void> {
+  closeWithStartupCache(held: readonly HeldRange[], isLate: () => boolean): Promise<void> {
     assert(this.#flushing === undefined, 'startup cache written during a flush');
     const batches = this.#stop.guardEach(this.#readAround(held));
-    return writeStartupCache(this.#path, { mark: this.#mark, batches, close: () => this.close(), isLate });
+    return writeStartupCache(this.#path, { checkpoint: this.#checkpoint, batches, close: () => this.close(), isLate });
   }
 
   /** Yields all records: the `held` ranges from memory, the rest from LevelDB. */
@@ -179,12 +182,12 @@ export class LevelStateStore implements StateStore {
     let { gte } = allKeys;
     for (const range of held) {
       const { prefix } = range;
-      yield* readPairs(this.#database, this.#path, flatBatchMax, undefined, { gte, lt: prefix });
+      yield* readPairs(this.#database, this.#path, startupCacheBatchMax, undefined, { gte, lt: prefix });
       yield range;
       // After every ASCII key with this prefix.
       gte = `${prefix}\u007f`;
     }
-    yield* readPairs(this.#database, this.#path, flatBatchMax, undefined, { gte });
+    yield* readPairs(this.#database, this.#path, startupCacheBatchMax, undefined, { gte });
   }
 
   async #close(): Promise<void> {
@@ -197,15 +200,21 @@ export class LevelStateStore implements StateStore {
 }
 
 class LevelStateSnapshot implements StateSnapshot {
-  readonly mark: StateCheckpoint;
+  readonly checkpoint: StateCheckpoint;
   readonly #database: LevelDatabase;
   readonly #path: string;
   readonly #snapshot: LevelSnapshot;
   readonly #stop: FailStop;
   #closed = false;
 
-  constructor(database: LevelDatabase, path: string, snapshot: LevelSnapshot, mark: StateCheckpoint, stop: FailStop) {
-    this.mark = mark;
+  constructor(
+    database: LevelDatabase,
+    path: string,
+    snapshot: LevelSnapshot,
+    checkpoint: StateCheckpoint,
+    stop: FailStop,
+  ) {
+    this.checkpoint = checkpoint;
     this.#database = database;
     this.#path = path;
     this.#snapshot = snapshot;
@@ -252,10 +261,10 @@ export class LevelStagedState {
     return this.#stop.guard(() => writeBatch(this.#database, this.#path, this.#clock, changes, undefined));
   }
 
-  seal(mark: StateCheckpoint): Promise<void> {
+  seal(checkpoint: StateCheckpoint): Promise<void> {
     return this.#stop.guard(async () => {
-      assertStateCheckpoint(mark);
-      await writeBatch(this.#database, this.#path, this.#clock, [], mark);
+      assertStateCheckpoint(checkpoint);
+      await writeBatch(this.#database, this.#path, this.#clock, [], checkpoint);
       await this.close();
       await syncFilesAndDirectory(this.#path);
     });
@@ -276,16 +285,17 @@ async function writeBatch(
   path: string,
   clock: Clock,
   changes: Iterable<StateChange>,
-  mark: StateCheckpoint | undefined,
+  checkpoint: StateCheckpoint | undefined,
 ): Promise<void> {
   const batch = new LevelBatch(database);
   try {
-    await takeInSlices(changes, clock, (key, sealed) => {
-      if (sealed === undefined) batch.del(key);
-      else batch.put(key, sealed);
+    await takeInSlices(changes, clock, (key, envelope) => {
+      if (envelope === undefined) batch.del(key);
+      else batch.put(key, envelope);
     });
-    if (mark !== undefined) batch.put(checkpointKey, encodeEnvelope(checkpointKey, encodeStateCheckpoint(mark)));
-    await write(batch, path, mark !== undefined);
+    if (checkpoint !== undefined)
+      batch.put(checkpointKey, encodeEnvelope(checkpointKey, encodeStateCheckpoint(checkpoint)));
+    await write(batch, path, checkpoint !== undefined);
   } catch (error) {
     // Frees what the batch holds; does nothing once it was written.
     await batch.close();
@@ -306,18 +316,19 @@ async function readCheckpoint(
   path: string,
   snapshot: LevelSnapshot | undefined,
 ): Promise<StateCheckpoint> {
-  let sealed: Buffer | undefined;
+  let envelope: Buffer | undefined;
   try {
-    sealed = await database.get(checkpointKey, snapshot === undefined ? {} : { snapshot });
+    envelope = await database.get(checkpointKey, snapshot === undefined ? {} : { snapshot });
   } catch (error) {
     throw levelError(path, 'read the checkpoint', error);
   }
   // Every state has had a checkpoint since it was sealed: without one, records were lost.
-  if (sealed === undefined)
+  if (envelope === undefined)
     throw new StorageError('damaged', path, 'has lost its checkpoint, and possibly other records');
-  const mark = decodeStateCheckpoint(decodeEnvelope(checkpointKey, sealed, path));
-  if (mark === undefined) throw new StorageError('damaged', path, 'its checkpoint cannot be read by this version');
-  return mark;
+  const checkpoint = decodeStateCheckpoint(decodeEnvelope(checkpointKey, envelope, path));
+  if (checkpoint === undefined)
+    throw new StorageError('damaged', path, 'its checkpoint cannot be read by this version');
+  return checkpoint;
 }
 
 async function* readPairs(
@@ -327,12 +338,12 @@ async function* readPairs(
   snapshot: LevelSnapshot | undefined,
   keys: KeyRange = allKeys,
 ): AsyncGenerator<readonly StateChange[], void, undefined> {
-  for await (const pairs of readSealed(database, path, batchMax, snapshot, keys)) {
-    yield pairs.map(([key, sealed]) => ({ key, value: decodeEnvelope(key, sealed, path) }));
+  for await (const pairs of readEnvelope(database, path, batchMax, snapshot, keys)) {
+    yield pairs.map(([key, envelope]) => ({ key, value: decodeEnvelope(key, envelope, path) }));
   }
 }
 
-async function* readSealed(
+async function* readEnvelope(
   database: LevelDatabase,
   path: string,
   batchMax: number,
@@ -380,9 +391,9 @@ export async function takeInSlices(changes: Iterable<StateChange>, clock: Clock,
       sliceBytes = 0;
     }
     const key = encodeStateKey(change.key);
-    const sealed = change.value === undefined ? undefined : encodeEnvelope(key, change.value);
-    take(key, sealed);
+    const envelope = change.value === undefined ? undefined : encodeEnvelope(key, change.value);
+    take(key, envelope);
     sliceChanges += 1;
-    sliceBytes += key.length + (sealed?.length ?? 0);
+    sliceBytes += key.length + (envelope?.length ?? 0);
   }
 }

@@ -26,13 +26,13 @@ export const startupCacheName = 'FLAT';
 export const cacheCheckpointName = 'FLAT-MARK';
 
 const magic = Buffer.from('RCFLAT02');
-const sealAt = magic.length + 4;
-const headBytes = sealAt + 32;
+const checksumAt = magic.length + 4;
+const headBytes = checksumAt + 32;
 /** The files of LevelDB that hold data. */
 const levelFile = /^(?:CURRENT|MANIFEST-\d+|\d+\.(?:log|ldb|sst))$/;
 
 export interface StartupCacheSource {
-  readonly mark: StateCheckpoint;
+  readonly checkpoint: StateCheckpoint;
   /** All records in byte order of keys. */
   readonly batches: AsyncIterable<readonly StateChange[] | HeldRange>;
   /** Closes LevelDB. Called after the last record. */
@@ -59,11 +59,11 @@ export async function writeStartupCache(directory: string, source: StartupCacheS
       }
       if (!packer.isEmpty) await writeBlock();
       await source.close();
-      const head = headOf(packer.checksum, source.mark, await describeLevelFiles(directory, throwIfLate));
+      const head = headOf(packer.checksum, source.checkpoint, await describeLevelFiles(directory, throwIfLate));
       await awaitPool(file.write(head, 0, head.length, 0));
     });
-    const mark = encodeEnvelope(checkpointKey, encodeStateCheckpoint(source.mark));
-    await awaitPool(writeFile(join(directory, cacheCheckpointName), mark, { mode: 0o600 }));
+    const checkpoint = encodeEnvelope(checkpointKey, encodeStateCheckpoint(source.checkpoint));
+    await awaitPool(writeFile(join(directory, cacheCheckpointName), checkpoint, { mode: 0o600 }));
   } catch (error) {
     await removeStartupCache(directory);
     throw error;
@@ -80,16 +80,16 @@ function* packBatch(batch: readonly StateChange[], packer: BlockPacker): Iterabl
  */
 export async function findStartupCache(
   directory: string,
-): Promise<(mark: StateCheckpoint) => StartupCache | undefined> {
+): Promise<(checkpoint: StateCheckpoint) => StartupCache | undefined> {
   try {
     const head = await readHead(directory);
     const checksum = head.readUInt32LE(magic.length);
     const files = await describeLevelFiles(directory, () => undefined);
-    const flat: StartupCache = {
+    const startupCache: StartupCache = {
       checksum,
       read: (add) => withFile(join(directory, startupCacheName), 'r', (file) => readBlocks(file, checksum, add)),
     };
-    return (mark) => (head.equals(headOf(checksum, mark, files)) ? flat : undefined);
+    return (checkpoint) => (head.equals(headOf(checksum, checkpoint, files)) ? startupCache : undefined);
   } catch {
     // Ignore the cache: LevelDB has all the data, and reports problems with its own files.
     return () => undefined;
@@ -101,11 +101,11 @@ export async function findStartupCacheCopy(directory: string): Promise<StartupCa
   const head = await readHead(directory).catch(() => undefined);
   if (head?.length !== headBytes || !magic.equals(head.subarray(0, magic.length))) return undefined;
   const checksum = head.readUInt32LE(magic.length);
-  const mark = await awaitPool(readFile(join(directory, cacheCheckpointName)))
-    .then((sealed) => decodeStateCheckpoint(decodeEnvelope(checkpointKey, sealed, cacheCheckpointName)))
+  const checkpoint = await awaitPool(readFile(join(directory, cacheCheckpointName)))
+    .then((envelope) => decodeStateCheckpoint(decodeEnvelope(checkpointKey, envelope, cacheCheckpointName)))
     .catch(() => undefined);
   return {
-    mark,
+    checkpoint,
     read: (add, afterBlock) =>
       withFile(join(directory, startupCacheName), 'r', (file) => readBlocks(file, checksum, add, afterBlock)),
   };
@@ -158,11 +158,14 @@ async function readBlocks(
   if (checksum !== last) throw new Error('blocks are missing at the end');
 }
 
-function headOf(checksum: number, mark: StateCheckpoint, files: string): Buffer {
+function headOf(checksum: number, checkpoint: StateCheckpoint, files: string): Buffer {
   const head = Buffer.concat([magic], headBytes);
   head.writeUInt32LE(checksum, magic.length);
-  const seal = createHash('sha256').update(head.subarray(0, sealAt)).update(encodeStateCheckpoint(mark)).update(files);
-  seal.digest().copy(head, sealAt);
+  const digest = createHash('sha256')
+    .update(head.subarray(0, checksumAt))
+    .update(encodeStateCheckpoint(checkpoint))
+    .update(files);
+  digest.digest().copy(head, checksumAt);
   return head;
 }
 

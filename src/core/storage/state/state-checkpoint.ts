@@ -15,13 +15,19 @@ export const emptyStateCheckpoint: StateCheckpoint = {
 const fields = ['index', 'term', 'prefixHash', 'revision', 'stateHash'] as const;
 
 /** Throws InvariantError unless every field is in its range; called before a checkpoint is written or sent. */
-export function assertStateCheckpoint(mark: StateCheckpoint): void {
+export function assertStateCheckpoint(checkpoint: StateCheckpoint): void {
   for (const name of ['index', 'term', 'revision'] as const) {
-    assertSafeInteger(mark[name], `state checkpoint: ${name}`);
-    assert(mark[name] >= 0, () => `state checkpoint: ${name} is ${mark[name]}`);
+    assertSafeInteger(checkpoint[name], `state checkpoint: ${name}`);
+    assert(checkpoint[name] >= 0, () => `state checkpoint: ${name} is ${checkpoint[name]}`);
   }
-  assert(isHex(mark.prefixHash, 16), () => `state checkpoint: prefix hash is ${JSON.stringify(mark.prefixHash)}`);
-  assert(isHex(mark.stateHash, 32), () => `state checkpoint: state hash is ${JSON.stringify(mark.stateHash)}`);
+  assert(
+    isHex(checkpoint.prefixHash, 16),
+    () => `state checkpoint: prefix hash is ${JSON.stringify(checkpoint.prefixHash)}`,
+  );
+  assert(
+    isHex(checkpoint.stateHash, 32),
+    () => `state checkpoint: state hash is ${JSON.stringify(checkpoint.stateHash)}`,
+  );
 }
 
 /** Asserts that index, term and revision never decrease between checkpoints. */
@@ -44,8 +50,8 @@ export function sameCheckpoint(one: StateCheckpoint, other: StateCheckpoint): bo
 }
 
 /** Encodes the checkpoint with a fixed field order. */
-export function encodeStateCheckpoint(mark: StateCheckpoint): Buffer {
-  return Buffer.from(JSON.stringify(Object.fromEntries(fields.map((name) => [name, mark[name]]))));
+export function encodeStateCheckpoint(checkpoint: StateCheckpoint): Buffer {
+  return Buffer.from(JSON.stringify(Object.fromEntries(fields.map((name) => [name, checkpoint[name]]))));
 }
 
 /** The reverse of `encodeStateCheckpoint`; undefined for anything else, also for an unknown or missing field. */

@@ -25,10 +25,10 @@ export interface StateDirectoryOptions {
   /** The directory below the root of `disk`. Default 'state'. */
   readonly folder?: string;
   /**
-   * How to handle a corrupt pointer or active state. 'refuse' (default) throws. 'start-over' replaces it with an empty
+   * How to handle a corrupt pointer or active state. 'reject' (default) throws. 'start-over' replaces it with an empty
    * state at index 0, to be filled from the log or a peer's snapshot.
    */
-  readonly damaged?: 'refuse' | 'start-over';
+  readonly ifCorrupt?: 'reject' | 'start-over';
   /** Called after each step. Throwing from it simulates a crash at that point. */
   readonly onStep?: (step: StateStep) => void;
 }
@@ -113,9 +113,9 @@ class PointedStateDirectory implements StateDirectory {
       assert(own !== undefined && staged === own, 'activation of a state that is not the staged one');
       const { sealed } = own;
       assert(sealed !== undefined, 'activation of a state that is not sealed');
-      const { mark, membership } = sealed;
-      const base = { index: mark.index, term: mark.term, hash: mark.prefixHash };
-      return this.#switchTo(own, mark, { base, membership });
+      const { checkpoint, membership } = sealed;
+      const base = { index: checkpoint.index, term: checkpoint.term, hash: checkpoint.prefixHash };
+      return this.#switchTo(own, checkpoint, { base, membership });
     });
   }
 
@@ -138,7 +138,7 @@ class PointedStateDirectory implements StateDirectory {
 
   async close(): Promise<void> {
     this.#stop.fail(new StorageError('refused', this.#folder, 'closed'));
-    await this.#staged?.letGo();
+    await this.#staged?.release();
     await this.#active?.store.close();
   }
 
@@ -173,14 +173,14 @@ class PointedStateDirectory implements StateDirectory {
   /** The pointer is updated last. Its rename atomically activates the new state. */
   async #switchTo(
     staged: StagedDirectory,
-    mark: StateCheckpoint,
+    checkpoint: StateCheckpoint,
     installed: InstalledBase | undefined,
   ): Promise<StateStore> {
     const { disk, engine } = this.#options;
     const { number } = staged;
     const store = await engine.open(this.#path(number));
     try {
-      if (!sameCheckpoint(store.mark, mark)) {
+      if (!sameCheckpoint(store.checkpoint, checkpoint)) {
         throw new StorageError(
           'damaged',
           this.#path(number),
@@ -236,7 +236,7 @@ interface StagedDirectoryOptions {
 
 class StagedDirectory implements StagedState {
   readonly #options: StagedDirectoryOptions;
-  #sealed: { readonly mark: StateCheckpoint; readonly membership: MembershipRecord } | undefined;
+  #sealed: { readonly checkpoint: StateCheckpoint; readonly membership: MembershipRecord } | undefined;
   #discarded = false;
 
   constructor(options: StagedDirectoryOptions) {
@@ -247,7 +247,7 @@ class StagedDirectory implements StagedState {
     return this.#options.number;
   }
 
-  get sealed(): { readonly mark: StateCheckpoint; readonly membership: MembershipRecord } | undefined {
+  get sealed(): { readonly checkpoint: StateCheckpoint; readonly membership: MembershipRecord } | undefined {
     return this.#sealed;
   }
 
@@ -258,17 +258,17 @@ class StagedDirectory implements StagedState {
     });
   }
 
-  seal(mark: StateCheckpoint, membership: MembershipRecord): Promise<void> {
+  seal(checkpoint: StateCheckpoint, membership: MembershipRecord): Promise<void> {
     return this.#options.stop.guard(async () => {
-      await this.sealAs(mark);
-      this.#sealed = { mark, membership };
+      await this.sealAs(checkpoint);
+      this.#sealed = { checkpoint, membership };
     });
   }
 
   /** Like `seal`, for a state that does not come from a snapshot. */
-  async sealAs(mark: StateCheckpoint): Promise<void> {
+  async sealAs(checkpoint: StateCheckpoint): Promise<void> {
     assert(this.#sealed === undefined && !this.#discarded, 'the staged state is already sealed or discarded');
-    await this.#options.state.seal(mark);
+    await this.#options.state.seal(checkpoint);
     await this.#options.sealDirectory();
   }
 
@@ -283,7 +283,7 @@ class StagedDirectory implements StagedState {
   }
 
   /** Closes its files and leaves them for the next start to remove. */
-  async letGo(): Promise<void> {
+  async release(): Promise<void> {
     await this.#options.state.close();
   }
 }
@@ -317,7 +317,8 @@ async function orStartOver<T>(options: StateDirectoryOptions, work: () => Promis
   try {
     return await work();
   } catch (error) {
-    if (options.damaged === 'start-over' && error instanceof StorageError && error.kind === 'damaged') return undefined;
+    if (options.ifCorrupt === 'start-over' && error instanceof StorageError && error.kind === 'damaged')
+      return undefined;
     throw error;
   }
 }

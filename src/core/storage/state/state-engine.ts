@@ -22,7 +22,7 @@ export interface UnsealedState {
   /** One at a time; need not be durable before `seal`. */
   add(changes: readonly StateChange[]): Promise<void>;
   /** When it resolves everything added is durable, also the names of the files, and the state is closed. */
-  seal(mark: StateCheckpoint): Promise<void>;
+  seal(checkpoint: StateCheckpoint): Promise<void>;
   /** Closes the files without removing them. Does nothing after `seal`. */
   close(): Promise<void>;
 }

@@ -51,43 +51,43 @@ export function encodeEnvelope(key: Uint8Array, payload: Uint8Array): Buffer {
     payload.length <= stateValueBytesMax,
     () => `state value of ${payload.length} bytes, expected at most ${stateValueBytesMax}: ${shown(asText(key))}`,
   );
-  const sealed = Buffer.allocUnsafe(envelopeHeadBytes + payload.length);
-  sealed[0] = envelopeFormat;
-  sealed.writeUInt32BE(checksum(envelopeFormat, key, payload), 1);
-  sealed.set(payload, envelopeHeadBytes);
-  return sealed;
+  const envelope = Buffer.allocUnsafe(envelopeHeadBytes + payload.length);
+  envelope[0] = envelopeFormat;
+  envelope.writeUInt32BE(checksum(envelopeFormat, key, payload), 1);
+  envelope.set(payload, envelopeHeadBytes);
+  return envelope;
 }
 
 /**
- * The payload of an envelope, as a view of `sealed`.
+ * The payload of an envelope, as a view of `envelope`.
  *
  * @param key The key as bytes or text. Invalid UTF-8 changes when decoded to text, and then fails the checksum.
  * @param file Path of the directory that it was read from, for the error.
  * @throws StorageError 'damaged' naming the key.
  */
-export function decodeEnvelope(key: Uint8Array | string, sealed: Buffer, file: string): Buffer {
-  if (sealed.length < envelopeHeadBytes) {
-    throw damagedValue(key, file, `has ${sealed.length} bytes, its envelope alone takes ${envelopeHeadBytes}`);
+export function decodeEnvelope(key: Uint8Array | string, envelope: Buffer, file: string): Buffer {
+  if (envelope.length < envelopeHeadBytes) {
+    throw corruptValue(key, file, `has ${envelope.length} bytes, its envelope alone takes ${envelopeHeadBytes}`);
   }
-  const format = sealed.readUInt8(0);
+  const format = envelope.readUInt8(0);
   if (format !== envelopeFormat) {
-    throw damagedValue(key, file, `has format ${format}, this version knows only ${envelopeFormat}`);
+    throw corruptValue(key, file, `has format ${format}, this version knows only ${envelopeFormat}`);
   }
-  const payload = sealed.subarray(envelopeHeadBytes);
-  const stored = sealed.readUInt32BE(1);
+  const payload = envelope.subarray(envelopeHeadBytes);
+  const stored = envelope.readUInt32BE(1);
   const computed = checksum(format, key, payload);
   if (stored !== computed) {
-    throw damagedValue(key, file, `has checksum ${hex(computed)}, its envelope says ${hex(stored)}`);
+    throw corruptValue(key, file, `has checksum ${hex(computed)}, its envelope says ${hex(stored)}`);
   }
   return payload;
 }
 
 /** Whether `decodeEnvelope` would open it. `joined` holds the key and then the payload, so one call of zlib is enough. */
-export function envelopeMatches(sealed: Buffer, joined: Uint8Array): boolean {
+export function envelopeMatches(envelope: Buffer, joined: Uint8Array): boolean {
   return (
-    sealed.length >= envelopeHeadBytes &&
-    sealed[0] === envelopeFormat &&
-    sealed.readUInt32BE(1) === crc32(joined, envelopeFormat)
+    envelope.length >= envelopeHeadBytes &&
+    envelope[0] === envelopeFormat &&
+    envelope.readUInt32BE(1) === crc32(joined, envelopeFormat)
   );
 }
 
@@ -95,7 +95,7 @@ function checksum(format: number, key: Uint8Array | string, payload: Uint8Array)
   return crc32(payload, crc32(key, format));
 }
 
-function damagedValue(key: Uint8Array | string, file: string, problem: string): StorageError {
+function corruptValue(key: Uint8Array | string, file: string, problem: string): StorageError {
   return new StorageError('damaged', file, `the value of key ${shown(asText(key))} ${problem}`);
 }
 

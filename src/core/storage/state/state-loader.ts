@@ -7,7 +7,7 @@ const loadBatchMax = 500;
 
 /** The destination of a load. Calls come in the order begin, add (in byte order of keys), finish. */
 export interface StateSink {
-  begin(mark: StateCheckpoint): void;
+  begin(checkpoint: StateCheckpoint): void;
   /** The sink may retain the key and value. */
   add(key: string, value: Uint8Array): void;
   /** The hash of all that was added, computed anew. */
@@ -23,12 +23,12 @@ export interface StateSink {
  * StorageError from the sink is rethrown.
  */
 export async function loadState(
-  store: Pick<StateStore, 'mark' | 'readAll'>,
+  store: Pick<StateStore, 'checkpoint' | 'readAll'>,
   sink: StateSink,
 ): Promise<{ readonly keys: number }> {
-  const { mark } = store;
-  assertStateCheckpoint(mark);
-  sink.begin(mark);
+  const { checkpoint } = store;
+  assertStateCheckpoint(checkpoint);
+  sink.begin(checkpoint);
   let keys = 0;
   for await (const batch of store.readAll(loadBatchMax)) {
     for (const { key, value } of batch) {
@@ -38,12 +38,12 @@ export async function loadState(
     keys += batch.length;
   }
   const { stateHash } = load(undefined, () => sink.finish());
-  if (stateHash === mark.stateHash) return { keys };
+  if (stateHash === checkpoint.stateHash) return { keys };
   throw new StorageError(
     'damaged',
     'state',
-    `the content of ${keys} keys at index ${mark.index}, revision ${mark.revision}, has the hash ${stateHash}, ` +
-      `but ${mark.stateHash} was stored with it`,
+    `the content of ${keys} keys at index ${checkpoint.index}, revision ${checkpoint.revision}, has the hash ${stateHash}, ` +
+      `but ${checkpoint.stateHash} was stored with it`,
   );
 }
 

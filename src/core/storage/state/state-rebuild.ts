@@ -11,7 +11,7 @@ const folder = 'state';
 /** The condition of the store at startup. */
 export interface StoredState {
   /** Undefined if it is unreadable. */
-  readonly mark: StateCheckpoint | undefined;
+  readonly checkpoint: StateCheckpoint | undefined;
   readonly isCorrupt: boolean;
 }
 
@@ -29,11 +29,12 @@ export async function rebuildState(disk: Disk, engine: StateEngine, stored: Stor
   const copy = await engine.findCopy(`${folder}/${stateName(pointer.active)}`);
   if (copy === undefined) return false;
   // Earlier versions wrote no checkpoint with the cache.
-  const mark = copy.mark ?? stored.mark;
-  if (mark === undefined) throw new Error('its log position is unknown');
-  if (!stored.isCorrupt && mark.index <= (stored.mark?.index ?? 0)) return false;
+  const checkpoint = copy.checkpoint ?? stored.checkpoint;
+  if (checkpoint === undefined) throw new Error('its log position is unknown');
+  if (!stored.isCorrupt && checkpoint.index <= (stored.checkpoint?.index ?? 0)) return false;
   const baseIndex = (await readCheckpoint(disk))?.base.index ?? 0;
-  if (mark.index < baseIndex) throw new Error(`it ends at index ${mark.index}, but the log begins after ${baseIndex}`);
+  if (checkpoint.index < baseIndex)
+    throw new Error(`it ends at index ${checkpoint.index}, but the log begins after ${baseIndex}`);
 
   const active = 1 + Math.max(...(await disk.list(folder)).map((name) => stateNumber(name) ?? 0));
   const path = `${folder}/${stateName(active)}`;
@@ -41,8 +42,8 @@ export async function rebuildState(disk: Disk, engine: StateEngine, stored: Stor
   try {
     state = await engine.create(path);
     const hash = await copyRecords(copy, state);
-    if (hash !== mark.stateHash) throw new Error(`its state hash is ${hash}, expected ${mark.stateHash}`);
-    await state.seal(mark);
+    if (hash !== checkpoint.stateHash) throw new Error(`its state hash is ${hash}, expected ${checkpoint.stateHash}`);
+    await state.seal(checkpoint);
   } catch (error) {
     await state?.close();
     await engine.remove(path);

@@ -26,23 +26,23 @@ export interface StateCheckpoint {
  */
 export interface StateStore {
   /** Checkpoint of the last flush; index 0 in a new store. */
-  readonly mark: StateCheckpoint;
+  readonly checkpoint: StateCheckpoint;
   /** All key/value pairs in byte order of keys, in batches of at most `batchMax`; checks each envelope. */
   readAll(batchMax: number): AsyncIterable<readonly StateChange[]>;
   /**
    * Writes the changes and the new checkpoint in one atomic, synced batch, built in slices so as not to block the event
    * loop. One at a time. After a failure the store rejects every call.
    */
-  flush(changes: Iterable<StateChange>, mark: StateCheckpoint): Promise<void>;
+  flush(changes: Iterable<StateChange>, checkpoint: StateCheckpoint): Promise<void>;
   /** Makes the directory's own entries durable; needed before a log prefix is dropped. */
   syncDirectory(): Promise<void>;
   /** A consistent view of one checkpoint, unaffected by later flushes. Close it when done. */
   openSnapshot(): Promise<StateSnapshot>;
   close(): Promise<void>;
   /** The startup cache from the last shutdown, if it matches the state as opened. Only LevelDB has one. */
-  readonly flat?: StartupCache | undefined;
+  readonly startupCache?: StartupCache | undefined;
   /** Removes the startup cache, valid or not. Call it only after the store has been verified. Never rejects. */
-  removeFlat?(): Promise<void>;
+  removeStartupCache?(): Promise<void>;
   /**
    * Passes all records to `add` in byte order of keys, while another thread reads them. Nothing else may use the store
    * meanwhile. Returns false if a thread is not worthwhile, or it failed, or `add` threw.
@@ -52,10 +52,10 @@ export interface StateStore {
    * Writes the startup cache and closes the store. No flush may be running. A failure leaves no file, and `close`
    * must still be called.
    *
-   * @param held Records as of `mark` that need not be read from the store, in order of their prefixes.
+   * @param held Records as of `checkpoint` that need not be read from the store, in order of their prefixes.
    * @param isLate Asked before each step. True: give up.
    */
-  closeWithFlat?(held: readonly HeldRange[], isLate: () => boolean): Promise<void>;
+  closeWithStartupCache?(held: readonly HeldRange[], isLate: () => boolean): Promise<void>;
 }
 
 /** Receives a record whose value directly follows its key. The bytes are valid only during the call. */
@@ -72,13 +72,13 @@ export interface StartupCache {
 /** A startup cache as the source of a repair. Its state hash must still be verified. */
 export interface StartupCacheCopy {
   /** Undefined if it is missing or corrupt. */
-  readonly mark: StateCheckpoint | undefined;
+  readonly checkpoint: StateCheckpoint | undefined;
   /** As `StartupCache.read`, but the bytes of a block stay valid until `afterBlock` resolves. */
   read(add: PackedRecordSink, afterBlock: () => Promise<void>): Promise<void>;
 }
 
 export interface StateSnapshot {
-  readonly mark: StateCheckpoint;
+  readonly checkpoint: StateCheckpoint;
   /** As StateStore.readAll. */
   read(batchMax: number): AsyncIterable<readonly StateChange[]>;
   close(): Promise<void>;
@@ -88,7 +88,7 @@ export interface StateSnapshot {
 export interface StagedState {
   add(changes: readonly StateChange[]): Promise<void>;
   /** Writes the checkpoint, closes and syncs every file and the directory: ready to be made active. */
-  seal(mark: StateCheckpoint, membership: MembershipRecord): Promise<void>;
+  seal(checkpoint: StateCheckpoint, membership: MembershipRecord): Promise<void>;
   discard(): Promise<void>;
 }
 

@@ -62,24 +62,24 @@ export class KeyPaths implements PathHandler {
     this.#waiting = waiting;
   }
 
-  async answer(asked: ConsulRequest, key: string): Promise<ConsulResponse> {
-    const { namespace, parameters, request } = asked;
+  async respond(consulRequest: ConsulRequest, key: string): Promise<ConsulResponse> {
+    const { namespace, parameters, request } = consulRequest;
     const name = { namespace, key };
     const isPrefix = parameters.has('recurse') || parameters.has('keys');
     if (key === '' && !isPrefix) throw new BadRequest('Missing key name');
     checkName(key, isPrefix);
-    if (request.method === 'PUT') return { body: await this.#put(name, asked) };
-    if (request.method === 'DELETE') return { body: await this.#delete(name, asked) };
-    if (!isRead(asked)) throw new WrongMethod(request, 'GET, PUT, DELETE');
-    return isPrefix ? this.#list(key, asked) : this.#get(key, asked);
+    if (request.method === 'PUT') return { body: await this.#put(name, consulRequest) };
+    if (request.method === 'DELETE') return { body: await this.#delete(name, consulRequest) };
+    if (!isRead(consulRequest)) throw new WrongMethod(request, 'GET, PUT, DELETE');
+    return isPrefix ? this.#list(key, consulRequest) : this.#get(key, consulRequest);
   }
 
-  async #get(key: string, asked: ConsulRequest): Promise<ConsulResponse> {
+  async #get(key: string, request: ConsulRequest): Promise<ConsulResponse> {
     const { access, replica } = this.#options;
-    const { caller, namespace, parameters, work } = asked;
+    const { caller, namespace, parameters, work } = request;
     const scope = configScope(namespace);
     const authorize = (): unknown => access.check('ConfigGet', caller, () => [`${namespace}/${key}`]);
-    const index = await this.#waiting.until(asked, {
+    const index = await this.#waiting.until(request, {
       authorize,
       ...this.#changes.subject(scope, (id) => id === key, key),
     });
@@ -91,15 +91,15 @@ export class KeyPaths implements PathHandler {
     return this.#response([record], this.#waiting.at(record.modifyRevision));
   }
 
-  async #list(prefix: string, asked: ConsulRequest): Promise<ConsulResponse> {
+  async #list(prefix: string, request: ConsulRequest): Promise<ConsulResponse> {
     const { access } = this.#options;
-    const { caller, namespace, parameters, work } = asked;
+    const { caller, namespace, parameters, work } = request;
     const scope = configScope(namespace);
     const authorize = (): unknown => access.check('ConfigList', caller, () => [`${namespace}/${prefix}*`]);
     const matches = (id: string): boolean =>
       isBelow(prefix, id) &&
       (access.enforcement !== 'on' || access.may(caller.actor, 'read', `${namespace}/${id}`, 'key'));
-    const index = await this.#waiting.until(asked, { authorize, ...this.#changes.subject(scope, matches) });
+    const index = await this.#waiting.until(request, { authorize, ...this.#changes.subject(scope, matches) });
     const read = (table: TableReader, afterId: string): Iterable<TableRecord> =>
       visibleRecords(access, caller, {
         namespace,
@@ -157,8 +157,8 @@ export class KeyPaths implements PathHandler {
     return failures.length === 0;
   }
 
-  async #delete({ key, namespace }: KeyName, asked: ConsulRequest): Promise<boolean> {
-    const { caller, parameters } = asked;
+  async #delete({ key, namespace }: KeyName, request: ConsulRequest): Promise<boolean> {
+    const { caller, parameters } = request;
     const { keys } = this.#options;
     const isAny = !parameters.has('cas');
     if (!parameters.has('recurse')) {
@@ -168,14 +168,14 @@ export class KeyPaths implements PathHandler {
       return (await keys.make({ namespace, steps: [step] }, caller)).failures.length === 0;
     }
     if (!isAny) throw new BadRequest('Conflicting flags: choose one of cas, recurse');
-    await this.#deleteTree(key, asked);
+    await this.#deleteTree(key, request);
     return true;
   }
 
   /** Deletes the keys that exist after a read barrier, in as many commands as they need. */
-  async #deleteTree(prefix: string, asked: ConsulRequest): Promise<void> {
+  async #deleteTree(prefix: string, request: ConsulRequest): Promise<void> {
     const { access, clock, keys, replica } = this.#options;
-    const { caller, namespace } = asked;
+    const { caller, namespace } = request;
     await retried(() => replica.readBarrier(), clock);
     access.check('ConfigTxn', caller, () => [`${namespace}/${prefix}*`]);
     const { revision } = replica.state.position;
@@ -196,7 +196,7 @@ export class KeyPaths implements PathHandler {
         if (isMore) break;
       }
       if (steps.length > 0) await keys.make({ namespace, steps }, caller);
-      else if (isMore) await asked.work.pause();
+      else if (isMore) await request.work.pause();
     }
   }
 }

@@ -43,9 +43,9 @@ export interface SessionsOptions {
   readonly replica: FollowedReplica & { readonly memberId: string };
 }
 
-const bounds = {
+const limits = {
   bodyBytesMax: 64 * 1024,
-  /** The JSON of `About`. */
+  /** The JSON of `SessionDetails`. */
   aboutLengthMax: 8 * 1024,
   checksMax: 128,
   ttlMsMin: 10_000,
@@ -61,7 +61,7 @@ const secondsFactor = 1_000 * nanosecondsPerMs;
 const sessionId = /^([0-9a-f]{8})-([0-9a-f]{4})-8([0-9a-f]{3})-8000-000000000000$/;
 
 /** Fields of a session that are only stored and returned. */
-interface About {
+interface SessionDetails {
   readonly name: string;
   readonly node: string;
   readonly ttl: string;
@@ -86,30 +86,30 @@ export class SessionPaths implements PathHandler {
     this.#waiting = waiting;
   }
 
-  async answer(asked: ConsulRequest, path: string): Promise<ConsulResponse | undefined> {
+  async respond(request: ConsulRequest, path: string): Promise<ConsulResponse | undefined> {
     const [, call = '', id = ''] = /^([^/]*)\/?(.*)$/s.exec(path) ?? [];
-    if (call === 'info' || call === 'list' || call === 'node') return this.#read(asked, call, id);
+    if (call === 'info' || call === 'list' || call === 'node') return this.#read(request, call, id);
     if (call !== 'create' && call !== 'renew' && call !== 'destroy') return undefined;
-    requireMethod('PUT', asked);
-    if (call === 'create') return { body: { ID: await this.#open(asked) } };
+    requireMethod('PUT', request);
+    if (call === 'create') return { body: { ID: await this.#open(request) } };
     if (id === '') throw new BadRequest('Missing session');
     const { keys } = this.#options;
     const leaseId = leaseOf(id);
     if (call === 'destroy') {
-      if (leaseId !== undefined) await keys.endSession(leaseId, asked.caller);
+      if (leaseId !== undefined) await keys.endSession(leaseId, request.caller);
       return { body: true };
     }
-    const session = leaseId === undefined ? undefined : await keys.renewSession(leaseId, asked.caller);
+    const session = leaseId === undefined ? undefined : await keys.renewSession(leaseId, request.caller);
     if (session === undefined) throw new NotFound(`Session id '${id}' not found`);
     return { body: [this.#shown(session)] };
   }
 
-  async #read(asked: ConsulRequest, call: 'info' | 'list' | 'node', name: string): Promise<ConsulResponse> {
-    requireMethod('GET', asked);
+  async #read(request: ConsulRequest, call: 'info' | 'list' | 'node', name: string): Promise<ConsulResponse> {
+    requireMethod('GET', request);
     const { changes, keys, replica } = this.#options;
-    const { caller, namespace } = asked;
+    const { caller, namespace } = request;
     const authorize = (): void => keys.authorizeSessionList(caller);
-    const index = await this.#waiting.until(asked, { authorize, ...changes.subject(keySessionsScope, () => true) });
+    const index = await this.#waiting.until(request, { authorize, ...changes.subject(keySessionsScope, () => true) });
     const found =
       call === 'info' ? [keySessionIn(replica.state.table(configTableName), leaseOf(name) ?? 0)] : this.#all();
     const body = LazyJson.array(found, (session) => {
@@ -129,11 +129,11 @@ export class SessionPaths implements PathHandler {
     }
   }
 
-  async #open(asked: ConsulRequest): Promise<string> {
-    const { caller, namespace, request } = asked;
+  async #open(consulRequest: ConsulRequest): Promise<string> {
+    const { caller, namespace, request } = consulRequest;
     const { replica } = this.#options;
     await needFeature(replica, 'session', 'key-sessions');
-    const body = await bodyOf(request, bounds.bodyBytesMax);
+    const body = await bodyOf(request, limits.bodyBytesMax);
     const fields = new Fields(body.length === 0 ? {} : (parseJson(body) ?? {}), '');
     const behavior = fields.text('Behavior');
     if (!['', 'release', 'delete'].includes(behavior)) {
@@ -141,18 +141,18 @@ export class SessionPaths implements PathHandler {
     }
     const checks = fields.texts('Checks');
     const hasDefault = !fields.isGiven('NodeChecks') && (checks.length > 0 || !fields.isGiven('Checks'));
-    const about: About = {
+    const about: SessionDetails = {
       name: fields.text('Name'),
-      node: fields.text('Node') || this.#nodeOf(asked),
+      node: fields.text('Node') || this.#nodeOf(consulRequest),
       ttl: fields.text('TTL'),
       nodeChecks: hasDefault ? [serfHealth.id] : fields.texts('NodeChecks'),
       ...(checks.some((id) => id !== serfHealth.id || !hasDefault) && { checks }),
       serviceChecks: fields.parts('ServiceChecks').map((each) => ({ ID: each.text('ID'), Namespace: '' })),
     };
-    if (JSON.stringify(about).length > bounds.aboutLengthMax) {
-      throw new BadRequest(`Name, Node and checks are longer than ${bounds.aboutLengthMax} characters; shorten them`);
+    if (JSON.stringify(about).length > limits.aboutLengthMax) {
+      throw new BadRequest(`Name, Node and checks are longer than ${limits.aboutLengthMax} characters; shorten them`);
     }
-    const bound = await this.#boundChecks(about, asked);
+    const bound = await this.#boundChecks(about, consulRequest);
     const session: Omit<KeySession, 'leaseId'> = {
       namespace,
       ttlMs: ttlMsOf(about.ttl),
@@ -163,26 +163,26 @@ export class SessionPaths implements PathHandler {
     return sessionIdOf(await this.#options.keys.openSession(session, caller));
   }
 
-  #nodeOf(asked: ConsulRequest): string {
-    return this.#options.nodeOf?.(asked) ?? this.#options.replica.memberId;
+  #nodeOf(request: ConsulRequest): string {
+    return this.#options.nodeOf?.(request) ?? this.#options.replica.memberId;
   }
 
   /** Rejects a session whose node or checks do not exist, or whose checks are critical. */
   async #boundChecks(
-    { checks = [], node, nodeChecks, serviceChecks }: About,
-    asked: ConsulRequest,
+    { checks = [], node, nodeChecks, serviceChecks }: SessionDetails,
+    request: ConsulRequest,
   ): Promise<readonly BoundCheck[]> {
     const { members, replica, writer } = this.#options;
     const ids = new Set([...checks, ...nodeChecks, ...serviceChecks.map(({ ID }) => ID)]);
-    if (ids.size > bounds.checksMax) throw new BadRequest(`A session can name at most ${bounds.checksMax} checks`);
-    await writer.caughtUp(asked.signal);
-    const isImplicit = node === this.#nodeOf(asked) || members.withId(node) !== undefined;
-    if (!isImplicit && writer.registered.onNode(asked.namespace, node).length === 0) {
+    if (ids.size > limits.checksMax) throw new BadRequest(`A session can name at most ${limits.checksMax} checks`);
+    await writer.caughtUp(request.signal);
+    const isImplicit = node === this.#nodeOf(request) || members.withId(node) !== undefined;
+    if (!isImplicit && writer.registered.onNode(request.namespace, node).length === 0) {
       throw new ServerError(`Missing node registration for ${JSON.stringify(node)}: register it first`);
     }
-    const record = writer.registered.recordEntry(asked.namespace, node);
+    const record = writer.registered.recordEntry(request.namespace, node);
     const bound = [...ids].flatMap((id) => {
-      if (id !== serfHealth.id) return this.#checkWithId(id, node, asked);
+      if (id !== serfHealth.id) return this.#checkWithId(id, node, request);
       // Without an agent, nothing proves that a node is dead.
       return record?.checkIds.includes(id) ? { name: record.name, id } : [];
     });
@@ -194,16 +194,16 @@ export class SessionPaths implements PathHandler {
   /**
    * Without an agent, a program may not know its node's name, so the caller's node or the only match is accepted too.
    */
-  #checkWithId(id: string, node: string, asked: ConsulRequest): BoundCheck {
+  #checkWithId(id: string, node: string, request: ConsulRequest): BoundCheck {
     const { access, writer } = this.#options;
-    const all = writer.registered.withCheck(asked.namespace, id);
-    const hasAgent = writer.registered.recordEntry(asked.namespace, node)?.recordFields?.owner !== undefined;
+    const all = writer.registered.withCheck(request.namespace, id);
+    const hasAgent = writer.registered.recordEntry(request.namespace, node)?.recordFields?.owner !== undefined;
     const on = (name: string): typeof all => all.filter((each) => each.node === name);
-    const choices = hasAgent ? [on(node)] : [on(node), on(this.#nodeOf(asked)), all.length === 1 ? all : []];
+    const choices = hasAgent ? [on(node)] : [on(node), on(this.#nodeOf(request)), all.length === 1 ? all : []];
     const matches = choices.find(({ length }) => length > 0) ?? [];
     // Another team may use the same id on this node.
-    const own = matches.filter(({ name }) => mayChange(access, asked.caller, name));
-    const readable = matches.filter(({ name }) => access.sees(asked.caller, serviceTarget(name)));
+    const own = matches.filter(({ name }) => mayChange(access, request.caller, name));
+    const readable = matches.filter(({ name }) => access.sees(request.caller, serviceTarget(name)));
     const meant = [own, readable].find(({ length }) => length > 0) ?? matches;
     checkOneService(access, { kind: 'check', id }, meant, 'Send a token that may register only one of them');
     const [found] = meant;
@@ -213,7 +213,7 @@ export class SessionPaths implements PathHandler {
   }
 
   #shown({ about, createRevision, deletesKeys, leaseId, lockDelayMs }: OpenedKeySession): ShownSession {
-    const { checks, name, node, nodeChecks, serviceChecks, ttl } = JSON.parse(about) as About;
+    const { checks, name, node, nodeChecks, serviceChecks, ttl } = JSON.parse(about) as SessionDetails;
     const index = this.#waiting.at(createRevision);
     const shown = {
       ID: sessionIdOf(leaseId),
@@ -249,7 +249,7 @@ export function leaseOf(id: string): number | undefined {
 /** Returns 0 for a session that lives until it is destroyed. */
 function ttlMsOf(ttl: string): number {
   const ms = ttl === '' ? 0 : durationMs(ttl);
-  const { ttlMsMax, ttlMsMin } = bounds;
+  const { ttlMsMax, ttlMsMin } = limits;
   if (ms === 0) return 0;
   if (ms === undefined) throw new ServerError(`Session TTL '${ttl}' invalid: invalid duration; write one like 15s`);
   if (ms < ttlMsMin || ms > ttlMsMax) {
@@ -261,5 +261,5 @@ function ttlMsOf(ttl: string): number {
 
 function lockDelayMsOf(fields: Fields): number {
   const ms = fields.durationMs('LockDelay') ?? lockDelayMsDefault;
-  return Math.min(Math.ceil(ms < secondsMsMax ? ms * secondsFactor : ms), bounds.lockDelayMsMax);
+  return Math.min(Math.ceil(ms < secondsMsMax ? ms * secondsFactor : ms), limits.lockDelayMsMax);
 }

@@ -55,24 +55,24 @@ export class Transactions implements PathHandler {
     this.#waiting = waiting;
   }
 
-  async answer(asked: ConsulRequest, path: string): Promise<ConsulResponse | undefined> {
+  async respond(request: ConsulRequest, path: string): Promise<ConsulResponse | undefined> {
     if (path !== '') return undefined;
-    requireMethod('PUT', asked);
-    const { caller, namespace } = asked;
-    const parsed = (await operationsIn(asked)).map(stepOf);
+    requireMethod('PUT', request);
+    const { caller, namespace } = request;
+    const parsed = (await operationsIn(request)).map(stepOf);
     const steps = parsed.filter((each) => 'kind' in each);
     if (steps.length < parsed.length) return failure(parsed.filter((each) => 'What' in each));
     // Afterwards it would be too late to reject a transaction that writes.
-    if (returnsValues(steps)) await asked.work.reserve(stepLimits.readBytesMax);
-    const answer = await this.#options.keys.make({ namespace, steps }, caller).catch((error: unknown) => {
+    if (returnsValues(steps)) await request.work.reserve(stepLimits.readBytesMax);
+    const response = await this.#options.keys.make({ namespace, steps }, caller).catch((error: unknown) => {
       const isTooLarge = error instanceof RollcallError && error.field === 'operations';
       throw isTooLarge ? new TooLarge(`Cumulative size of key data is too large: ${error.message}`) : error;
     });
-    if (answer.failures.length === 0) {
-      const body = LazyJson.object([{ Results: this.#results(steps, answer), Errors: null }], Object.entries);
+    if (response.failures.length === 0) {
+      const body = LazyJson.object([{ Results: this.#results(steps, response), Errors: null }], Object.entries);
       return { body, isWide: true };
     }
-    const errors = answer.failures.map((each) => {
+    const errors = response.failures.map((each) => {
       return { OpIndex: each.step, What: this.#textOf(each, steps[each.step]) };
     });
     return failure(errors);

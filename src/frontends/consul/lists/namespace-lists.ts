@@ -139,7 +139,7 @@ export class NamespaceLists {
   ): AsyncGenerator<string> {
     const { access, views } = this.#options;
     const reader = access.enforcement === 'on' ? caller.actor : '';
-    const key = JSON.stringify([namespace, parameters.question, reader, access.revision, inputs]);
+    const key = JSON.stringify([namespace, parameters.cacheKey, reader, access.revision, inputs]);
     return this.#shared.of(key, views.version, work, async function* (shared) {
       yield* (await compute(shared)).chunks(shared, parameters.has('pretty'));
     });

@@ -24,13 +24,13 @@ export class CatalogWrites {
     this.#writer = writer;
   }
 
-  async register(asked: ConsulRequest): Promise<ConsulResponse> {
-    const fields = await requestFields(asked);
-    const { namespace } = asked;
+  async register(request: ConsulRequest): Promise<ConsulResponse> {
+    const fields = await requestFields(request);
+    const { namespace } = request;
     const checks = checksByService(fields);
     const service = fields.part('Service');
     if (service?.has('Service') === false && !service.has('Name')) throw new ServerError('Must provide service name');
-    await this.#writer.write(asked, (draft) => {
+    await this.#writer.write(request, (draft) => {
       const own = this.#nodeIn(fields, namespace);
       const node = { name: own.name, address: own.address };
       if (service !== undefined) {
@@ -54,33 +54,33 @@ export class CatalogWrites {
     return { body: true };
   }
 
-  async deregister(asked: ConsulRequest): Promise<ConsulResponse> {
-    const fields = await requestFields(asked);
+  async deregister(request: ConsulRequest): Promise<ConsulResponse> {
+    const fields = await requestFields(request);
     const [node, serviceId, checkId] = [fields.text('Node'), fields.text('ServiceID'), fields.text('CheckID')];
     if (serviceId !== '') {
-      await this.#writer.write(asked, (draft) => {
+      await this.#writer.write(request, (draft) => {
         for (const { name } of onNode(draft, node, serviceId)) draft.remove(name);
       });
     } else if (checkId !== '') {
-      await this.#writer.write(asked, (draft) => {
-        const all = this.#writer.registered.withCheck(asked.namespace, checkId).filter((each) => each.node === node);
+      await this.#writer.write(request, (draft) => {
+        const all = this.#writer.registered.withCheck(request.namespace, checkId).filter((each) => each.node === node);
         for (const { name } of draft.preferChangeable(all)) removeCheck(draft, name, checkId);
       });
     } else {
-      await this.#deregisterNode(asked, node);
+      await this.#deregisterNode(request, node);
     }
     return { body: true };
   }
 
   /** A large node takes several commands. An instance that registers again meanwhile is not removed twice. */
-  async #deregisterNode(asked: ConsulRequest, node: string): Promise<void> {
+  async #deregisterNode(request: ConsulRequest, node: string): Promise<void> {
     const removed = new Set<string>();
     for (let hasMore = true; hasMore; ) {
       let batch: readonly InstanceName[] = [];
-      await this.#writer.write(asked, (draft) => {
-        const all = this.#writer.registered.onNode(asked.namespace, node).map(({ name }) => name);
+      await this.#writer.write(request, (draft) => {
+        const all = this.#writer.registered.onNode(request.namespace, node).map(({ name }) => name);
         const left = all.filter((name) => !removed.has(printedName(name)));
-        draft.options.access.check('Deregister', asked.caller, () => left.map(serviceTarget));
+        draft.options.access.check('Deregister', request.caller, () => left.map(serviceTarget));
         for (const name of left) if (!draft.isFull) draft.remove(name);
         batch = draft.changed().map(({ name }) => name);
         hasMore = batch.length < left.length;
@@ -110,10 +110,10 @@ export class CatalogWrites {
   }
 }
 
-async function requestFields(asked: ConsulRequest): Promise<Fields> {
-  requireMethod('PUT', asked);
-  const fields = await fieldsOf(asked.request, bodyBytesMax);
-  checkDatacenter(fields.text('Datacenter'), asked.datacenter);
+async function requestFields(request: ConsulRequest): Promise<Fields> {
+  requireMethod('PUT', request);
+  const fields = await fieldsOf(request.request, bodyBytesMax);
+  checkDatacenter(fields.text('Datacenter'), request.datacenter);
   if (fields.text('Node') === '') throw new ServerError('Must provide node');
   return fields;
 }

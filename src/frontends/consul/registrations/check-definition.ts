@@ -37,9 +37,9 @@ export const probeIntervalMsMax = 24 * 3_600_000;
 const useAgent = 'use `rollcall agent`';
 const statuses: readonly string[] = ['passing', 'warning', 'critical'] satisfies readonly Status[];
 
-const texts = ['HTTP', 'Method', 'Body', 'TLSServerName', 'TCP', 'UDP', 'GRPC', 'H2PING', 'OSService'];
-const flags = ['TLSSkipVerify', 'DisableRedirects', 'TCPUseTLS', 'GRPCUseTLS', 'H2PingUseTLS'];
-const durations = ['Interval', 'Timeout', 'DeregisterCriticalServiceAfter'];
+const monitorTexts = ['HTTP', 'Method', 'Body', 'TLSServerName', 'TCP', 'UDP', 'GRPC', 'H2PING', 'OSService'];
+const monitorFlags = ['TLSSkipVerify', 'DisableRedirects', 'TCPUseTLS', 'GRPCUseTLS', 'H2PingUseTLS'];
+const monitorDurations = ['Interval', 'Timeout', 'DeregisterCriticalServiceAfter'];
 const credentials = /(?<=^\w+:\/\/)[^/?#]*@/;
 
 /** @throws BadRequest for an invalid status. */
@@ -157,11 +157,11 @@ function monitorDefinition(check: Fields): Pick<StoredCheck, 'definition' | 'lim
   const fields = check.part('Definition');
   if (fields === undefined) return {};
   const entries = [
-    ...texts.map(
+    ...monitorTexts.map(
       (name) => [name, name === 'HTTP' ? fields.text(name).replace(credentials, '') : fields.text(name)] as const,
     ),
-    ...flags.map((name) => [name, fields.flag(name) || ''] as const),
-    ...durations.map((name) => [name, fields.durationMs(name) ? durationText(fields, name) : ''] as const),
+    ...monitorFlags.map((name) => [name, fields.flag(name) || ''] as const),
+    ...monitorDurations.map((name) => [name, fields.durationMs(name) ? durationText(fields, name) : ''] as const),
   ].filter(([, value]) => value !== '');
   const hasSecrets = fields.entries('Header').length > 0 || credentials.test(fields.text('HTTP'));
   return {

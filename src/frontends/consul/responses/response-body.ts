@@ -11,23 +11,23 @@ import { chunkLength, LazyJson, plainJson } from './lazy-json.ts';
  */
 export async function encodedBody(
   { body, isWide = false, status }: ConsulResponse,
-  asked: ConsulRequest,
+  request: ConsulRequest,
   authorize: () => void,
 ): Promise<Pick<Page, 'body' | 'contentType'>> {
   // Consul sends no body for a missing key, or for most writes.
   if (body === undefined || status === 404) return { contentType: textType, body: '' };
   if (body instanceof PlainText) return { contentType: textType, body: body.text };
   if (body instanceof Uint8Array) return { contentType: 'application/octet-stream', body };
-  const isPretty = asked.parameters.has('pretty');
+  const isPretty = request.parameters.has('pretty');
   const stringify = isWide ? wideJson : plainJson;
-  const chunks = body instanceof LazyJson ? body.chunks(asked.work, isPretty, stringify) : body;
+  const chunks = body instanceof LazyJson ? body.chunks(request.work, isPretty, stringify) : body;
   if (!isChunks(chunks)) {
     return { contentType: jsonType, body: isPretty ? `${stringify(body, 4)}\n` : stringify(body, undefined) };
   }
   // An error in the first chunk can still become the status of the response.
   const { value: first = '' } = await chunks.next();
-  if (first.length < chunkLength || asked.request.method === 'HEAD') return { contentType: jsonType, body: first };
-  return { contentType: jsonType, body: streamed(first, chunks, asked, authorize) };
+  if (first.length < chunkLength || request.request.method === 'HEAD') return { contentType: jsonType, body: first };
+  return { contentType: jsonType, body: streamed(first, chunks, request, authorize) };
 }
 
 async function* streamed(

@@ -8,7 +8,7 @@ import type { Stream, StreamListener } from './stream.ts';
 
 /** An error as grpc-js handlers report it. */
 type Failure = Partial<WireStatus> & { readonly message?: string };
-type Respond = (failure: Failure | null, answer?: unknown, trailers?: Metadata) => void;
+type Respond = (failure: Failure | null, response?: unknown, trailers?: Metadata) => void;
 
 export interface WireMethod {
   readonly definition: ServiceDefinition[string];
@@ -18,7 +18,7 @@ export interface WireMethod {
 /** State shared by all calls on a connection. */
 export interface CallOrigin {
   readonly limits: GrpcLimits;
-  readonly answers: ResponseHeaders;
+  readonly responseHeaders: ResponseHeaders;
   /** address:port */
   readonly peer: string;
   /** The result of `connectionIdOf`. */
@@ -48,7 +48,7 @@ export class WireCall extends EventEmitter implements StreamListener {
   #isStarted = false;
   /** Undefined: nobody listens for messages yet. */
   #isFlowing: boolean | undefined;
-  #hasToldEnd = false;
+  #hasNotifiedEnd = false;
   #hasHeaders = false;
   #hasStatus = false;
   #unsentBytes = 0;
@@ -98,12 +98,12 @@ export class WireCall extends EventEmitter implements StreamListener {
   sendMetadata(metadata?: Metadata): void {
     if (this.#hasHeaders || this.#hasStatus) return;
     this.#hasHeaders = true;
-    this.#stream.sendHeaders(this.#origin.answers.headers(metadata));
+    this.#stream.sendHeaders(this.#origin.responseHeaders.headers(metadata));
   }
 
   /** @returns False: wait for `drain`. */
-  write(answer: unknown, onSent?: () => void): boolean {
-    const bytes = this.#encoded(answer);
+  write(response: unknown, onSent?: () => void): boolean {
+    const bytes = this.#encoded(response);
     if (bytes === undefined) return false;
     const cost = Math.max(bytes.length, messageBytesMin);
     this.#unsentBytes += cost;
@@ -131,8 +131,8 @@ export class WireCall extends EventEmitter implements StreamListener {
         this.emit('data', message);
         continue;
       }
-      if (!this.#stream.hasEnded || this.#hasToldEnd || this.#hasStatus) return;
-      this.#hasToldEnd = true;
+      if (!this.#stream.hasEnded || this.#hasNotifiedEnd || this.#hasStatus) return;
+      this.#hasNotifiedEnd = true;
       this.emit('end');
     }
   }
@@ -179,27 +179,27 @@ export class WireCall extends EventEmitter implements StreamListener {
   #start(): void {
     this.#isStarted = true;
     try {
-      this.#method.handle(this, (failure, answer, trailers) => this.#respond(failure, answer, trailers));
+      this.#method.handle(this, (failure, response, trailers) => this.#respond(failure, response, trailers));
     } catch {
       this.#finish({ code: status.UNKNOWN, details: 'Unknown error' });
     }
   }
 
-  #respond(failure: Failure | null, answer: unknown, trailers: Metadata | undefined): void {
+  #respond(failure: Failure | null, response: unknown, trailers: Metadata | undefined): void {
     if (failure) return this.#finish(statusOf(trailers === undefined ? failure : { ...failure, metadata: trailers }));
-    const bytes = this.#encoded(answer);
+    const bytes = this.#encoded(response);
     if (bytes === undefined) return;
     this.#stream.sendMessage(bytes, undefined);
     this.end(trailers);
   }
 
   /** Sends the headers too. Undefined: the call is over. */
-  #encoded(answer: unknown): Uint8Array | undefined {
+  #encoded(response: unknown): Uint8Array | undefined {
     if (this.#hasStatus) return undefined;
     const { sendBytesMax } = this.#origin.limits;
     let bytes: Uint8Array;
     try {
-      bytes = this.#method.definition.responseSerialize(answer);
+      bytes = this.#method.definition.responseSerialize(response);
     } catch {
       this.#finish({ code: status.INTERNAL, details: 'Error serializing response' });
       return undefined;
@@ -216,7 +216,7 @@ export class WireCall extends EventEmitter implements StreamListener {
   #finish(end: WireStatus): void {
     if (this.#hasStatus) return;
     this.#hasStatus = true;
-    this.#stream.finish(this.#origin.answers.trailers(end, !this.#hasHeaders));
+    this.#stream.finish(this.#origin.responseHeaders.trailers(end, !this.#hasHeaders));
   }
 }
 

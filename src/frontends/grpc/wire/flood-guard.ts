@@ -3,7 +3,7 @@ import type { GrpcLimits } from '../limits.ts';
 import { ConnectionError, errorCodes } from './frames.ts';
 
 /** For each DATA frame, a client may send a bandwidth ping, two window updates and a reset. */
-const earnedPerAnswer = 4;
+const earnedPerResponse = 4;
 
 /**
  * Rate-limits frames that advance no call: PING, SETTINGS, PRIORITY, WINDOW_UPDATE, RST_STREAM, empty and unknown
@@ -24,7 +24,7 @@ export class FloodGuard {
 
   /** Call after sending part of a response. */
   earn(): void {
-    this.#left = Math.min(this.#limits.idleFramesMax, this.#left + earnedPerAnswer);
+    this.#left = Math.min(this.#limits.idleFramesMax, this.#left + earnedPerResponse);
   }
 
   /** @throws ConnectionError */

@@ -23,7 +23,7 @@ export interface FrameWriterOptions {
   /** Above the high-water mark of the socket, so that it reports when it is empty again. */
   readonly bytesMax: number;
   /** Called after a flush if there is capacity for more. */
-  readonly onRoom: () => void;
+  readonly onCapacity: () => void;
 }
 
 const empty = Buffer.alloc(0);
@@ -124,7 +124,7 @@ export class FrameWriter {
   }
 
   flush(): void {
-    const { onRoom, socket } = this.#options;
+    const { onCapacity, socket } = this.#options;
     this.#isDue = false;
     if (this.#length > 0) {
       const bytes = this.#buffer.subarray(0, this.#length);
@@ -140,7 +140,7 @@ export class FrameWriter {
     // Below the threshold, the socket might never emit `drain`.
     this.#socketBytes = writableLength >= this.#options.bytesMax ? writableLength : 0;
     if (this.isFull) return;
-    onRoom();
+    onCapacity();
     if (this.#onWritten.length === 0) return;
     const listeners = this.#onWritten;
     this.#onWritten = [];

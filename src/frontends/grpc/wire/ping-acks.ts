@@ -15,9 +15,9 @@ export class PingAcks {
   readonly #clock: Clock;
   readonly #limits: GrpcLimits;
   #held: { readonly payload: Buffer; readonly timer: Timer } | undefined;
-  #answeredMs = -Infinity;
+  #acknowledgedMs = -Infinity;
   /** The output's `dataBytes` at the last ACK. */
-  #answeredBytes = 0;
+  #acknowledgedBytes = 0;
 
   constructor(output: FrameWriter, clock: Clock, limits: GrpcLimits) {
     this.#output = output;
@@ -28,9 +28,9 @@ export class PingAcks {
   pinged(payload: Buffer): void {
     const { pingHoldMs, pingHoldBytesMax } = this.#limits;
     this.#release();
-    const bytes = this.#output.dataBytes - this.#answeredBytes;
-    const followsClosely = this.#clock.monotonicMs() - this.#answeredMs < pingHoldMs;
-    if (bytes === 0 || bytes >= pingHoldBytesMax || !followsClosely) return this.#answer(payload);
+    const bytes = this.#output.dataBytes - this.#acknowledgedBytes;
+    const followsClosely = this.#clock.monotonicMs() - this.#acknowledgedMs < pingHoldMs;
+    if (bytes === 0 || bytes >= pingHoldBytesMax || !followsClosely) return this.#respond(payload);
     const timer = this.#clock.setTimer(pingHoldMs, () => this.#release(), { unref: true });
     // Copy, since an eight-byte slice would retain the whole read buffer.
     this.#held = { payload: Buffer.from(payload), timer };
@@ -39,7 +39,7 @@ export class PingAcks {
   /** Call after sending data. Releases a held ACK once there is enough data for the estimate to matter. */
   sent(): void {
     if (this.#held === undefined) return;
-    if (this.#output.dataBytes - this.#answeredBytes >= this.#limits.pingHoldBytesMax) this.#release();
+    if (this.#output.dataBytes - this.#acknowledgedBytes >= this.#limits.pingHoldBytesMax) this.#release();
   }
 
   close(): void {
@@ -50,12 +50,12 @@ export class PingAcks {
   #release(): void {
     const payload = this.#held?.payload;
     this.close();
-    if (payload !== undefined) this.#answer(payload);
+    if (payload !== undefined) this.#respond(payload);
   }
 
-  #answer(payload: Buffer): void {
-    this.#answeredMs = this.#clock.monotonicMs();
-    this.#answeredBytes = this.#output.dataBytes;
+  #respond(payload: Buffer): void {
+    this.#acknowledgedMs = this.#clock.monotonicMs();
+    this.#acknowledgedBytes = this.#output.dataBytes;
     this.#output.frame(frameTypes.ping, frameFlags.ack, 0, payload);
   }
 }

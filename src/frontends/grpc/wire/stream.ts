@@ -20,7 +20,7 @@ export interface StreamHost {
   /** Streams with unsent bytes. */
   readonly blocked: Set<Stream>;
   /** A frame with data or headers was added. */
-  answered(): void;
+  responded(): void;
   /** Reserves memory for a request larger than the window. After false, the listener is woken to retry. */
   reserve(stream: Stream, bytes: number): boolean;
   release(bytes: number): void;
@@ -144,7 +144,7 @@ export class Stream {
     const host = this.#host;
     const { output } = host;
     const size = messageHeadBytes + message.length;
-    if (this.#unsent !== undefined || size > this.#room()) {
+    if (this.#unsent !== undefined || size > this.#capacity()) {
       const head = Buffer.alloc(messageHeadBytes);
       head.writeUInt32BE(message.length, 1);
       // Copy, since the caller may reuse its buffer.
@@ -168,7 +168,7 @@ export class Stream {
   sendFrame(): boolean {
     const host = this.#host;
     const first = this.#unsent?.[0];
-    const size = Math.min(first?.bytes.length ?? 0, this.#room());
+    const size = Math.min(first?.bytes.length ?? 0, this.#capacity());
     if (first === undefined || size <= 0) return false;
     this.#beginData(size);
     host.output.put(first.bytes.subarray(0, size));
@@ -192,7 +192,7 @@ export class Stream {
     const { output } = this.#host;
     if (trailers.length === 0) output.frame(frameTypes.data, frameFlags.endStream, this.id);
     else output.headers(this.id, trailers, true);
-    this.#host.answered();
+    this.#host.responded();
     // Otherwise the stream would count against the client's limit until the client ends its half.
     if (this.hasEnded) this.close();
     else this.reset(errorCodes.none);
@@ -217,7 +217,7 @@ export class Stream {
     this.listener?.closed();
   }
 
-  #room(): number {
+  #capacity(): number {
     const host = this.#host;
     return host.output.isFull ? 0 : Math.min(this.sendWindow, host.sendWindow, payloadBytesMax);
   }
@@ -227,7 +227,7 @@ export class Stream {
     this.sendWindow -= size;
     host.sendWindow -= size;
     host.output.begin(frameTypes.data, 0, this.id, size);
-    host.answered();
+    host.responded();
   }
 
   /** Opens the receive window for a message of this size, and at least to its initial size. */

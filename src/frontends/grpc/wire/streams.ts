@@ -9,7 +9,7 @@ export interface StreamsOptions {
   readonly output: FrameWriter;
   readonly clock: Clock;
   readonly limits: GrpcLimits;
-  readonly onAnswered: () => void;
+  readonly onResponded: () => void;
   /** The last stream has closed. */
   readonly onEmpty: () => void;
 }
@@ -17,7 +17,7 @@ export interface StreamsOptions {
 /** The open streams of one connection: which of them may send and receive, and whose deadline has passed. */
 export class Streams implements StreamHost {
   readonly output: FrameWriter;
-  readonly answered: () => void;
+  readonly responded: () => void;
   readonly blocked = new Set<Stream>();
   sendWindow = initialWindowBytes;
   unsentBytes = 0;
@@ -37,7 +37,7 @@ export class Streams implements StreamHost {
   constructor(options: StreamsOptions) {
     this.#options = options;
     this.output = options.output;
-    this.answered = options.onAnswered;
+    this.responded = options.onResponded;
   }
 
   get size(): number {

@@ -77,11 +77,11 @@ export class WireConnection {
     const { clock, limits, socket, turn } = (this.#options = options);
     this.#guard = new FloodGuard(clock, limits);
     this.#busy = { atMs: clock.monotonicMs(), streamId: 0 };
-    const output = new FrameWriter({ socket, turn, bytesMax: limits.socketBytesMax, onRoom: () => this.#goOn() });
+    const output = new FrameWriter({ socket, turn, bytesMax: limits.socketBytesMax, onCapacity: () => this.#resume() });
     this.#output = output;
     this.#pings = new PingAcks(output, clock, limits);
     const onEmpty = (): void => void (this.#servesTo === undefined || this.#end());
-    this.#streams = new Streams({ output, clock, limits, onAnswered: () => this.#guard.earn(), onEmpty });
+    this.#streams = new Streams({ output, clock, limits, onResponded: () => this.#guard.earn(), onEmpty });
     const settings = Buffer.alloc(2 * settingBytes);
     settings.writeUInt16BE(settingIds.maxConcurrentStreams, 0);
     settings.writeUInt32BE(limits.streamsPerConnectionMax, 2);
@@ -127,7 +127,7 @@ export class WireConnection {
     this.#options.socket.pause();
   }
 
-  #goOn(): void {
+  #resume(): void {
     this.#pings.sent();
     if (this.#isPaused) this.#options.socket.resume();
     this.#isPaused = false;
@@ -180,7 +180,7 @@ export class WireConnection {
     stream?.close();
   }
 
-  #refuse(id: number, code: number): void {
+  #reject(id: number, code: number): void {
     this.#guard.spend();
     const stream = this.#streams.get(id);
     if (stream !== undefined) return stream.reset(code);
@@ -202,16 +202,16 @@ export class WireConnection {
       if (!this.#streams.wasCutOff(id)) this.#output.word(frameTypes.reset, id, errorCodes.streamClosed);
       return;
     }
-    if (stream.hasEnded) return this.#refuse(id, errorCodes.streamClosed);
+    if (stream.hasEnded) return this.#reject(id, errorCodes.streamClosed);
     if (bytes.length === 0 && !isLast) this.#guard.spend();
-    if (!stream.receive(bytes, payload.length)) return this.#refuse(id, errorCodes.flowControl);
+    if (!stream.receive(bytes, payload.length)) return this.#reject(id, errorCodes.flowControl);
     if (stream.bytesOwed !== undefined) stream.bytesOwed -= bytes.length;
     this.#received(stream, isLast);
   }
 
   #received(stream: Stream, isLast: boolean): void {
     const { bytesOwed = 0 } = stream;
-    if (bytesOwed < 0 || (isLast && bytesOwed > 0)) return this.#refuse(stream.id, errorCodes.protocol);
+    if (bytesOwed < 0 || (isLast && bytesOwed > 0)) return this.#reject(stream.id, errorCodes.protocol);
     stream.hasEnded = isLast;
     this.#streams.received(stream);
   }
@@ -250,10 +250,10 @@ export class WireConnection {
       return this.#trailers(id, areTrailers === true);
     }
     this.#lastStreamId = id;
-    const refusal = this.#refusal();
-    if (refusal !== undefined) return this.#refuse(id, refusal);
+    const rejection = this.#rejection();
+    if (rejection !== undefined) return this.#reject(id, rejection);
     const head = fields && RequestHead.of(fields);
-    if (isMalformed || (fields !== undefined && head === undefined)) return this.#refuse(id, errorCodes.protocol);
+    if (isMalformed || (fields !== undefined && head === undefined)) return this.#reject(id, errorCodes.protocol);
     const stream = this.#streams.open(id);
     stream.bytesOwed = head?.contentLength;
     this.#received(stream, isLast);
@@ -261,7 +261,7 @@ export class WireConnection {
   }
 
   /** The error code with which to reject a new stream, if any. */
-  #refusal(): number | undefined {
+  #rejection(): number | undefined {
     const { sessionMemoryMb, streamsPerConnectionMax } = this.#options.limits;
     if (this.#servesTo !== undefined) return errorCodes.refusedStream;
     if (this.#streams.unsentBytes >= sessionMemoryMb * 1e6) return errorCodes.enhanceYourCalm;
@@ -270,16 +270,16 @@ export class WireConnection {
     return errorCodes.refusedStream;
   }
 
-  #trailers(id: number, areRight: boolean): void {
+  #trailers(id: number, areValid: boolean): void {
     const stream = this.#streams.get(id);
     if (stream === undefined) {
       if (this.#streams.wasCutOff(id)) return this.#guard.spend();
       const code = id === this.#lastStreamId ? errorCodes.streamClosed : errorCodes.protocol;
       throw new ConnectionError(code, `the stream ${id} cannot be opened again`);
     }
-    if (stream.hasEnded) this.#refuse(id, errorCodes.streamClosed);
-    else if (areRight) this.#received(stream, true);
-    else this.#refuse(id, errorCodes.protocol);
+    if (stream.hasEnded) this.#reject(id, errorCodes.streamClosed);
+    else if (areValid) this.#received(stream, true);
+    else this.#reject(id, errorCodes.protocol);
   }
 
   #windowUpdate(id: number, bytes: number): void {
@@ -289,7 +289,7 @@ export class WireConnection {
     if (bytes > 0 && target.sendWindow <= windowBytesMax) return;
     const code = bytes === 0 ? errorCodes.protocol : errorCodes.flowControl;
     if (id === 0) throw new ConnectionError(code, `the window cannot grow by ${bytes} bytes`);
-    this.#refuse(id, code);
+    this.#reject(id, code);
   }
 
   #settings(flags: number, payload: Buffer): void {

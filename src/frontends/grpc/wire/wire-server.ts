@@ -31,21 +31,21 @@ const acceptedEncoding = encodeHeaders([['grpc-accept-encoding', 'identity']]);
 export class WireServer implements Wire {
   readonly #clock: Clock;
   readonly #limits: GrpcLimits;
-  readonly #refusal: WireOptions['refusal'];
+  readonly #rejection: WireOptions['rejection'];
   readonly #turn: Turn;
-  readonly #answers: ResponseHeaders;
+  readonly #responseHeaders: ResponseHeaders;
   /** By path. */
   readonly #methods = new Map<string, WireMethod>();
   readonly #connections = new Set<WireConnection>();
   readonly #byPeer = new Map<string, WireConnection>();
   #isDraining = false;
 
-  constructor({ clock, limits, refusal }: WireOptions) {
+  constructor({ clock, limits, rejection }: WireOptions) {
     this.#clock = clock;
     this.#limits = limits;
-    this.#refusal = refusal;
+    this.#rejection = rejection;
     this.#turn = new Turn(clock);
-    this.#answers = new ResponseHeaders(clock);
+    this.#responseHeaders = new ResponseHeaders(clock);
   }
 
   addService(service: ServiceDefinition, implementation: UntypedServiceImplementation): void {
@@ -59,7 +59,12 @@ export class WireServer implements Wire {
   accept(socket: WireSocket): void {
     const { remoteAddress, remotePort } = socket;
     const peer = remoteAddress === undefined ? 'unknown' : `${remoteAddress}:${remotePort}`;
-    const origin = { limits: this.#limits, answers: this.#answers, peer, connectionId: connectionIdOf(socket) };
+    const origin = {
+      limits: this.#limits,
+      responseHeaders: this.#responseHeaders,
+      peer,
+      connectionId: connectionIdOf(socket),
+    };
     const connection: WireConnection = new WireConnection({
       socket,
       clock: this.#clock,
@@ -94,25 +99,25 @@ export class WireServer implements Wire {
   #open(stream: Stream, head: RequestHead | undefined, origin: CallOrigin): void {
     if (head === undefined) {
       const message = `the metadata has more than ${this.#limits.headerListBytesMax} bytes; send less`;
-      return this.#refuse(stream, { code: status.RESOURCE_EXHAUSTED, message });
+      return this.#reject(stream, { code: status.RESOURCE_EXHAUSTED, message });
     }
-    if (!head.contentType.startsWith('application/grpc')) return answerOtherProtocol(stream);
+    if (!head.contentType.startsWith('application/grpc')) return rejectOtherProtocol(stream);
     const { authorization, encoding = 'identity', path, timeout } = head;
-    const refusal = this.#refusal(path, origin.connectionId, authorization !== undefined);
-    if (refusal !== undefined) return this.#refuse(stream, refusal);
+    const rejection = this.#rejection(path, origin.connectionId, authorization !== undefined);
+    if (rejection !== undefined) return this.#reject(stream, rejection);
     // Compression would allow decompression bombs, and requests are small anyway.
     if (encoding !== 'identity') {
-      return this.#refuse(stream, { code: status.UNIMPLEMENTED, message: 'compressed requests are not supported' });
+      return this.#reject(stream, { code: status.UNIMPLEMENTED, message: 'compressed requests are not supported' });
     }
     const method = this.#methods.get(path);
     if (method === undefined) {
       const message = `The server does not implement the method ${path.slice(0, shownUnitsMax)}`;
-      return this.#refuse(stream, { code: status.UNIMPLEMENTED, message });
+      return this.#reject(stream, { code: status.UNIMPLEMENTED, message });
     }
     let deadlineMs = Infinity;
     if (timeout !== undefined) {
       if (!timeoutForm.test(timeout)) {
-        return this.#refuse(stream, { code: status.INTERNAL, message: 'grpc-timeout is not 1 to 8 digits and a unit' });
+        return this.#reject(stream, { code: status.INTERNAL, message: 'grpc-timeout is not 1 to 8 digits and a unit' });
       }
       const ms = Math.floor(Number.parseInt(timeout, 10) * (unitMs[timeout.slice(-1)] as number));
       deadlineMs = this.#clock.wallMs() + ms;
@@ -121,13 +126,13 @@ export class WireServer implements Wire {
     stream.listener = new WireCall(stream, head, method, origin, deadlineMs);
   }
 
-  #refuse(stream: Stream, { code, message }: StreamRejection): void {
-    stream.finish(Buffer.concat([this.#answers.trailers({ code, details: message }, true), acceptedEncoding]));
+  #reject(stream: Stream, { code, message }: StreamRejection): void {
+    stream.finish(Buffer.concat([this.#responseHeaders.trailers({ code, details: message }, true), acceptedEncoding]));
   }
 }
 
 /** Responds only after the whole request: curl and browsers treat an earlier end as an error. */
-function answerOtherProtocol(stream: Stream): void {
+function rejectOtherProtocol(stream: Stream): void {
   const readable = (): void => {
     stream.skip();
     if (!stream.hasEnded) return;

@@ -35,7 +35,7 @@ export interface ClusterApiOptions {
   readonly configuredClientAddresses?: ReadonlyMap<string, string> | undefined;
 }
 
-const methodOfOrder = {
+const methodOfOperation = {
   add: 'AddMember',
   promote: 'PromoteMember',
   remove: 'RemoveMember',
@@ -94,13 +94,13 @@ export class ReplicaClusterApi implements ClusterApi {
     { order, force, reason }: ChangeMembershipRequest,
     caller: Caller,
   ): Promise<RecordedMembership> {
-    this.#options.access.check(methodOfOrder[order.kind], caller);
+    this.#options.access.check(methodOfOperation[order.kind], caller);
     const { actor, origin } = caller;
     const { access, replica } = this.#options;
     const membership = await replica.admin.changeMembership(order, force, { actor, origin, reason });
     const target = 'memberId' in order ? order.memberId : order.peerAddress;
     const { revision } = replica.state.position;
-    access.changed({ method: methodOfOrder[order.kind], actor, origin, target, revision, reason });
+    access.changed({ method: methodOfOperation[order.kind], actor, origin, target, revision, reason });
     return membership;
   }
 

@@ -51,9 +51,9 @@ export function parseTransferLeadership(bytes: Uint8Array): string {
 }
 
 function ordered(
-  order: MembershipOperation,
+  operation: MembershipOperation,
   { force, reason }: Pick<ChangeMembershipRequest, 'force' | 'reason'>,
 ): ChangeMembershipRequest {
   checkReason('reason', reason);
-  return { order, force, reason };
+  return { order: operation, force, reason };
 }

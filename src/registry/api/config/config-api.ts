@@ -132,9 +132,9 @@ export class ConfigApi {
     const { ifVersion, toVersion, ...change } = request;
     const { key, namespace } = change;
     const restore = { kind: 'restore', key, version: toVersion } as const;
-    const answer = await this.#changeOne('ConfigRollback', { ...change, ifVersion, operation: restore }, caller);
-    if (answer.version > 0) return answer;
-    await this.#options.replica.waitForRevision(answer.header.revision);
+    const response = await this.#changeOne('ConfigRollback', { ...change, ifVersion, operation: restore }, caller);
+    if (response.version > 0) return response;
+    await this.#options.replica.waitForRevision(response.header.revision);
     const known = configVersionsIn(this.#table, namespace, key).flatMap((each) => (each.isDeleted ? [] : each.version));
     if (known.length === 0) throw invalidField('key', `is "${key}", which has no versions`);
     const wanted = toVersion === 0 ? 'no earlier value' : `no value of version ${toVersion}`;

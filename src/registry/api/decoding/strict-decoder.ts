@@ -58,15 +58,15 @@ const planOfTable = new WeakMap<MessageTable, Plan>();
  * @param path Where the message is in the request; '' for the request itself.
  * @throws RollcallError INVALID_FIELD with the field's path, or MALFORMED_MESSAGE if the bytes are not protobuf.
  */
-export function decodeStrictly<T extends MessageTable>(table: T, bytes: Uint8Array, path = ''): Decoded<T> {
+export function decodeByTable<T extends MessageTable>(table: T, bytes: Uint8Array, path = ''): Decoded<T> {
   const place = { outer: undefined, name: path, index: -1 };
   return decodeMessage(table, bytes, new WireReader(bytes), place) as Decoded<T>;
 }
 
-/** Like `decodeStrictly`, but first checks the size of the request. */
+/** Like `decodeByTable`, but first checks the size of the request. */
 export function decodeRequest<T extends MessageTable>(table: T, bytes: Uint8Array): Decoded<T> {
   const { requestBytesMax } = apiLimits;
-  if (bytes.length <= requestBytesMax) return decodeStrictly(table, bytes);
+  if (bytes.length <= requestBytesMax) return decodeByTable(table, bytes);
   throw invalidField('request', `has ${bytes.length} bytes, at most ${requestBytesMax} are allowed`);
 }
 
@@ -218,7 +218,7 @@ function decodeField(slot: Slot, all: Uint8Array, reader: WireReader, values: Va
     }
     case 'strings': {
       const list = values[name] as string[];
-      checkRoom(list.length, shape.countMax, place, name);
+      checkCapacity(list.length, shape.countMax, place, name);
       list.push(readText(reader, place, name, list.length));
       return 0;
     }
@@ -241,7 +241,7 @@ function decodeField(slot: Slot, all: Uint8Array, reader: WireReader, values: Va
     }
     case 'messages': {
       const list = values[name] as Decoded<MessageTable>[];
-      checkRoom(list.length, shape.countMax, place, name);
+      checkCapacity(list.length, shape.countMax, place, name);
       const inner = { outer: place, name, index: list.length };
       const message = decodeMessage(shape.table, all, readerOf(reader, inner), inner);
       list.push(message);
@@ -249,7 +249,7 @@ function decodeField(slot: Slot, all: Uint8Array, reader: WireReader, values: Va
     }
     case 'string-map': {
       const pairs = values[name] as Map<string, string>;
-      checkRoom(pairs.size, shape.countMax, place, name);
+      checkCapacity(pairs.size, shape.countMax, place, name);
       return decodePair(pairs, all, reader, { outer: place, name, index: pairs.size });
     }
     default:
@@ -278,7 +278,7 @@ function readerOf(reader: WireReader, inner: Place): WireReader {
   try {
     return reader.message();
   } catch (error) {
-    throw refusedValue(error, placePath(inner), 'a whole message');
+    throw rejectedValue(error, placePath(inner), 'a whole message');
   }
 }
 
@@ -289,7 +289,7 @@ function readText(reader: WireReader, place: Place, name: string, index: number)
   try {
     return reader.string();
   } catch (error) {
-    throw refusedValue(error, pathOf(place, name, index), 'text in UTF-8');
+    throw rejectedValue(error, pathOf(place, name, index), 'text in UTF-8');
   }
 }
 
@@ -298,7 +298,7 @@ function readBytes(reader: WireReader, place: Place, name: string): Uint8Array {
   try {
     return reader.bytes();
   } catch (error) {
-    throw refusedValue(error, pathOf(place, name), 'bytes within the message');
+    throw rejectedValue(error, pathOf(place, name), 'bytes within the message');
   }
 }
 
@@ -308,7 +308,7 @@ function readNumber(reader: WireReader, place: Place, name: string, index: numbe
   try {
     value = reader.uint();
   } catch (error) {
-    throw refusedValue(error, pathOf(place, name, index), `0 to ${max} as the shortest varint`);
+    throw rejectedValue(error, pathOf(place, name, index), `0 to ${max} as the shortest varint`);
   }
   if (value > max) throw invalidField(pathOf(place, name, index), `is ${value}, must be 0 to ${max}`);
   return value;
@@ -319,24 +319,24 @@ function readOpaque(reader: WireReader, place: Place, name: string): Uint64 {
   try {
     return reader.uint64();
   } catch (error) {
-    throw refusedValue(error, pathOf(place, name), '0 to 2^64 - 1 as the shortest varint');
+    throw rejectedValue(error, pathOf(place, name), '0 to 2^64 - 1 as the shortest varint');
   }
 }
 
 /** Accepts both packed and unpacked encodings, as protobuf requires. */
 function readNumbers(list: number[], reader: WireReader, place: Place, name: string, countMax: number): void {
   if (reader.wireType !== bytesWire) {
-    checkRoom(list.length, countMax, place, name);
+    checkCapacity(list.length, countMax, place, name);
     list.push(readNumber(reader, place, name, list.length, Number.MAX_SAFE_INTEGER));
     return;
   }
   const packed = packedOf(reader, place, name);
   while (packed.left > 0) {
-    checkRoom(list.length, countMax, place, name);
+    checkCapacity(list.length, countMax, place, name);
     try {
       list.push(packed.varint());
     } catch (error) {
-      throw refusedValue(error, pathOf(place, name, list.length), 'a varint');
+      throw rejectedValue(error, pathOf(place, name, list.length), 'a varint');
     }
   }
 }
@@ -345,12 +345,12 @@ function packedOf(reader: WireReader, place: Place, name: string): WireReader {
   try {
     return reader.message();
   } catch (error) {
-    throw refusedValue(error, pathOf(place, name), 'packed numbers');
+    throw rejectedValue(error, pathOf(place, name), 'packed numbers');
   }
 }
 
 /** Rejects a further element if there are already `countMax`. */
-function checkRoom(count: number, countMax: number, place: Place, name: string): void {
+function checkCapacity(count: number, countMax: number, place: Place, name: string): void {
   if (count < countMax) return;
   throw invalidField(pathOf(place, name), `has more than ${countMax} elements, at most ${countMax} are allowed`);
 }
@@ -361,7 +361,7 @@ function readEnum(reader: WireReader, place: Place, name: string, names: readonl
   try {
     value = reader.uint();
   } catch (error) {
-    throw refusedValue(error, pathOf(place, name), namesText(names));
+    throw rejectedValue(error, pathOf(place, name), namesText(names));
   }
   checkEnum(value, place, name, -1, names);
   return value;
@@ -391,7 +391,7 @@ function wrongWire(reader: WireReader, expected: WireType, field: string): Rollc
 }
 
 /** The value of a known field is wrong: the error names that field. */
-function refusedValue(error: unknown, field: string, allowed: string): unknown {
+function rejectedValue(error: unknown, field: string, allowed: string): unknown {
   return error instanceof WireError ? invalidField(field, `${error.message}, must be ${allowed}`) : error;
 }
 

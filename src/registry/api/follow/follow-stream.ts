@@ -57,7 +57,7 @@ export class FollowStream implements Paced, SubscriptionStream, WatchHolder {
   readonly #due = new Set<Follow>();
   /** They wait until the cluster is no longer new. */
   readonly #withheld = new Set<Follow>();
-  readonly #unanswered = new Set<Follow>();
+  readonly #pending = new Set<Follow>();
   /** Errors that were queued since the client stopped reading. */
   #unreadErrors = 0;
   #isWritable = true;
@@ -75,7 +75,7 @@ export class FollowStream implements Paced, SubscriptionStream, WatchHolder {
   }
 
   get idle(): boolean {
-    return this.#unanswered.size === 0;
+    return this.#pending.size === 0;
   }
 
   onIdle(listener: () => void): void {
@@ -168,7 +168,7 @@ export class FollowStream implements Paced, SubscriptionStream, WatchHolder {
         invalidField('follow_id', `is ${id}, which is already open; both follows have ended, choose another id`),
       );
     }
-    if (!connections.hasRoom(this.#caller.origin)) {
+    if (!connections.hasCapacity(this.#caller.origin)) {
       return this.#fail(
         id,
         overloaded(
@@ -183,7 +183,7 @@ export class FollowStream implements Paced, SubscriptionStream, WatchHolder {
     const progress = { isOutdated: true, sequence: 0, digest: '', sentRevision: undefined, acknowledgedRevision: 0 };
     const follow: Follow = { id, request, holding, subscription: undefined, ...progress };
     this.#follows.set(id, follow);
-    this.#unanswered.add(follow);
+    this.#pending.add(follow);
     this.#subscribe(follow).catch((error: unknown) => {
       if (this.#follows.get(id) === follow) this.#fail(id, error);
     });
@@ -232,7 +232,7 @@ export class FollowStream implements Paced, SubscriptionStream, WatchHolder {
     follow.sentRevision = header.revision;
     follow.sequence += 1;
     this.#isWritable = this.#sink.send(answerResponse(id, header, follow.sequence, answer.bytes));
-    if (sequence === 0 && this.#unanswered.delete(follow) && this.idle) this.#onIdle();
+    if (sequence === 0 && this.#pending.delete(follow) && this.idle) this.#onIdle();
   }
 
   #acknowledge(id: number, sequence: number): void {
@@ -266,7 +266,7 @@ export class FollowStream implements Paced, SubscriptionStream, WatchHolder {
     const follow = this.#follows.get(id);
     if (follow === undefined) return;
     this.#follows.delete(id);
-    for (const set of [this.#due, this.#withheld, this.#unanswered]) set.delete(follow);
+    for (const set of [this.#due, this.#withheld, this.#pending]) set.delete(follow);
     follow.subscription?.leave();
     follow.holding.release();
   }

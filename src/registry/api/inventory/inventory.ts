@@ -61,7 +61,7 @@ type Scan<Response> = Generator<void, Omit<Response, 'header'>>;
 const pageMax = 250;
 
 /** Of InstanceSpec: id, version and tags. Checks are left out, since their headers may be secret. */
-const plainFields = new Set([3, 5, 7]);
+const searchedFields = new Set([3, 5, 7]);
 const endpointsField = 4;
 const metadataField = 8;
 const localityField = 9;
@@ -268,7 +268,7 @@ function* worstHosts(hosts: Iterable<HostTally>, limit: number): Generator<void,
 function searchTextOf(spec: Uint8Array): string {
   const lines: string[] = [];
   for (const reader = new WireReader(spec); reader.next(); ) {
-    if (plainFields.has(reader.field)) lines.push(reader.string());
+    if (searchedFields.has(reader.field)) lines.push(reader.string());
     else if (reader.field === endpointsField) lines.push(socketText(reader.message()));
     else if (reader.field === metadataField) lines.push(pairText(reader.bytes(), '='));
     else if (reader.field === localityField) lines.push(pairText(reader.bytes(), '\n'));

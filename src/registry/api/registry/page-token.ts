@@ -50,10 +50,10 @@ export function encodePageToken({ query, firstRevision, last }: PageToken): stri
 export function decodePageToken(text: string, query: PageQuery): PageStart {
   const token = decoded(text, query.kind);
   // Base64 is ambiguous; only the canonical encoding is accepted.
-  if (token === undefined || encodePageToken(token) !== text) throw refused('did not come from a member');
+  if (token === undefined || encodePageToken(token) !== text) throw rejected('did not come from a member');
   const { namespace, name, filter } = token.query;
-  if (namespace !== query.namespace || name !== query.name) throw refused('belongs to another query');
-  if (filter !== query.filter) throw refused('belongs to another filter');
+  if (namespace !== query.namespace || name !== query.name) throw rejected('belongs to another query');
+  if (filter !== query.filter) throw rejected('belongs to another filter');
   return token;
 }
 
@@ -71,6 +71,6 @@ function decoded(text: string, kind: PageQuery['kind']): PageToken | undefined {
   }
 }
 
-function refused(problem: string): RollcallError {
+function rejected(problem: string): RollcallError {
   return invalidField('page_token', `${problem}; leave it empty to start with the first page`);
 }

@@ -93,18 +93,18 @@ function checkedCondition(path: string, { values: fields }: ConditionMessage): M
   for (const [i, value] of values.entries()) {
     checkBytesMax(`${joinPath(path, 'values')}[${i}]`, value, apiLimits.metadataBytesMax);
   }
-  const refuseValues = (allowed: string): never => {
+  const rejectValues = (allowed: string): never => {
     throw invalidField(joinPath(path, 'values'), `has ${values.length} elements, must have ${allowed}`);
   };
   switch (operator) {
     case 1:
-      if (values.length !== 1) refuseValues('1 with EQUALS');
+      if (values.length !== 1) rejectValues('1 with EQUALS');
       return { key, operator: 'equals', values };
     case 2:
-      if (values.length === 0) refuseValues(`1 to ${apiLimits.filterValuesMax} with IN`);
+      if (values.length === 0) rejectValues(`1 to ${apiLimits.filterValuesMax} with IN`);
       return { key, operator: 'in', values };
     case 3:
-      if (values.length > 0) refuseValues('none with EXISTS');
+      if (values.length > 0) rejectValues('none with EXISTS');
       return { key, operator: 'exists' };
     default:
       throw invalidField(joinPath(path, 'operator'), 'is missing, must be EQUALS, IN or EXISTS');

@@ -17,7 +17,7 @@ import {
 import type { Decoded } from '../decoding/message-table.ts';
 import { checkHealthChecks } from './parse-check.ts';
 import { tables } from '../decoding/request-tables.ts';
-import { decodeStrictly, joinPath } from '../decoding/strict-decoder.ts';
+import { decodeByTable, joinPath } from '../decoding/strict-decoder.ts';
 import type { CheckedSpec } from '../types.ts';
 import { fieldsOf, messageOf, type WireField } from '../decoding/wire-fields.ts';
 
@@ -41,7 +41,7 @@ export interface SpecRules {
  * @throws RollcallError INVALID_FIELD or MALFORMED_MESSAGE
  */
 export function checkSpec(bytes: Uint8Array, path = 'instance', rules: SpecRules = {}): CheckedSpec {
-  return checkedSpec(decodeStrictly(tables.InstanceSpec, bytes, path), path, rules);
+  return checkedSpec(decodeByTable(tables.InstanceSpec, bytes, path), path, rules);
 }
 
 /** Like `checkSpec`, for a spec that is already decoded. A missing spec is reported at `path`. */

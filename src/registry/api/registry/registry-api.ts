@@ -121,8 +121,8 @@ export class ReplicatedRegistryApi implements RegistryApi {
 
   #registered(result: ResultOf<'registered' | 'registered-chosen'>, chosen: Uint8Array | undefined): RegisterResponse {
     const { incarnation, leaseId, ttlMs, replaced } = result;
-    const answer = { header: writeHeader(this.#replica, result.revision), incarnation, leaseId, ttlMs, replaced };
-    return chosen === undefined ? answer : { ...answer, chosen };
+    const response = { header: writeHeader(this.#replica, result.revision), incarnation, leaseId, ttlMs, replaced };
+    return chosen === undefined ? response : { ...response, chosen };
   }
 
   async batchRegister(request: BatchRegisterRequest, caller: Caller): Promise<BatchRegisterResponse> {
@@ -202,7 +202,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
     // Another member may have granted one a moment ago.
     if (leaseIds.some((id) => this.#replica.state.lease(id) === undefined)) await this.#replica.readBarrier();
     const own = leaseIds.filter((id) => access.owns('KeepAlive', caller, id));
-    const renewed = new Map((await this.#replica.renew(own)).map((answer) => [answer.leaseId, answer]));
+    const renewed = new Map((await this.#replica.renew(own)).map((response) => [response.leaseId, response]));
     return leaseIds.map((leaseId) => renewed.get(leaseId) ?? { leaseId, status: 'unknown', ttlMs: 0 });
   }
 

@@ -30,7 +30,7 @@ export interface ServiceCountsOptions {
   readonly access: Access;
   readonly clock: Clock;
   /** Default `serviceCountLimits`. */
-  readonly bounds?: ServiceCountLimits;
+  readonly limits?: ServiceCountLimits;
 }
 
 export interface ServiceCountLimits {
@@ -75,7 +75,7 @@ export class ServiceCounts {
 
   constructor(options: ServiceCountsOptions) {
     this.#options = options;
-    this.#limits = options.bounds ?? serviceCountLimits;
+    this.#limits = options.limits ?? serviceCountLimits;
     options.replica.onReplaced(() => {
       this.#isStateNew = true;
       this.#changed();

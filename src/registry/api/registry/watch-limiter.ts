@@ -41,7 +41,7 @@ export class WatchLimiter {
   }
 
   /** Whether the connection may have one more watch. */
-  hasRoom(connection: string): boolean {
+  hasCapacity(connection: string): boolean {
     let held = 0;
     for (const holder of this.#holders.get(connection) ?? []) held += holder.held;
     return held < this.#watchesMax;

@@ -85,7 +85,7 @@ export class HubWatchSession implements WatchSession, WatchHolder, WatchSink {
       const message = `this stream has ${max} ended watches that you have not read; read them before you create more`;
       throw new RollcallError('OVERLOADED', message, { retryAfterMs: apiLimits.overloadedRetryAfterMs });
     }
-    if (!this.#rooms.hasRoom(this.#caller.origin)) {
+    if (!this.#rooms.hasCapacity(this.#caller.origin)) {
       const message = `this connection already has ${max} watches, the maximum; use another connection`;
       this.#stream.fail(
         watchId,

@@ -65,7 +65,7 @@ export class HubSession implements SessionCall {
   #inputEnded = false;
   #over = false;
   #backOff: { readonly timer: Timer; readonly wake: () => void } | undefined;
-  #onRoom: () => void = () => undefined;
+  #onCapacity: () => void = () => undefined;
 
   constructor(options: HubSessionOptions) {
     this.#options = options;
@@ -85,8 +85,8 @@ export class HubSession implements SessionCall {
     return this.#writes.length > 0 && this.#options.slots.full;
   }
 
-  onRoom(listener: () => void): void {
-    this.#onRoom = listener;
+  onCapacity(listener: () => void): void {
+    this.#onCapacity = listener;
   }
 
   receive(message: SessionMessage): void {
@@ -253,7 +253,7 @@ export class HubSession implements SessionCall {
       if (this.#over) return;
       this.#writes.shift();
       this.#options.slots.addBytes(-write.bytes);
-      if (!this.full) this.#onRoom();
+      if (!this.full) this.#onCapacity();
     }
     this.#writing = false;
     if (this.#inputEnded && !this.#over) await this.#closeSession();
@@ -333,7 +333,7 @@ export class HubSession implements SessionCall {
         const { field, retryAfterMs } = failure;
         // If apply rejected a field, only the client can decide on a retry.
         if (field !== undefined || retryAfterMs === undefined || clock.monotonicMs() + retryAfterMs >= giveUpMs) {
-          if (leaderless.has(failure.reason)) slots.refuseWaiting();
+          if (leaderless.has(failure.reason)) slots.rejectWaiting();
           this.#end(failure);
           return undefined;
         }
@@ -397,9 +397,9 @@ export class HubSession implements SessionCall {
       return;
     }
     this.#trackLeader(status === 'renewed');
-    const answered = this.#pings.splice(0, this.#pingsInFlight);
+    const responded = this.#pings.splice(0, this.#pingsInFlight);
     this.#pingsInFlight = 0;
-    for (const pingId of answered) {
+    for (const pingId of responded) {
       this.#options.sink.send({ kind: 'pong', pingId, renewed: status === 'renewed' });
     }
     this.#renew();

@@ -33,13 +33,13 @@ export function resultsOf(
   assertEqual(outcomes.length, operations.length, 'outcomes of a write');
   return outcomes.map((outcome, i) => {
     const operation = must(operations[i], 'operation');
-    if (outcome.status === 'refused') return { ...outcome, message: refusalText(operation, outcome) };
+    if (outcome.status === 'refused') return { ...outcome, message: rejectionText(operation, outcome) };
     if (operation.kind !== 'register' || operation.hasDefaults !== true) return { message: '', ...outcome };
     return { message: '', instance: operation.spec.bytes, ...outcome };
   });
 }
 
-function refusalText(operation: CheckedOperation, { incarnation }: SessionOutcome): string {
+function rejectionText(operation: CheckedOperation, { incarnation }: SessionOutcome): string {
   const printed = printedName(operation.kind === 'deregister' ? operation.name : operation.spec.name);
   if (incarnation > 0) return `${printed} is registered as incarnation ${incarnation}, outside this session`;
   return operation.kind === 'register'

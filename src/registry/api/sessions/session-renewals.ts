@@ -14,7 +14,7 @@ export class SessionRenewals {
   readonly #replica: Replica;
   readonly #clock: Clock;
   /** Waiting callbacks by session: several if a stream replaced another in the same turn. */
-  #asked = new Map<number, ((status: RenewalStatus) => void)[]>();
+  #requested = new Map<number, ((status: RenewalStatus) => void)[]>();
   #scheduled = false;
 
   constructor(replica: Replica, clock: Clock) {
@@ -22,23 +22,23 @@ export class SessionRenewals {
     this.#clock = clock;
   }
 
-  /** `onAnswer` is called once, in a later turn. The renewal counts from the turn of this call. */
-  renew(sessionId: number, onAnswer: (status: RenewalStatus) => void): void {
-    const waiting = this.#asked.get(sessionId);
-    if (waiting === undefined) this.#asked.set(sessionId, [onAnswer]);
-    else waiting.push(onAnswer);
+  /** `onResponse` is called once, in a later turn. The renewal counts from the turn of this call. */
+  renew(sessionId: number, onResponse: (status: RenewalStatus) => void): void {
+    const waiting = this.#requested.get(sessionId);
+    if (waiting === undefined) this.#requested.set(sessionId, [onResponse]);
+    else waiting.push(onResponse);
     if (this.#scheduled) return;
     this.#scheduled = true;
-    this.#clock.nextTurn(() => this.#ask());
+    this.#clock.nextTurn(() => this.#request());
   }
 
-  #ask(): void {
+  #request(): void {
     this.#scheduled = false;
-    const asked = [...this.#asked];
-    this.#asked = new Map();
-    for (let at = 0; at < asked.length; at += apiLimits.sessionRenewalsMax) {
+    const requested = [...this.#requested];
+    this.#requested = new Map();
+    for (let at = 0; at < requested.length; at += apiLimits.sessionRenewalsMax) {
       // Only rejects for a broken invariant, which ends the process.
-      void this.#renew(asked.slice(at, at + apiLimits.sessionRenewalsMax));
+      void this.#renew(requested.slice(at, at + apiLimits.sessionRenewalsMax));
     }
   }
 
@@ -48,7 +48,7 @@ export class SessionRenewals {
     batch.forEach(([sessionId, waiting], i) => {
       const result = results?.[i];
       assert(result === undefined || result.leaseId === sessionId, 'results of renewals out of order');
-      for (const onAnswer of waiting) onAnswer(result?.status ?? 'unavailable');
+      for (const onResponse of waiting) onResponse(result?.status ?? 'unavailable');
     });
   }
 

@@ -4,7 +4,7 @@ import { apiLimits } from '../../../domain/limits/api-limits.ts';
 
 interface Waiter {
   readonly settle: (isTurn: boolean) => void;
-  readonly refuse: (error: RollcallError) => void;
+  readonly reject: (error: RollcallError) => void;
 }
 
 /** How long a rejected caller should wait. */
@@ -48,7 +48,7 @@ export class SessionSlots {
 
   /**
    * Resolves with true once the caller has a slot; call `leave` afterwards. Resolves with false after `forget` for the
-   * same owner, and rejects after `refuseWaiting`. An owner may wait for only one slot at a time.
+   * same owner, and rejects after `rejectWaiting`. An owner may wait for only one slot at a time.
    */
   async enter(owner: object = {}): Promise<boolean> {
     if (this.#inFlight < this.#inFlightMax) {
@@ -57,7 +57,7 @@ export class SessionSlots {
     }
     // `leave` passes the slot on, so the count stays the same.
     assert(!this.#waiting.has(owner), 'owner queued twice');
-    return new Promise<boolean>((settle, refuse) => this.#waiting.set(owner, { settle, refuse }));
+    return new Promise<boolean>((settle, reject) => this.#waiting.set(owner, { settle, reject }));
   }
 
   /** The owner has left: removes it from the queue, if it is there. */
@@ -68,12 +68,12 @@ export class SessionSlots {
   }
 
   /** Rejects all waiters after a write timed out without a leader; otherwise each would time out in turn. */
-  refuseWaiting(): void {
+  rejectWaiting(): void {
     const waiting = [...this.#waiting.values()];
     this.#waiting.clear();
     const message = 'no leader accepts writes from this member; nothing was changed';
-    for (const { refuse } of waiting) {
-      refuse(new RollcallError('NO_LEADER', message, { retryAfterMs: noLeaderRetryAfterMs }));
+    for (const { reject } of waiting) {
+      reject(new RollcallError('NO_LEADER', message, { retryAfterMs: noLeaderRetryAfterMs }));
     }
   }
 

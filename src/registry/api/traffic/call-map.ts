@@ -7,16 +7,16 @@ import { mapMessages, mapTopicAt, mapTopics, versionsMax } from './map-messages.
 import type { CallFigures, GetMapResponse, MapEdge } from './map-types.ts';
 
 type WholeMap = Omit<GetMapResponse, 'header'>;
-type Arrows = Pick<GetMapResponse, 'arrows' | 'truncated'>;
+type Edges = Pick<GetMapResponse, 'arrows' | 'truncated'>;
 
 const noFigures = { callsPerMinute: 0, errorsPerMinute: 0, meanUs: 0, slowestUs: 0, versions: [] };
 
 /** How long a member caches its own edges. */
 const keptMs = 1_000;
 /** Overhead per edge and per version: numbers and length prefixes. */
-const arrowHeadBytesMax = 72;
+const edgeHeadBytesMax = 72;
 /** The rest of a page is for the header, and the list of unresponsive members. */
-const arrowsBytesMax = apiLimits.pageBytesMax - 16 * 1024;
+const edgesBytesMax = apiLimits.pageBytesMax - 16 * 1024;
 
 /** The service call graph, merged from each member's view of its own clients. */
 export class CallMap {
@@ -26,15 +26,16 @@ export class CallMap {
   constructor(replica: Replica, callers: Pick<LocalCallers, 'arrows'>, clock: Clock) {
     this.#replica = replica;
     for (const topic of mapTopics) {
-      replica.onQuestion(topic, async (_from, bytes) => {
-        const { name } = mapMessages[topic].question.decode(bytes);
+      replica.onQuery(topic, async (_from, bytes) => {
+        const { name } = mapMessages[topic].query.decode(bytes);
         const atMs = clock.monotonicMs();
         if (this.#own === undefined || atMs - this.#own.atMs >= keptMs) {
           this.#own = { atMs, arrows: merged(callers.arrows()) };
         }
         const { arrows } = this.#own;
-        const asked = name === '' ? arrows : arrows.filter(({ caller, target }) => caller === name || target === name);
-        return mapMessages[topic].answer.encode(fitting(asked));
+        const requested =
+          name === '' ? arrows : arrows.filter(({ caller, target }) => caller === name || target === name);
+        return mapMessages[topic].response.encode(fitting(requested));
       });
     }
   }
@@ -45,19 +46,19 @@ export class CallMap {
    */
   async read(name: string, sees: (target: string) => boolean, past?: Promise<WholeMap>): Promise<WholeMap> {
     const topic = mapTopicAt(this.#replica.state.featureLevel);
-    const [answers, history] = await Promise.all([
+    const [responses, history] = await Promise.all([
       requestAll(this.#replica, topic, mapMessages[topic], { name }),
       past,
     ]);
-    const present = answers.flatMap(({ answer }) => answer?.arrows ?? []);
+    const present = responses.flatMap(({ response }) => response?.arrows ?? []);
     const all = merged(history ? [...present.map((edge) => ({ ...edge, ...noFigures })), ...history.arrows] : present);
-    const silent = answers.filter(({ answer }) => answer === undefined).map(({ member }) => member);
+    const silent = responses.filter(({ response }) => response === undefined).map(({ member }) => member);
     const { arrows, truncated } = fitting(
       all.filter(({ caller, target }) => sees(target) && (!caller || sees(caller))),
     );
     return {
       arrows: arrows.toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1)),
-      truncated: truncated || history?.truncated === true || answers.some(({ answer }) => answer?.truncated),
+      truncated: truncated || history?.truncated === true || responses.some(({ response }) => response?.truncated),
       silentMembers: [...new Set([...silent, ...(history?.silentMembers ?? [])])],
     };
   }
@@ -69,9 +70,9 @@ function keyOf({ caller, identity, target }: MapEdge): string {
 }
 
 /** Merges the edges with the same caller and service. */
-function merged(arrows: Iterable<MapEdge>): MapEdge[] {
+function merged(edges: Iterable<MapEdge>): MapEdge[] {
   const byKey = new Map<string, MapEdge>();
-  for (const next of arrows) {
+  for (const next of edges) {
     const key = keyOf(next);
     const known = byKey.get(key);
     byKey.set(key, known === undefined ? next : sum(known, next));
@@ -112,13 +113,13 @@ function sumFigures(a: CallFigures, b: CallFigures): CallFigures {
 }
 
 /** Truncates to one response, keeping the edges with the most errors and calls. */
-function fitting(arrows: readonly MapEdge[]): Arrows {
-  const sorted = arrows.toSorted(byErrorsAndCalls);
+function fitting(edges: readonly MapEdge[]): Edges {
+  const sorted = edges.toSorted(byErrorsAndCalls);
   let bytes = 0;
   const count = sorted.findIndex(({ caller, identity, target, versions }, i) => {
-    bytes += arrowHeadBytesMax + caller.length + target.length + Buffer.byteLength(identity);
-    for (const { version } of versions) bytes += arrowHeadBytesMax + Buffer.byteLength(version);
-    return bytes > arrowsBytesMax || i === apiLimits.mapArrowsMax;
+    bytes += edgeHeadBytesMax + caller.length + target.length + Buffer.byteLength(identity);
+    for (const { version } of versions) bytes += edgeHeadBytesMax + Buffer.byteLength(version);
+    return bytes > edgesBytesMax || i === apiLimits.mapArrowsMax;
   });
-  return count < 0 ? { arrows, truncated: false } : { arrows: sorted.slice(0, count), truncated: true };
+  return count < 0 ? { arrows: edges, truncated: false } : { arrows: sorted.slice(0, count), truncated: true };
 }

@@ -26,11 +26,11 @@ const counts = fields<CallCounts>({ calls: varint, errors: varint, totalUs: vari
 const names = { caller: text, identity: text, target: text, version: text };
 const row = fields<HistoryRow>({ ...names, spanMs: varint, steps: listOf(counts, windowMsMax / stepMs) });
 const messages = {
-  question: peerMessage(
+  query: peerMessage(
     'call history request',
     fields<HistoryQuery>({ name: text, windowMs: varint, by: word(['edge', 'step', 'version'], 'grouping') }),
   ),
-  answer: peerMessage('call history', fields<Rows>({ rows: listOf(row, seriesMax), truncated: flag })),
+  response: peerMessage('call history', fields<Rows>({ rows: listOf(row, seriesMax), truncated: flag })),
 };
 
 /** Overhead per row without steps: numbers and length prefixes. */
@@ -44,9 +44,9 @@ export class CallStats {
 
   constructor(replica: Replica, history: Pick<CallHistory, 'read'>) {
     this.#replica = replica;
-    replica.onQuestion('call-history', async (_from, bytes) => {
-      const query = messages.question.decode(bytes);
-      return messages.answer.encode(fitting(history.read(query), query));
+    replica.onQuery('call-history', async (_from, bytes) => {
+      const query = messages.query.decode(bytes);
+      return messages.response.encode(fitting(history.read(query), query));
     });
   }
 
@@ -71,7 +71,7 @@ export class CallStats {
     sees: (target: string) => boolean,
   ): Promise<Omit<GetMapResponse, 'header'>> {
     const { rows, ...rest } = await this.#read({ name, windowMs, by: 'edge' }, sees);
-    const arrows = rows.map(({ caller, identity, spanMs, steps, target, version }) => {
+    const edges = rows.map(({ caller, identity, spanMs, steps, target, version }) => {
       const { calls, errors, slowestUs, totalUs } = totalOf(steps);
       const rate = (count: number): number => Math.min(Math.ceil((count * 60_000) / spanMs), Number.MAX_SAFE_INTEGER);
       const meanUs = Math.round(totalUs / calls);
@@ -79,14 +79,14 @@ export class CallStats {
       const versions = version === '' ? [] : [{ version, ...figures }];
       return { caller, identity, target, programs: 0, reporting: 0, versions, ...figures };
     });
-    return { arrows, ...rest };
+    return { arrows: edges, ...rest };
   }
 
   async #read(query: HistoryQuery, sees: (target: string) => boolean): Promise<Rows & { silentMembers: string[] }> {
     const responses = await requestAll(this.#replica, 'call-history', messages, query);
     const merged = new Map<string, HistoryRow>();
     const spans = new Map<string, number>();
-    for (const next of responses.flatMap(({ answer }) => answer?.rows ?? [])) {
+    for (const next of responses.flatMap(({ response }) => response?.rows ?? [])) {
       if (!sees(next.target)) continue;
       spans.set(next.target, Math.max(spans.get(next.target) ?? 1, next.spanMs));
       const known = merged.get(seriesKey(next));
@@ -95,8 +95,8 @@ export class CallStats {
     }
     const rows = Array.from(merged.values(), (each) => ({ ...each, spanMs: spans.get(each.target) ?? 1 }));
     return {
-      silentMembers: responses.filter(({ answer }) => answer === undefined).map(({ member }) => member),
-      ...fitting({ rows, truncated: responses.some(({ answer }) => answer?.truncated) }, query),
+      silentMembers: responses.filter(({ response }) => response === undefined).map(({ member }) => member),
+      ...fitting({ rows, truncated: responses.some(({ response }) => response?.truncated) }, query),
     };
   }
 }

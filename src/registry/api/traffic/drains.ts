@@ -77,7 +77,7 @@ export async function changeDrain(
   const command: DrainCommand = isPut
     ? { kind: 'put', ...service, selector, reason, identity: actor, ttlMs: request.ttlMs }
     : { kind: 'remove', ...service, selector };
-  if (isPut) await checkCaughtUp(replica, () => checkRoom(replica.state, request, actor));
+  if (isPut) await checkCaughtUp(replica, () => checkCapacity(replica.state, request, actor));
   const target = isWholeHost ? '*' : serviceTarget(service);
   const result = await writeAllowed(access, replica, {
     body: tableChange(drainTableName, encodeDrainCommand(command), 'selector'),
@@ -157,7 +157,7 @@ function allViews(state: Registry, name: ServiceName): Uint8Array[] {
   ];
 }
 
-function checkRoom(state: Registry, { namespace, selector, service }: DrainRequest, identity: string): void {
+function checkCapacity(state: Registry, { namespace, selector, service }: DrainRequest, identity: string): void {
   const table = state.table(drainTableName);
   if (table.size.followed < apiLimits.drainsMax) return;
   const drains = [...allDrains(table)];

@@ -56,11 +56,11 @@ const responses = { explain: explainPeerResponse, 'explain-status': explainStatu
 /** Serves peer requests for the lease ages and check results that only this member has. */
 export function serveExplainRequests(replica: Replica, checks: ChecksReport): void {
   for (const topic of ['explain', 'explain-status'] as const) {
-    replica.onQuestion(topic, async (_from, bytes) => {
-      const question = explainPeerRequest.decode(bytes);
-      const { ids, namespace, service } = question;
+    replica.onQuery(topic, async (_from, bytes) => {
+      const query = explainPeerRequest.decode(bytes);
+      const { ids, namespace, service } = query;
       return responses[topic].encode({
-        leases: leasesOf(replica, question),
+        leases: leasesOf(replica, query),
         checks: checks.checksOf(namespace, service, ids),
       });
     });
@@ -83,10 +83,12 @@ export async function explainInstances(
   const ids = views.map((view) => nameOf(view).id);
   if (ids.length === 0) return [];
   const topic = withStatus && levelAllows(replica.state.featureLevel, 'check-status') ? 'explain-status' : 'explain';
-  const messages = { question: explainPeerRequest, answer: responses[topic] };
-  const answers = await requestAll(replica, topic, messages, { namespace, service, ids });
-  const leases = new Map(answers.flatMap(({ answer }) => answer?.leases ?? []).map((lease) => [lease.id, lease]));
-  const checks = answers.flatMap(({ member, answer }) => (answer?.checks ?? []).map((check) => ({ member, ...check })));
+  const messages = { query: explainPeerRequest, response: responses[topic] };
+  const replies = await requestAll(replica, topic, messages, { namespace, service, ids });
+  const leases = new Map(replies.flatMap(({ response }) => response?.leases ?? []).map((lease) => [lease.id, lease]));
+  const checks = replies.flatMap(({ member, response }) =>
+    (response?.checks ?? []).map((check) => ({ member, ...check })),
+  );
   const checksById = new Map<string, typeof checks>();
   for (const check of checks) checksById.set(check.id, [...(checksById.get(check.id) ?? []), check]);
   return views.map((view, i) => {

@@ -9,18 +9,18 @@ export function fallbackReport(
   clusters: ClusterView,
   { namespace, quotaKey, service }: RemoteRequest,
 ): FallbackReport | undefined {
-  const question = { namespace, service, quotaKey, endpoint: '', protocol: '', matcher: matchAll };
-  const fallback = clusters.fallbackOf(question);
+  const query = { namespace, service, quotaKey, endpoint: '', protocol: '', matcher: matchAll };
+  const fallback = clusters.fallbackOf(query);
   if (fallback === undefined) return undefined;
-  const { callable, set } = clusters.read(question);
-  const sources = clusters.sources(question);
+  const { callable, set } = clusters.read(query);
+  const sources = clusters.sources(query);
   const places = fallback.clusters.map((cluster) => {
     const source = sources.find((each) => each.cluster === cluster);
     const share = set.parts.reduce((sum, part) => sum + (part.cluster === cluster ? part.share : 0), 0);
     return {
       cluster,
       percent: Math.ceil(100 * share - 1e-6),
-      callable: source === undefined ? 0 : clusters.read({ ...question, cluster }).callable,
+      callable: source === undefined ? 0 : clusters.read({ ...query, cluster }).callable,
       problem: source?.problem ?? 'it is not a remote, or this member follows too many services there',
       hasGateway: (source?.gateway ?? '') !== '',
     };

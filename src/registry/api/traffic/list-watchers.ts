@@ -11,7 +11,7 @@ const watchersBytesMax = apiLimits.pageBytesMax - 128 * 1024;
 /** Overhead per watcher: numbers and length prefixes. */
 const watcherHeadBytesMax = 32;
 
-const question = peerMessage(
+const query = peerMessage(
   'question for watchers',
   fields<ListWatchersRequest>({ namespace: text, service: text, behindRevision: varint }),
 );
@@ -25,24 +25,24 @@ const messages = {
 } as const;
 
 function messagesWith(obeysRoutes: Shape<boolean>): {
-  question: typeof question;
-  answer: PeerMessage<readonly Watcher[]>;
+  query: typeof query;
+  response: PeerMessage<readonly Watcher[]>;
 } {
   const watcher = fields<Watcher>({ ...progress, obeysRoutes });
-  return { question, answer: peerMessage('watchers', listOf(watcher, apiLimits.watchersPerMemberMax)) };
+  return { query, response: peerMessage('watchers', listOf(watcher, apiLimits.watchersPerMemberMax)) };
 }
 
 /** Serves peer requests for this member's watchers. */
 export function serveWatcherRequests(replica: Replica, sources: readonly WatcherSource[]): void {
   for (const topic of ['watchers', 'route-watchers'] as const) {
-    replica.onQuestion(topic, async (_from, bytes) => {
-      const { behindRevision, namespace, service } = question.decode(bytes);
+    replica.onQuery(topic, async (_from, bytes) => {
+      const { behindRevision, namespace, service } = query.decode(bytes);
       const watchers = sources
         .flatMap((source) => [...source.progressOf(namespace, service)])
         .filter(({ acknowledgedRevision: revision }) => behindRevision === 0 || revision < behindRevision)
         // If there are too many, those that lag matter most.
         .sort((a, b) => a.acknowledgedRevision - b.acknowledgedRevision);
-      return messages[topic].answer.encode(watchers.slice(0, apiLimits.watchersPerMemberMax));
+      return messages[topic].response.encode(watchers.slice(0, apiLimits.watchersPerMemberMax));
     });
   }
 }
@@ -53,11 +53,13 @@ export async function listWatchers(
   request: ListWatchersRequest,
 ): Promise<Pick<ListWatchersResponse, 'silentMembers' | 'watchers'>> {
   const topic = levelAllows(replica.state.featureLevel, 'policies') ? 'route-watchers' : 'watchers';
-  const answers = await requestAll(replica, topic, messages[topic], request);
-  const watchers = answers.flatMap(({ member, answer = [] }) => answer.map((watcher) => ({ member, ...watcher })));
+  const responses = await requestAll(replica, topic, messages[topic], request);
+  const watchers = responses.flatMap(({ member, response = [] }) =>
+    response.map((watcher) => ({ member, ...watcher })),
+  );
   return {
     watchers: fittingPage(watchers),
-    silentMembers: answers.filter(({ answer }) => answer === undefined).map(({ member }) => member),
+    silentMembers: responses.filter(({ response }) => response === undefined).map(({ member }) => member),
   };
 }
 

@@ -23,8 +23,8 @@ type MapTopic = (typeof mapTopics)[number];
 
 export const mapMessages: Readonly<Record<MapTopic, MapQuery>> = {
   'map-edges': {
-    question: peerMessage('map request', { write: wire.writeMapEdgesRequest, read: wire.readMapEdgesRequest }),
-    answer: peerMessage('map', {
+    query: peerMessage('map request', { write: wire.writeMapEdgesRequest, read: wire.readMapEdgesRequest }),
+    response: peerMessage('map', {
       write: wire.writeMapEdgesResponse,
       read: (reader) => wire.readMapEdgesResponse(reader, max),
     }),
@@ -42,10 +42,10 @@ export function mapTopicAt(level: number): MapTopic {
 }
 
 function positionalQuery(versions: Shape<readonly VersionFigures[]>): MapQuery {
-  const arrows = listOf(positional(wire.readMapArrow, { ...totals, versions }), max.arrows);
+  const edges = listOf(positional(wire.readMapArrow, { ...totals, versions }), max.arrows);
   return {
-    question: peerMessage('map request', positional(wire.readMapEdgesRequest, { name: text })),
-    answer: peerMessage('map', positional(wire.readMapEdgesResponse, { arrows, truncated: flag })),
+    query: peerMessage('map request', positional(wire.readMapEdgesRequest, { name: text })),
+    response: peerMessage('map', positional(wire.readMapEdgesResponse, { arrows: edges, truncated: flag })),
   };
 }
 

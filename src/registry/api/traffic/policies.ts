@@ -35,7 +35,7 @@ export async function changePolicy(
   await (policy.kind === 'fail-open'
     ? needFeature(replica, 'fail_open', 'fail-open')
     : needFeature(replica, policy.kind, 'policies'));
-  if (!isEmptyPolicy(policy)) await checkCaughtUp(replica, () => checkRoom(replica.state, request, actor));
+  if (!isEmptyPolicy(policy)) await checkCaughtUp(replica, () => checkCapacity(replica.state, request, actor));
   const isRemote = policy.kind === 'remote';
   const target = isRemote ? service : serviceTarget(request);
   const result = await writeAllowed(access, replica, {
@@ -83,7 +83,7 @@ export function countOverdueRoutes(state: Registry, nowMs: number): number {
   return routes.filter(({ policy, timeMs }) => !isEmptyPolicy(policy) && timeMs + policy.reviewAfterMs < nowMs).length;
 }
 
-function checkRoom(state: Registry, request: SetPolicyRequest, identity: string): void {
+function checkCapacity(state: Registry, request: SetPolicyRequest, identity: string): void {
   const table = state.table(policyTableName);
   const { policy } = request;
   const { kind } = policy;

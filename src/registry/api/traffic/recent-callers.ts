@@ -37,8 +37,8 @@ const recentCaller = fields<RecentCaller>({
   ageMs: varint,
 });
 const messages = {
-  question: peerMessage('request for recent callers', text),
-  answer: peerMessage('recent callers', listOf(recentCaller, perServiceMax)),
+  query: peerMessage('request for recent callers', text),
+  response: peerMessage('recent callers', listOf(recentCaller, perServiceMax)),
 };
 
 /** Who has looked a service up without a watch, and so cannot acknowledge a drain. This state is not replicated. */
@@ -52,8 +52,8 @@ export class RecentCallers {
   constructor(replica: Replica, clock: Clock) {
     this.#replica = replica;
     this.#clock = clock;
-    replica.onQuestion('recent-callers', async (_from, bytes) =>
-      messages.answer.encode(this.#local(messages.question.decode(bytes))),
+    replica.onQuery('recent-callers', async (_from, bytes) =>
+      messages.response.encode(this.#local(messages.query.decode(bytes))),
     );
   }
 
@@ -82,12 +82,12 @@ export class RecentCallers {
     const isSupported = levelAllows(this.#replica.state.featureLevel, 'recent-callers');
     const responses = isSupported
       ? await requestAll(this.#replica, 'recent-callers', messages, target)
-      : [{ answer: this.#local(target) }];
+      : [{ response: this.#local(target) }];
     const distinct = new Map<string, RecentCaller>();
-    for (const caller of responses.flatMap(({ answer = [] }) => answer).sort((a, b) => a.ageMs - b.ageMs)) {
+    for (const caller of responses.flatMap(({ response = [] }) => response).sort((a, b) => a.ageMs - b.ageMs)) {
       if (distinct.size < perServiceMax && !distinct.has(keyOf(caller))) distinct.set(keyOf(caller), caller);
     }
-    const hasAllMembers = isSupported && responses.every(({ answer }) => answer !== undefined);
+    const hasAllMembers = isSupported && responses.every(({ response }) => response !== undefined);
     return {
       recentCallers: [...distinct.values()],
       recentCallersComplete: hasAllMembers && distinct.size < perServiceMax,

@@ -4,30 +4,30 @@ import type { Replica } from '../../../core/replica/types.ts';
 import type { PeerMessage } from '../../../base/encoding/peer-message.ts';
 
 /** The codecs of one topic. */
-export interface PeerQuery<Question, Answer> {
-  readonly question: PeerMessage<Question>;
-  readonly answer: PeerMessage<Answer>;
+export interface PeerQuery<Query, Reply> {
+  readonly query: PeerMessage<Query>;
+  readonly response: PeerMessage<Reply>;
 }
 
 /** One member's response; undefined if there was none. */
-export interface MemberResponse<Answer> {
+export interface MemberResponse<Reply> {
   readonly member: MemberId;
-  readonly answer: Answer | undefined;
+  readonly response: Reply | undefined;
 }
 
 /** Sends a request to all members concurrently, including this one. Responses are sorted by member id. */
-export function requestAll<Question, Answer>(
+export function requestAll<Query, Reply>(
   replica: Replica,
   topic: PeerQueryTopic,
-  messages: PeerQuery<Question, Answer>,
-  question: Question,
-): Promise<readonly MemberResponse<Answer>[]> {
+  messages: PeerQuery<Query, Reply>,
+  query: Query,
+): Promise<readonly MemberResponse<Reply>[]> {
   const members = [replica.memberId, ...replica.status().peers.map(({ memberId }) => memberId)].toSorted();
-  const bytes = messages.question.encode(question);
+  const bytes = messages.query.encode(query);
   return Promise.all(
     members.map(async (member) => {
-      const answer = await replica.ask(member, topic, bytes);
-      return { member, answer: messages.answer.answerIn(answer) };
+      const response = await replica.request(member, topic, bytes);
+      return { member, response: messages.response.responseIn(response) };
     }),
   );
 }

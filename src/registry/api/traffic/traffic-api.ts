@@ -113,14 +113,14 @@ export class TrafficApi {
 
   resolve(request: ResolveRequest, caller: Caller): Promise<ResolveResult> {
     const { clusters } = this.#options;
-    const question = { ...request, quotaKey: quotaKeyOf(caller) };
+    const query = { ...request, quotaKey: quotaKeyOf(caller) };
     const attempt = (): Promise<ResolveResult | undefined> =>
       this.#read('Resolve', request, request, caller, () =>
-        clusters.isPending(question) ? undefined : this.#resolved(request, caller),
+        clusters.isPending(query) ? undefined : this.#resolved(request, caller),
       );
     // Wait outside admission control, so that a slow remote cluster cannot block local reads.
-    const again = (): Promise<ResolveResult> => clusters.known(question).then(() => this.resolve(request, caller));
-    return attempt().then((answer) => answer ?? again());
+    const again = (): Promise<ResolveResult> => clusters.known(query).then(() => this.resolve(request, caller));
+    return attempt().then((response) => response ?? again());
   }
 
   #resolved(request: ResolveRequest, caller: Caller): ResolveResult {
@@ -130,7 +130,7 @@ export class TrafficApi {
     const isLocal = cluster === undefined || clusters.isOwn(cluster);
     if (isLocal && request.caller !== inspectingCaller) this.noteLookup('resolve', request, caller);
     const seed = request.caller || `${random.below('order-of-instances', 2 ** 32)}`;
-    const answer = {
+    const response = {
       header: readHeader(replica, consistency),
       endpoints: resolvedEndpoints(set, { zone, seed, countMax }),
       degraded: set.degraded,
@@ -140,12 +140,12 @@ export class TrafficApi {
         ? callable - set.instances.filter(({ missing }) => missing?.state === 'passing').length
         : callable,
     };
-    if (cluster === undefined) return answer;
-    if (clusters.isOwn(cluster)) return { ...answer, place: { cluster, gateway: '', isStale: false } };
+    if (cluster === undefined) return response;
+    if (clusters.isOwn(cluster)) return { ...response, place: { cluster, gateway: '', isStale: false } };
     const there = clusters.elsewhere(cluster, request);
     assertKnown(there);
-    const header = { ...answer.header, consistency: 'stale', ageMs: there.ageMs } as const;
-    return { ...answer, header, known: (there.instances?.views.length ?? 0) > 0, place: there };
+    const header = { ...response.header, consistency: 'stale', ageMs: there.ageMs } as const;
+    return { ...response, header, known: (there.instances?.views.length ?? 0) > 0, place: there };
   }
 
   openFollow(sink: StreamSink, caller: Caller): SubscriptionStream {
@@ -165,7 +165,7 @@ export class TrafficApi {
       const whole = view.read({ namespace, service, endpoint: '', protocol: '', matcher: matchAll });
       const fallback = fallbackReport(this.#options.clusters, { namespace, service, quotaKey: quotaKeyOf(caller) });
       const expiry = expiryReport(state, request, this.outages.massExpiryOf(request), whole.set.failedOpen);
-      const answer = {
+      const response = {
         ...(fallback && { fallback }),
         ...(expiry && { expiry }),
         header: readHeader(replica, consistency),
@@ -179,7 +179,7 @@ export class TrafficApi {
       const withStatus = access.enforcement !== 'on' || access.may(caller.actor, 'operate', serviceTarget(request));
       // Everything above is of one revision; only the reports of the members come later.
       return {
-        ...answer,
+        ...response,
         instances: await explainInstances(replica, request, shown, supersededIds(whole.set), withStatus),
       };
     });
@@ -293,13 +293,13 @@ export class TrafficApi {
     });
   }
 
-  #read<Answer>(
+  #read<Reply>(
     method: GuardedMethod,
     service: ServiceName,
     freshness: Freshness,
     caller: Caller,
-    read: () => Answer | Promise<Answer>,
-  ): Promise<Answer> {
+    read: () => Reply | Promise<Reply>,
+  ): Promise<Reply> {
     const { access, admission, replica } = this.#options;
     return admission.run('read', caller, async () => {
       await untilFresh(replica, freshness);

@@ -11,7 +11,7 @@ export interface ViewHost {
   /** Reports a change of the view's `bytes`. */
   readonly resized: (bytes: number) => void;
   /** Shrinks larger views to meet the cache's limit. False: this view must shrink. */
-  readonly makeRoom: () => boolean;
+  readonly makeSpace: () => boolean;
   /** Closes the view, and removes it from the cache. */
   readonly evict: () => void;
 }
@@ -144,7 +144,7 @@ export class NamespaceView<Row> {
   /** At the limit the new page goes. Dropping older ones would leave nothing for the next scan. */
   #grown(service: string, page: ViewPage<Row>, bytes: number): void {
     this.#resize(bytes);
-    if (this.#host.makeRoom()) return;
+    if (this.#host.makeSpace()) return;
     this.#dropPages(service, pageIndex(this.#pages.get(service) ?? [], page.afterId, false), 1);
   }
 
@@ -169,7 +169,7 @@ export class NamespaceView<Row> {
   #addCandidate(service: string): void {
     if (this.#isClosed || !this.#candidates.add(service)) return;
     this.#resize(textBytes(service));
-    if (!this.#host.makeRoom() && !this.shrink(textBytes(service))) this.#host.evict();
+    if (!this.#host.makeSpace() && !this.shrink(textBytes(service))) this.#host.evict();
   }
 
   #namesAfter(prefix: string, after: string = ''): readonly string[] {

@@ -57,7 +57,7 @@ export class ViewCache {
     this.#options = options;
     options.replica.onApplied(({ events }) => {
       for (const { name } of events) this.invalidate(name);
-      if (options.memory?.isShort === true) this.#makeRoom();
+      if (options.memory?.isShort === true) this.#makeSpace();
     });
     options.replica.onReplaced(() => {
       this.#version++;
@@ -111,7 +111,7 @@ export class ViewCache {
     const view = new NamespaceView(namespace, {
       state: () => this.#options.replica.state,
       resized: (bytes) => void (this.#bytes += bytes),
-      makeRoom: () => this.#makeRoom(entry),
+      makeSpace: () => this.#makeSpace(entry),
       evict: () => this.#evict(entry),
     });
     const entry: Entry = { key, view, usedMs: 0 };
@@ -119,7 +119,7 @@ export class ViewCache {
   }
 
   /** As with other shared limits, the largest user gives way. */
-  #makeRoom(growing?: Entry): boolean {
+  #makeSpace(growing?: Entry): boolean {
     const { bytesMax: limit = viewCacheLimits.bytesMax, memory } = this.#options;
     const bytesMax = memory?.isShort === true ? limit / 8 : limit;
     while (this.#bytes > bytesMax) {

@@ -20,7 +20,7 @@ import { missingLimits } from './limits.ts';
 import { missingRequest, missingResponse, type ProbedInstance, type ProbeOutcome } from './missing-probes.ts';
 
 export interface MissingKeeperOptions extends LeaderTaskContext {
-  readonly replica: Pick<Replica, 'ask' | 'leaseAgeMs'>;
+  readonly replica: Pick<Replica, 'request' | 'leaseAgeMs'>;
   /** The members that run checks, or all while that is unknown. */
   readonly members: () => readonly MemberId[];
 }
@@ -143,9 +143,9 @@ class Schedule {
   async #poll(member: MemberId): Promise<void> {
     const own = [...this.#running.keys()].filter((tracked) => this.#running.get(tracked) === member);
     this.#polled.add(member);
-    const response = await this.#options.replica.ask(member, 'missing', missingRequest.encode(own));
+    const response = await this.#options.replica.request(member, 'missing', missingRequest.encode(own));
     this.#polled.delete(member);
-    const outcomes = missingResponse.answerIn(response);
+    const outcomes = missingResponse.responseIn(response);
     for (const [i, tracked] of own.entries()) {
       const outcome = outcomes?.[i] ?? 'unknown';
       if (outcome !== 'pending' && this.#running.delete(tracked)) this.#checked(tracked, outcome);

@@ -18,7 +18,7 @@ interface UrlPolicy {
   createScriptURL(input: string): string;
 }
 
-const timeoutMs = 15_000;
+const layoutTimeoutMs = 15_000;
 
 // The page requires Trusted Types. This policy can only ever return the URL of the worker.
 const ownUrl: UrlPolicy = {
@@ -135,7 +135,7 @@ function useLayout(edges: readonly Edge[], onFailed: () => void): Layout | undef
   useEffect(() => {
     if (request.length === 0) return setLayout(undefined);
     const worker = new Worker(policy.createScriptURL(''), { type: 'module' });
-    const timer = setTimeout(onFailed, timeoutMs);
+    const timer = setTimeout(onFailed, layoutTimeoutMs);
     const stop = (): void => {
       clearTimeout(timer);
       worker.terminate();

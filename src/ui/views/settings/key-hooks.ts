@@ -19,11 +19,11 @@ interface ListedKeys extends KeysEvent {
   readonly listed: Listed;
 }
 
-interface Answer {
+interface Reply {
   readonly header: { readonly revision: string; readonly clusterId: string };
 }
 
-interface KeysAnswer extends Answer {
+interface KeysResponse extends Reply {
   readonly entries: readonly ConfigJson[];
   readonly more: boolean;
 }
@@ -45,7 +45,7 @@ export function useKeys(namespace: string, prefix: string): Keys {
   /** The range that the rows cover. A ref is enough, because each new list triggers a render. */
   const listed = useRef<Listed>({ pages: 0, end: undefined });
   const begin = async (stopped: AbortSignal): Promise<{ first: ListedKeys; path: string }> => {
-    const list = (afterKey: string): Promise<KeysAnswer> =>
+    const list = (afterKey: string): Promise<KeysResponse> =>
       call('config/list', { namespace, prefix, pageSize, afterKey });
     const first = await list('');
     const entries = [...first.entries];
@@ -57,7 +57,7 @@ export function useKeys(namespace: string, prefix: string): Keys {
     }
     // Later pages may be newer than the first, so the watch replays all changes since the first.
     const end = more ? entries.at(-1)?.key : undefined;
-    return { first: { entries, listed: { pages, end } }, path: pathBehind(path, first) };
+    return { first: { entries, listed: { pages, end } }, path: resumePath(path, first) };
   };
   const apply = (rows: Map<string, ConfigJson>, event: KeysEvent | ListedKeys): void => {
     if ('listed' in event) listed.current = event.listed;
@@ -75,12 +75,12 @@ export function useKey(namespace: string, name: string): Live<readonly ConfigJso
   const path = watchPath(namespace, name);
   const names = [name, nextKeyOf(name)];
   const begin = async (): Promise<{ first: KeysEvent; path: string }> => {
-    const get = (key: string): Promise<Answer & { readonly entry?: ConfigJson }> =>
+    const get = (key: string): Promise<Reply & { readonly entry?: ConfigJson }> =>
       call('config/get', { namespace, key });
     const first = await get(name);
     const next = await get(nextKeyOf(name));
     const entries = [first, next].flatMap(({ entry }) => entry ?? []);
-    return { first: { entries }, path: pathBehind(path, first) };
+    return { first: { entries }, path: resumePath(path, first) };
   };
   const apply = (rows: Map<string, ConfigJson>, event: KeysEvent): void =>
     addKeys(rows, event, (key) => names.includes(key));
@@ -92,7 +92,7 @@ function watchPath(namespace: string, prefix: string): string {
 }
 
 /** Returns the watch path that resumes after a response's revision. */
-function pathBehind(path: string, { header: { clusterId, revision } }: Answer): string {
+function resumePath(path: string, { header: { clusterId, revision } }: Reply): string {
   return `${path}&resumeRevision=${revision}&clusterId=${clusterId}`;
 }
 

@@ -20,11 +20,11 @@ export class NameServer {
   async listen(host: string): Promise<void> {
     this.#socket.on('message', (query, { address, port }) => {
       // Members may still query after this server has closed, and sending on a closed socket throws.
-      const answer = setTimeout(() => {
-        this.#late.delete(answer);
-        this.#socket.send(this.#answer(query), port, address);
+      const response = setTimeout(() => {
+        this.#late.delete(response);
+        this.#socket.send(this.#respond(query), port, address);
       }, this.delayMs);
-      this.#late.add(answer);
+      this.#late.add(response);
     });
     this.#socket.bind(53, host);
     await once(this.#socket, 'listening');
@@ -36,11 +36,11 @@ export class NameServer {
   }
 
   close(): void {
-    for (const answer of this.#late) clearTimeout(answer);
+    for (const response of this.#late) clearTimeout(response);
     this.#socket.close();
   }
 
-  #answer(query: Buffer): Buffer {
+  #respond(query: Buffer): Buffer {
     const { name, end } = questionOf(query);
     const address = this.addresses.get(name);
     const isAddress = query.readUInt16BE(end - 4) === typeA;

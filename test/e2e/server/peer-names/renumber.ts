@@ -113,7 +113,7 @@ async function main(): Promise<number> {
     await load.pause();
     await cluster.converged(wholeWithinMs);
     const checked = await load.check(new Map(members.map(({ id, client }) => [id, `127.0.0.1:${client}`])));
-    for (const breach of breaches) process.stdout.write(`BREACH: ${breach}\n`);
+    for (const violation of breaches) process.stdout.write(`BREACH: ${violation}\n`);
     process.stdout.write(`${load.acknowledged} acknowledged writes, ${checked} ids checked, ${load.unknown} failed\n`);
     isClean = breaches.length === 0 && load.unknown === 0;
     return isClean ? 0 : 1;

@@ -22,7 +22,8 @@ function answerTo(rig: Rig, text: string, extras: { timeoutMs?: number } = {}): 
   const call = rig.channel.call(
     ask,
     Buffer.from(text),
-    (error: ServiceError | null, answer) => log.push(error === null ? `answer ${String(answer)}` : errorSummary(error)),
+    (error: ServiceError | null, response) =>
+      log.push(error === null ? `answer ${String(response)}` : errorSummary(error)),
     extras,
   );
   return { log, cancel: () => call.cancel() };

@@ -109,9 +109,9 @@ class GrpcChannel implements RawChannel {
     if (this.#holdings.isOver) return noCall;
     const inbox = new Inbox(this.#clock);
     const { calls } = this.#holdings;
-    const onAnswer: AnswerCallback = (error, answer) => {
+    const onAnswer: AnswerCallback = (error, response) => {
       calls.delete(call);
-      inbox.take(() => callback(error, answer));
+      inbox.take(() => callback(error, response));
     };
     const call = owner.run(this.#holdings, () =>
       this.#client.makeUnaryRequest(path, same, same, request, new Metadata(), callOptionsOf(extras), onAnswer),

@@ -52,8 +52,8 @@ async function pause({ place, view }: FaultContext, ids: readonly string[], hold
     text: `${ids.join(', ')} paused`,
     holdMs,
     evidence: async () => {
-      const answers = await Promise.all(ids.map((id) => view.statusOf(id, 300)));
-      return answers.some((answer) => answer !== undefined) ? '' : `${ids.join(', ')} answered nothing meanwhile`;
+      const responses = await Promise.all(ids.map((id) => view.statusOf(id, 300)));
+      return responses.some((response) => response !== undefined) ? '' : `${ids.join(', ')} answered nothing meanwhile`;
     },
     heal: async () => {
       if (!isPaused) return;

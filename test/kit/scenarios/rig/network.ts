@@ -54,9 +54,9 @@ export async function serveHostNames(): Promise<void> {
     const { id, questions = [] } = decode(bytes);
     const { name = '', type } = questions[0] ?? {};
     const data = /^ip-(127[\d-]+)\.corp\.example$/i.exec(name)?.[1]?.replaceAll('-', '.');
-    const answers = data !== undefined && type === 'A' ? [{ name, type, ttl: 60, data }] : [];
+    const responses = data !== undefined && type === 'A' ? [{ name, type, ttl: 60, data }] : [];
     const flags = AUTHORITATIVE_ANSWER | RECURSION_AVAILABLE | (data === undefined ? nxdomain : 0);
-    socket.send(encode({ type: 'response', id, flags, questions, answers }), sender.port, sender.address);
+    socket.send(encode({ type: 'response', id, flags, questions, answers: responses }), sender.port, sender.address);
   });
   await once(socket.bind(53, '127.0.0.1').unref(), 'listening');
 }

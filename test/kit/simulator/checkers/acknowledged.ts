@@ -54,7 +54,10 @@ export class AcknowledgedWrites implements Observer {
     for (const operation of this.#waiting) {
       if (this.#find(operation) !== later) continue;
       const told = operation.outcome?.kind === 'ok' ? operation.outcome.revision : 0;
-      this.#breach(operation, `acknowledged at revision ${told}, the log ends at index ${index} revision ${revision}`);
+      this.#violation(
+        operation,
+        `acknowledged at revision ${told}, the log ends at index ${index} revision ${revision}`,
+      );
     }
   }
 
@@ -65,7 +68,7 @@ export class AcknowledgedWrites implements Observer {
     const known = this.#horizon.askedAt(operation).revision;
     const least = changes(action, outcome) ? known + 1 : known;
     if (revision < least) {
-      this.#breach(operation, `acknowledged at revision ${revision}, when it was asked ${known} was known already`);
+      this.#violation(operation, `acknowledged at revision ${revision}, when it was asked ${known} was known already`);
     }
     if (this.#find(operation) === later) this.#waiting.push(operation);
   }
@@ -75,7 +78,7 @@ export class AcknowledgedWrites implements Observer {
     if (outcome?.kind !== 'ok' || !isWrite(action)) return '';
     if (outcome.revision > this.#ledger.revision) return later;
     const finding = this.#effect(operation, action, outcome);
-    if (finding !== later && finding !== '') this.#breach(operation, finding);
+    if (finding !== later && finding !== '') this.#violation(operation, finding);
     return finding;
   }
 
@@ -180,7 +183,7 @@ export class AcknowledgedWrites implements Observer {
     return lease?.ended === undefined ? later : '';
   }
 
-  #breach(operation: Operation, text: string): void {
+  #violation(operation: Operation, text: string): void {
     this.#view.breach(this.name, `${callLine(operation)}: ${text}`);
   }
 }

@@ -39,7 +39,7 @@ export interface CheckerOptions {
   /** The final versions of the configuration keys. Default: no keys. */
   readonly versionsAtEnd?: VersionsAtEnd;
   /** The members' state machine limits. Default: the production limits. */
-  readonly bounds?: StateMachineLimits;
+  readonly limits?: StateMachineLimits;
 }
 
 /**
@@ -47,13 +47,13 @@ export interface CheckerOptions {
  * record data that the others read, and the last one counts the events that they have checked.
  */
 export function allCheckers(view: RunView, options: CheckerOptions = {}): Observer[] {
-  const { bounds = stateMachineLimits } = options;
+  const { limits = stateMachineLimits } = options;
   const ledger = new Ledger();
   const strangers = new WrongDirectories();
   const horizon = new SeenRevisions(view);
   const committed = new CommittedEntries();
   const logs = new RaftLogs(view, committed);
-  const missing = new MissingChecker(view, ledger, bounds);
+  const missing = new MissingChecker(view, ledger, limits);
   return [
     strangers,
     new StateSafety(view, ledger, strangers),
@@ -71,9 +71,9 @@ export function allCheckers(view: RunView, options: CheckerOptions = {}): Observ
     new Watches(view, ledger, horizon, options.resetBounds ?? defaultResetLimits),
     missing,
     new DrainChecker(view, ledger, horizon, missing),
-    new SettingCalls(view, ledger, horizon, bounds),
+    new SettingCalls(view, ledger, horizon, limits),
     new Locks(view, ledger),
-    new SettingWatches(view, options.versionsAtEnd ?? (() => new Map()), bounds),
+    new SettingWatches(view, options.versionsAtEnd ?? (() => new Map()), limits),
     new HealthChecks(view, ledger),
     new FeatureLevels(view),
     new Progress(view, ledger),

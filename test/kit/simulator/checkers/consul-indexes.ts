@@ -35,7 +35,7 @@ export class ConsulIndexes implements Observer {
     for (const [key, version] of Object.entries(response?.keys ?? {})) this.#add(call, `${target}/${key}`, version);
     if (!('mode' in request) || request.blocking === undefined || request.mode === 'stale') return;
     const { index } = request.blocking;
-    if ((response?.index ?? index) < index) this.#breach(call, 'the index went backwards');
+    if ((response?.index ?? index) < index) this.#violation(call, 'the index went backwards');
     const prefix = `${target}/${request.kind === 'get' ? request.key : ''}`;
     for (const [path, versions] of this.#versions) {
       const newer = path.startsWith(prefix) ? versions.find((version) => version.index > index) : undefined;
@@ -50,9 +50,12 @@ export class ConsulIndexes implements Observer {
     const known = versions.find((each) => each.index === version.index || contentText(each) === content);
     if (known === undefined) versions.push({ seenMs: call.endMs, ...version });
     else if (known.index !== version.index) {
-      this.#breach(call, `${path} = ${content} was written twice, at the indexes ${known.index} and ${version.index}`);
+      this.#violation(
+        call,
+        `${path} = ${content} was written twice, at the indexes ${known.index} and ${version.index}`,
+      );
     } else if (contentText(known) !== content) {
-      this.#breach(call, `${path} is both ${contentText(known)} and ${content} at index ${known.index}`);
+      this.#violation(call, `${path} is both ${contentText(known)} and ${content} at index ${known.index}`);
     }
   }
 
@@ -62,10 +65,13 @@ export class ConsulIndexes implements Observer {
     const fromMs = Math.max(served.startMs, newer.seenMs);
     const lateMs = served.endMs - fromMs - this.#pauses.of(member, fromMs, served.endMs).ms;
     if (lateMs * this.#view.clockRateMin <= noticeMsMax) return;
-    this.#breach(call, `a query still waited ${Math.round(lateMs)} ms after ${path} had reached index ${newer.index}`);
+    this.#violation(
+      call,
+      `a query still waited ${Math.round(lateMs)} ms after ${path} had reached index ${newer.index}`,
+    );
   }
 
-  #breach(call: ConsulCall, text: string): void {
+  #violation(call: ConsulCall, text: string): void {
     this.#view.breach(this.name, `${text}: ${callText(call)}`);
   }
 }

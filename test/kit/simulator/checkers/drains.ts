@@ -56,7 +56,7 @@ export class DrainChecker implements Observer {
   atEnd(): void {
     const { revision } = this.#ledger;
     for (const { operation, outcome } of this.#waiting) {
-      this.#breach(operation, `answered revision ${outcome.revision}, the log ends at ${revision}`);
+      this.#violation(operation, `answered revision ${outcome.revision}, the log ends at ${revision}`);
     }
     for (const [name, forces] of this.#drains) {
       const { to = 0, endsAtMs = 0 } = forces.at(-1) ?? {};
@@ -125,7 +125,7 @@ export class DrainChecker implements Observer {
     const known = this.#horizon.askedAt(operation).revision;
     const isStale = action.kind === 'resolve' && action.consistency === 'stale';
     if (outcome.revision < known && !isStale) {
-      this.#breach(operation, `answered revision ${outcome.revision}, ${known} was known when it was asked`);
+      this.#violation(operation, `answered revision ${outcome.revision}, ${known} was known when it was asked`);
     }
     this.#waiting.push({ operation, outcome, known });
     this.#lookAgain();
@@ -156,13 +156,14 @@ export class DrainChecker implements Observer {
     );
     if (isDisputed) return;
     if (action.kind === 'undrain') {
-      if (force !== undefined) this.#breach(operation, `acknowledged at revision ${revision}, the drain is in force`);
+      if (force !== undefined)
+        this.#violation(operation, `acknowledged at revision ${revision}, the drain is in force`);
       return;
     }
-    if (force === undefined) this.#breach(operation, `acknowledged at revision ${revision}, there is no such drain`);
+    if (force === undefined) this.#violation(operation, `acknowledged at revision ${revision}, there is no such drain`);
     for (const [key, { drained }] of this.#instances(path, revision)) {
       if (drained || (action.id !== '' && key !== `${path}/${action.id}`)) continue;
-      this.#breach(operation, `acknowledged at revision ${revision}, where ${key} is not drained`);
+      this.#violation(operation, `acknowledged at revision ${revision}, where ${key} is not drained`);
     }
   }
 
@@ -183,8 +184,11 @@ export class DrainChecker implements Observer {
     const text = (list: readonly string[]): string => list.toSorted().join(' ');
     const expected = text(called.map(({ key }) => key.slice(key.lastIndexOf('/') + 1)));
     if (text(ids) === expected && degraded === isDegraded) return;
-    const [answer, meant] = [degraded, isDegraded].map((one) => (one ? 'degraded ' : ''));
-    this.#breach(operation, `answered ${answer}"${text(ids)}" at revision ${revision}, meant is ${meant}"${expected}"`);
+    const [response, meant] = [degraded, isDegraded].map((one) => (one ? 'degraded ' : ''));
+    this.#violation(
+      operation,
+      `answered ${response}"${text(ids)}" at revision ${revision}, meant is ${meant}"${expected}"`,
+    );
   }
 
   #isDrained(key: KeyText, revision: number): boolean {
@@ -197,7 +201,7 @@ export class DrainChecker implements Observer {
     return this.#ledger.scopeAt({ service: path, prefix: '', tag: '' }, revision);
   }
 
-  #breach(operation: Operation, text: string): void {
+  #violation(operation: Operation, text: string): void {
     this.#view.breach(this.name, `${callLine(operation)}: ${text}`);
   }
 }

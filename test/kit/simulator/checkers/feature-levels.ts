@@ -28,18 +28,18 @@ export class FeatureLevels implements Observer {
     this.#index = index;
     if (isLevelEntry(data)) {
       const level = readLevelEntry(data);
-      if (level < this.#level) this.#breach(`entry ${index} lowers the feature level ${this.#level} to ${level}`);
+      if (level < this.#level) this.#violation(`entry ${index} lowers the feature level ${this.#level} to ${level}`);
       this.#level = level;
     } else if (isMembershipEntry(data) && data[1] !== 1 && this.#level < causeLevel) {
-      this.#breach(`the membership of entry ${index} has format ${data[1]} at feature level ${this.#level}`);
+      this.#violation(`the membership of entry ${index} has format ${data[1]} at feature level ${this.#level}`);
     }
   }
 
   #told(member: MemberId, level: number): void {
-    if (level > this.#level) this.#breach(`${member} says feature level ${level}, the log says ${this.#level}`);
+    if (level > this.#level) this.#violation(`${member} says feature level ${level}, the log says ${this.#level}`);
   }
 
-  #breach(text: string): void {
+  #violation(text: string): void {
     this.#view.breach(this.name, text);
   }
 }

@@ -117,7 +117,7 @@ export class Leases implements Observer {
     const ended = this.#ledger.leases.get(leaseId)?.ended;
     if (ended === undefined) return;
     const text = `lease ${leaseId} ended at ${ended.atMs} by ${ended.by}`;
-    if (ended.atMs < sinceMs) this.#breach(`${text}, which is before it was acknowledged to ${by}`);
+    if (ended.atMs < sinceMs) this.#violation(`${text}, which is before it was acknowledged to ${by}`);
     else if (ended.by === 'expire-lease' && ended.atMs < safeToMs) this.#tooEarly(text, care);
   }
 
@@ -135,7 +135,7 @@ export class Leases implements Observer {
   #changed({ key, before, after, cause, revision }: Change): void {
     const put = after === undefined || after.leaseId === 0 ? undefined : this.#ledger.leases.get(after.leaseId);
     if (put?.ended !== undefined && put.ended.revision < revision && after?.incarnation === revision) {
-      this.#breach(
+      this.#violation(
         `revision ${revision} puts ${key} ${shown(after)}, its lease ended at revision ${put.ended.revision}`,
       );
     }
@@ -145,7 +145,7 @@ export class Leases implements Observer {
     if (isEnded) return;
     // An implicit lease may be emptied by its own end.
     if (lease?.ended?.revision === revision) return;
-    this.#breach(`revision ${revision} removes ${key} ${shown(before)} as ${cause}, its lease has not ended`);
+    this.#violation(`revision ${revision} removes ${key} ${shown(before)} as ${cause}, its lease has not ended`);
   }
 
   #ended(lease: LedgerLease): void {
@@ -160,7 +160,7 @@ export class Leases implements Observer {
     if (lease.remaining > 0) return;
     this.#endings.delete(lease);
     if (lease.keys.size === 0) return;
-    this.#breach(
+    this.#violation(
       `lease ${lease.leaseId} ended at revision ${lease.ended?.revision} and holds ${[...lease.keys].join()}`,
     );
   }
@@ -192,7 +192,7 @@ export class Leases implements Observer {
     const endMs = sinceMs + (ttlMs * (1 + changes) + electionTimeoutMs + lateMsMax) / rate;
     if (nowMs <= endMs) return;
     const held = [...keys].join();
-    this.#breach(`lease ${leaseId} of ${ttlMs} ms, renewed last at ${care.lastMs}, holds ${held} at ${nowMs}`);
+    this.#violation(`lease ${leaseId} of ${ttlMs} ms, renewed last at ${care.lastMs}, holds ${held} at ${nowMs}`);
   }
 
   /** Whether nobody renews the lease, or every renewal is recorded. */
@@ -201,10 +201,10 @@ export class Leases implements Observer {
   }
 
   #tooEarly(text: string, { safeBy, safeToMs }: Care): void {
-    this.#breach(`${text}, it was safe to ${safeToMs} by ${safeBy}`);
+    this.#violation(`${text}, it was safe to ${safeToMs} by ${safeBy}`);
   }
 
-  #breach(text: string): void {
+  #violation(text: string): void {
     this.#view.breach(this.name, text);
   }
 }

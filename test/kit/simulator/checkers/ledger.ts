@@ -105,7 +105,7 @@ export class Ledger {
   readonly #versions = new Map<KeyText, Version[]>();
   readonly #keysOfService = new Map<string, Set<KeyText>>();
   /** The results of commands with a request id. */
-  readonly #answers = new Map<string, string>();
+  readonly #responses = new Map<string, string>();
   #order = 0;
   #hasPolicy = false;
 
@@ -228,9 +228,9 @@ export class Ledger {
   /** Whether the command is a deduplicated retry, which applied nothing. */
   #isRepeat({ requestId }: LoggedCommand, result: CommandResult): boolean {
     if (requestId === '') return false;
-    const answer = JSON.stringify(result);
-    const isSame = this.#answers.get(requestId) === answer;
-    this.#answers.set(requestId, answer);
+    const response = JSON.stringify(result);
+    const isSame = this.#responses.get(requestId) === response;
+    this.#responses.set(requestId, response);
     return isSame;
   }
 

@@ -13,7 +13,7 @@ import { valuesOf } from './call-text.ts';
 
 /** A run has few operations per key. A search that exceeds these limits is abandoned and reported in `undecided`. */
 export const searchLimits: Limits = { stepsPerKeyMax: 2_000_000, configurationsPerKeyMax: 200_000 };
-const refusals: readonly InstanceRejection[] = ['ALREADY_REGISTERED', 'SUPERSEDED', 'UNKNOWN_INSTANCE'];
+const rejections: readonly InstanceRejection[] = ['ALREADY_REGISTERED', 'SUPERSEDED', 'UNKNOWN_INSTANCE'];
 
 interface Call {
   readonly operation: Operation;
@@ -170,6 +170,6 @@ function deregisterOutput({ outcome }: Operation): InstanceOutput | undefined {
 
 /** Rejections for other reasons, such as an unknown lease, reveal nothing about the instance. */
 function refused(reason: string): InstanceOutput | undefined {
-  const known = refusals.find((one) => one === reason);
+  const known = rejections.find((one) => one === reason);
   return known === undefined ? undefined : { kind: 'refused', reason: known };
 }

@@ -63,9 +63,9 @@ export class Locks implements Observer {
       const { fence, outcome } = readLockResult(entry.result.result);
       const expected = this.#apply(entry);
       if (outcome === expected.outcome && fence === expected.fence) continue;
-      const [answer, meant] = [`${outcome} ${fence}`, `${expected.outcome} ${expected.fence}`];
+      const [response, meant] = [`${outcome} ${fence}`, `${expected.outcome} ${expected.fence}`];
       const what = `${lock.kind} ${lock.name} of lease ${lock.leaseId} (${reason}) at ${entry.result.revision}`;
-      this.#view.breach(this.name, `${what} was answered with ${answer}, meant is ${meant}`);
+      this.#view.breach(this.name, `${what} was answered with ${response}, meant is ${meant}`);
     }
   }
 

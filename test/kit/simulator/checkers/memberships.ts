@@ -79,7 +79,7 @@ export class Memberships implements Observer {
     const held = this.#known.heldBy(asked.lastIndex, asked.lastTerm, this.#led.get(asked.lastTerm) === member);
     if (held.some((membership) => formsQuorum(membership, (id) => asked.votes.has(id)))) return;
     const text = `${[...asked.votes].join(', ')} have voted, its log ends at ${asked.lastIndex}`;
-    this.#breach(`${member} leads term ${term}, ${text} with ${held.map(membershipText).join(' or ')}`);
+    this.#violation(`${member} leads term ${term}, ${text} with ${held.map(membershipText).join(' or ')}`);
   }
 
   #append(append: AppendRequest): void {
@@ -103,16 +103,16 @@ export class Memberships implements Observer {
     const what = `the membership of entry ${made.index} (${membershipText(made.membership)})`;
     const waiting = this.#known.sentBy(term).find(({ index }) => index > commit && index < made.index);
     if (waiting !== undefined) {
-      this.#breach(`${who} makes ${what}, that of entry ${waiting.index} is not committed`);
+      this.#violation(`${who} makes ${what}, that of entry ${waiting.index} is not committed`);
     }
     const own = this.#ownFrom.get(term);
     if (own === undefined || commit < own) {
-      this.#breach(`${who} makes ${what}, and has committed nothing of its term: ${commit}`);
+      this.#violation(`${who} makes ${what}, and has committed nothing of its term: ${commit}`);
     }
-    if (made.membership.voters.length === 0) this.#breach(`${who} makes ${what}: nobody votes`);
+    if (made.membership.voters.length === 0) this.#violation(`${who} makes ${what}: nobody votes`);
     const problems = this.#before(made, term, commit).map(({ membership }) => wrongStep(membership, made.membership));
     const [problem] = problems;
-    if (problem !== undefined && !problems.includes(undefined)) this.#breach(`${who} makes ${what} ${problem}`);
+    if (problem !== undefined && !problems.includes(undefined)) this.#violation(`${who} makes ${what} ${problem}`);
   }
 
   /** The leader's possible previous memberships: the one that it certainly holds, and any newer ones. */
@@ -133,7 +133,7 @@ export class Memberships implements Observer {
     const expected = [right.voters, right.outgoing, right.learners].map((list) => list.join(' '));
     if (said.join(';') === expected.join(';')) return;
     const text = `voters ${said[0]}, before ${said[1]}, learners ${said[2]}`;
-    this.#breach(`${from} sends a snapshot of ${snapshot.index} with ${text}, it was ${membershipText(right)}`);
+    this.#violation(`${from} sends a snapshot of ${snapshot.index} with ${text}, it was ${membershipText(right)}`);
   }
 
   /** Removals are permanent. */
@@ -141,13 +141,15 @@ export class Memberships implements Observer {
     const { index, membership } = this.#known.newest;
     if (this.#committed.has(index)) return;
     this.#committed.add(index);
-    if (membership.voters.length === 0) this.#breach(`nobody votes by entry ${index}`);
+    if (membership.voters.length === 0) this.#violation(`nobody votes by entry ${index}`);
   }
 
   #told(member: MemberId): void {
     const { membership, index } = this.#known.newest;
     if (membership.removed.includes(member)) return;
-    this.#breach(`${member} is told that it was removed, by entry ${index} it was not: ${membershipText(membership)}`);
+    this.#violation(
+      `${member} is told that it was removed, by entry ${index} it was not: ${membershipText(membership)}`,
+    );
   }
 
   #says(member: MemberId, index: number, voters: string, learners: string): void {
@@ -158,10 +160,12 @@ export class Memberships implements Observer {
     if (isJointState(membership)) return;
     if (voters === membership.voters.join(' ') && learners === membership.learners.join(' ')) return;
     const text = `voters ${voters}, learners ${learners}`;
-    this.#breach(`${member} says of entry ${index} ${text}, entry ${right.index} says ${membershipText(membership)}`);
+    this.#violation(
+      `${member} says of entry ${index} ${text}, entry ${right.index} says ${membershipText(membership)}`,
+    );
   }
 
-  #breach(text: string): void {
+  #violation(text: string): void {
     this.#view.breach(this.name, text);
   }
 }

@@ -46,15 +46,15 @@ export class Progress implements Observer {
   }
 
   atEnd(): void {
-    for (const operation of this.#open.values()) this.#breach(`${callLine(operation)}: is open at the end`);
+    for (const operation of this.#open.values()) this.#violation(`${callLine(operation)}: is open at the end`);
     const members = [...this.#members].filter(([, { running }]) => running);
     const { index } = this.#ledger;
     const hash = this.#ledger.hashAt(index);
     for (const [id, member] of members) {
       if (member.index === index && member.hash === hash) continue;
-      this.#breach(`${id} ends at index ${member.index} hash ${member.hash}, the log at ${index} hash ${hash}`);
+      this.#violation(`${id} ends at index ${member.index} hash ${member.hash}, the log at ${index} hash ${hash}`);
     }
-    if (members.length === 0) this.#breach('no member is running at the end');
+    if (members.length === 0) this.#violation('no member is running at the end');
   }
 
   #member(id: string): Member {
@@ -74,10 +74,10 @@ export class Progress implements Observer {
     const sinceMs = Math.max(operation.startMs, this.#livenessMs);
     if (nowMs - sinceMs <= responseMsMax) return;
     const openMs = nowMs - sinceMs;
-    this.#breach(`${callLine(operation)}: no answer in ${openMs} ms, fault-free since ${this.#livenessMs}`);
+    this.#violation(`${callLine(operation)}: no answer in ${openMs} ms, fault-free since ${this.#livenessMs}`);
   }
 
-  #breach(text: string): void {
+  #violation(text: string): void {
     this.#view.breach(this.name, text);
   }
 }

@@ -86,7 +86,7 @@ export class RaftDisks implements Observer {
     this.#comes.delete(member);
     if (isAnew || isDamaged) return;
     if (end === undefined || this.#disks.get(member) === undefined || found >= end) return;
-    this.#breach(`${member} (life ${life}) finds a log that ends at ${found}, it was synced up to ${end}`);
+    this.#violation(`${member} (life ${life}) finds a log that ends at ${found}, it was synced up to ${end}`);
   }
 
   #sent(message: Message): void {
@@ -94,7 +94,7 @@ export class RaftDisks implements Observer {
     const disk = this.#disks.get(from);
     if (disk === undefined) return;
     const votes = kind === 'vote-request' || (kind === 'vote-reply' && message.granted);
-    if (votes && this.#damaged.has(from)) this.#breach(`${from} votes in term ${term} with a damaged log`);
+    if (votes && this.#damaged.has(from)) this.#violation(`${from} votes in term ${term} with a damaged log`);
     // A pre-vote carries a future term.
     if ((kind === 'vote-request' || kind === 'vote-reply') && message.preVote) return;
     if (term > (this.#terms.get(from) ?? 0)) this.#term(from, term, kind, disk);
@@ -109,7 +109,7 @@ export class RaftDisks implements Observer {
   #term(member: MemberId, term: number, kind: string, disk: DurableView): void {
     const found = disk.hardState();
     if (found === undefined || found.term < term) {
-      this.#breach(`${member} tells of term ${term} in a ${kind}, ${textOf(found)} is synced`);
+      this.#violation(`${member} tells of term ${term} in a ${kind}, ${textOf(found)} is synced`);
     }
     this.#terms.set(member, term);
   }
@@ -117,13 +117,13 @@ export class RaftDisks implements Observer {
   #vote(member: MemberId, term: number, candidate: MemberId, disk: DurableView): void {
     const found = disk.hardState();
     if (found !== undefined && (found.term > term || (found.term === term && found.vote === candidate))) return;
-    this.#breach(`${member} votes for ${candidate} in term ${term}, ${textOf(found)} is synced`);
+    this.#violation(`${member} votes for ${candidate} in term ${term}, ${textOf(found)} is synced`);
   }
 
   #accepted(member: MemberId, leader: MemberId, term: number, index: number, disk: DurableView): void {
     if (!disk.hasEntry(index)) {
       const text = `the log that is synced ends at ${disk.lastIndex}`;
-      this.#breach(`${member} acknowledges entries up to ${index} to ${leader} in term ${term}, ${text}`);
+      this.#violation(`${member} acknowledges entries up to ${index} to ${leader} in term ${term}, ${text}`);
     }
     const { accepted } = this.#countedBy(term, leader);
     if (index > (accepted.get(member) ?? 0)) accepted.set(member, index);
@@ -142,7 +142,7 @@ export class RaftDisks implements Observer {
     const last = holders.at(-1) ?? (disk.hasEntry(index) ? [leader] : []);
     const who = last.length === 0 ? 'nobody' : last.join(', ');
     const voters = among.map(membershipText).join(' or ');
-    this.#breach(
+    this.#violation(
       `leader ${leader} of term ${term} tells that entry ${index} is committed, ${who} has it on disk; ${voters}`,
     );
   }
@@ -167,7 +167,7 @@ export class RaftDisks implements Observer {
     return counted;
   }
 
-  #breach(text: string): void {
+  #violation(text: string): void {
     this.#options.view.breach(this.name, text);
   }
 }

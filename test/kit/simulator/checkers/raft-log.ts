@@ -88,7 +88,7 @@ export class RaftLogs implements Observer {
       leader = { id, committedBefore, log: new Map(), commits: new Map() };
       this.#leaders.set(term, leader);
     }
-    if (leader.id !== id) this.#breach(`${id} ${what} in term ${term}, whose leader is ${leader.id}`);
+    if (leader.id !== id) this.#violation(`${id} ${what} in term ${term}, whose leader is ${leader.id}`);
     return leader;
   }
 
@@ -100,7 +100,7 @@ export class RaftLogs implements Observer {
     let [index, last] = [prevIndex, prevTerm];
     for (const entry of entries) {
       if (entry.index !== index + 1 || entry.term < last || entry.term > term) {
-        this.#breach(`${who} sends entry ${entry.index} of term ${entry.term} behind ${index} of term ${last}`);
+        this.#violation(`${who} sends entry ${entry.index} of term ${entry.term} behind ${index} of term ${last}`);
       }
       [index, last] = [entry.index, entry.term];
       this.#leaderPlace(leader, who, entry);
@@ -115,23 +115,23 @@ export class RaftLogs implements Observer {
       this.#place(place, who);
       const committed = place.index <= leader.committedBefore ? this.#committed.at(place.index) : undefined;
       if (committed !== undefined && committed.hash !== place.hash) {
-        this.#breach(`${who} has ${text(place)}, committed before its election was ${text(committed)}`);
+        this.#violation(`${who} has ${text(place)}, committed before its election was ${text(committed)}`);
       }
     } else if (known.hash !== place.hash || known.term !== place.term) {
-      this.#breach(`${who} has ${text(place)}, it had ${text(known)} in this very term`);
+      this.#violation(`${who} has ${text(place)}, it had ${text(known)} in this very term`);
     }
   }
 
   /** A leader may advance the commit index beyond its value at the election only through an entry of its own term. */
   #checkCommit(leader: Leader, who: string, to: MemberId, term: number, commit: number): void {
     const before = leader.commits.get(to) ?? 0;
-    if (commit < before) this.#breach(`${who} told ${to} commit ${before}, and then ${commit}`);
+    if (commit < before) this.#violation(`${who} told ${to} commit ${before}, and then ${commit}`);
     if (commit === before) return;
     leader.commits.set(to, commit);
     const place = leader.log.get(commit);
     if (commit <= leader.committedBefore || place === undefined || place.term === term) return;
     const known = leader.committedBefore;
-    this.#breach(`${who} commits ${text(place)} by itself, at its election ${known} was known as committed`);
+    this.#violation(`${who} commits ${text(place)} by itself, at its election ${known} was known as committed`);
   }
 
   #commit(member: MemberId, life: number, entry: Entry): void {
@@ -139,19 +139,19 @@ export class RaftLogs implements Observer {
     let known = this.#lives.get(member);
     if (known?.life !== life) this.#lives.set(member, (known = { life, index: 0 }));
     if (index <= known.index) {
-      this.#breach(`${member} (life ${life}) commits entry ${index} behind ${known.index}`);
+      this.#violation(`${member} (life ${life}) commits entry ${index} behind ${known.index}`);
     }
     known.index = index;
     this.#place(entry, `${member} (committed)`);
     const problem = this.#committed.add(member, entry, this.#view.nowMs);
-    if (problem !== '') this.#breach(problem);
+    if (problem !== '') this.#violation(problem);
   }
 
   #recovered({ member, life, entries, baseIndex }: Recovered): void {
     let index = baseIndex;
     for (const entry of entries) {
       if (entry.index !== index + 1)
-        this.#breach(`${member} (life ${life}) finds entry ${entry.index} behind ${index}`);
+        this.#violation(`${member} (life ${life}) finds entry ${entry.index} behind ${index}`);
       index = entry.index;
       this.#place(entry, `${member} (life ${life}, at its start)`);
     }
@@ -164,11 +164,11 @@ export class RaftLogs implements Observer {
     const known = places.find((place) => place.term === term);
     if (known === undefined) places.push({ index, term, hash });
     else if (known.hash !== hash) {
-      this.#breach(`${who} has ${text({ index, term, hash })}, elsewhere it is ${text(known)}`);
+      this.#violation(`${who} has ${text({ index, term, hash })}, elsewhere it is ${text(known)}`);
     }
   }
 
-  #breach(what: string): void {
+  #violation(what: string): void {
     this.#view.breach(this.name, what);
   }
 }

@@ -47,10 +47,12 @@ export class RaftPromises implements Observer {
       this.#lives.set(event.member, event.life);
       if (!this.#strangers.has(event.member)) this.#recovered(event);
     } else if (event.kind === 'read-confirmed') {
-      const { member, index, askedMs } = event;
-      const known = this.#committed.before(askedMs);
+      const { member, index, requestedMs } = event;
+      const known = this.#committed.before(requestedMs);
       if (index >= known) return;
-      this.#breach(`a read of ${member} asked at ${askedMs} is confirmed at ${index}, ${known} was committed before`);
+      this.#violation(
+        `a read of ${member} asked at ${requestedMs} is confirmed at ${index}, ${known} was committed before`,
+      );
     }
   }
 
@@ -73,7 +75,7 @@ export class RaftPromises implements Observer {
     const pair = `${from} ${to}`;
     const told = this.#termsTold.get(pair);
     if (told !== undefined && told.boot === fromBoot && term < told.term) {
-      this.#breach(`${from} tells ${to} term ${term} in a ${kind} behind term ${told.term}`);
+      this.#violation(`${from} tells ${to} term ${term} in a ${kind} behind term ${told.term}`);
     }
     if (told?.boot !== fromBoot || told.term !== term) this.#termsTold.set(pair, { boot: fromBoot, term });
     if (term > promises.term) promises.term = term;
@@ -87,7 +89,7 @@ export class RaftPromises implements Observer {
     const life = this.#lives.get(member) ?? 0;
     if (boot === promises.boot && (life === promises.bootLife || promises.boot === 0)) return;
     if (boot <= promises.boot) {
-      this.#breach(
+      this.#violation(
         `${member} speaks with boot ${boot} in life ${life}, in life ${promises.bootLife} it had ${promises.boot}`,
       );
     }
@@ -99,7 +101,7 @@ export class RaftPromises implements Observer {
     const before = votes.get(term);
     if (before === undefined) votes.set(term, candidate);
     else if (before !== candidate)
-      this.#breach(`${member} votes for ${candidate} in term ${term}, it gave ${before} its vote`);
+      this.#violation(`${member} votes for ${candidate} in term ${term}, it gave ${before} its vote`);
   }
 
   #accepted({ term, matchIndex }: AppendReply, promises: Promises): void {
@@ -113,11 +115,11 @@ export class RaftPromises implements Observer {
     const { member, life, term, vote, boot } = found;
     const promises = this.#of(member);
     const who = `${member} (life ${life})`;
-    if (term < promises.term) this.#breach(`${who} finds term ${term}, it has spoken in term ${promises.term}`);
-    if (boot < promises.boot) this.#breach(`${who} finds boot ${boot}, it has spoken with boot ${promises.boot}`);
+    if (term < promises.term) this.#violation(`${who} finds term ${term}, it has spoken in term ${promises.term}`);
+    if (boot < promises.boot) this.#violation(`${who} finds boot ${boot}, it has spoken with boot ${promises.boot}`);
     const given = promises.votes.get(term);
     if (given !== undefined && given !== vote)
-      this.#breach(`${who} finds its vote of term ${term} for "${vote}", it gave it ${given}`);
+      this.#violation(`${who} finds its vote of term ${term} for "${vote}", it gave it ${given}`);
     if (vote !== '' && given === undefined) promises.votes.set(term, vote);
     if (term > promises.term) promises.term = term;
     // The member must receive and accept lost entries again.
@@ -136,16 +138,16 @@ export class RaftPromises implements Observer {
     const said = `it accepted up to ${accepted.index} in term ${accepted.term}`;
     if (entry === undefined) {
       const lastIndex = baseIndex + entries.length;
-      this.#breach(`${who} finds a log that ends at ${lastIndex}, ${said}, ${index} must be there`);
+      this.#violation(`${who} finds a log that ends at ${lastIndex}, ${said}, ${index} must be there`);
       return;
     }
     const expected = mayBeCut ? this.#committed.at(index)?.hash : this.#logs.leaderHash(accepted.term, index);
     if (expected === undefined || expected === entry.hash) return;
     const there = `entry ${index} of term ${entry.term} with hash ${entry.hash}`;
-    this.#breach(`${who} finds ${there}, ${said} with hash ${expected}`);
+    this.#violation(`${who} finds ${there}, ${said} with hash ${expected}`);
   }
 
-  #breach(text: string): void {
+  #violation(text: string): void {
     this.#view.breach(this.name, text);
   }
 }

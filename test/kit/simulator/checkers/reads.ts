@@ -46,7 +46,7 @@ export class Reads implements Observer {
   atEnd(): void {
     for (const { operation, outcome } of this.#waiting) {
       const text = `answered revision ${outcome.revision}, the log ends at ${this.#ledger.revision}`;
-      this.#breach(operation, text);
+      this.#violation(operation, text);
     }
   }
 
@@ -54,10 +54,13 @@ export class Reads implements Observer {
     const { revision } = outcome;
     const asked = this.#horizon.askedAt(operation);
     if (action.consistency === 'linearizable' && revision < asked.revision) {
-      this.#breach(operation, `answered revision ${revision}, when it was asked ${asked.revision} was known already`);
+      this.#violation(
+        operation,
+        `answered revision ${revision}, when it was asked ${asked.revision} was known already`,
+      );
     }
     if (revision < action.minRevision) {
-      this.#breach(operation, `answered revision ${revision}, asked for at least ${action.minRevision}`);
+      this.#violation(operation, `answered revision ${revision}, asked for at least ${action.minRevision}`);
     }
     this.#checkAge(operation, outcome);
     this.#checkOrder(operation, outcome, asked.order);
@@ -67,11 +70,14 @@ export class Reads implements Observer {
 
   /** The member measures the age at some time after the call starts. The slowest clock gives the lower bound. */
   #checkAge(operation: Operation, { revision, ageMs = Number.POSITIVE_INFINITY }: Ok): void {
-    if (!(ageMs >= 0)) this.#breach(operation, `answered with an age of ${ageMs} ms`);
+    if (!(ageMs >= 0)) this.#violation(operation, `answered with an age of ${ageMs} ms`);
     const sinceMs = operation.startMs - ageMs / this.#view.clockRateMin;
     const known = this.#horizon.before(sinceMs);
     if (revision >= known) return;
-    this.#breach(operation, `answered revision ${revision} of age ${ageMs} ms, ${known} was known before ${sinceMs}`);
+    this.#violation(
+      operation,
+      `answered revision ${revision} of age ${ageMs} ms, ${known} was known before ${sinceMs}`,
+    );
   }
 
   /** Compares sequential calls to the same process. A call that spans a restart may have an old response. */
@@ -84,7 +90,7 @@ export class Reads implements Observer {
     const before = reads.findLast(({ order }) => order < askedOrder);
     if (before !== undefined && before.order > start && revision < before.revision) {
       const text = `${member} answered revision ${revision}, this client had ${before.revision} from it before`;
-      this.#breach(operation, text);
+      this.#violation(operation, text);
     }
     const last = reads.at(-1);
     const isHigher = last === undefined || last.order <= start || revision > last.revision;
@@ -104,7 +110,7 @@ export class Reads implements Observer {
     if (instances === undefined) return;
     const seen = new Map<string, SeenInstance>();
     for (const instance of instances) {
-      if (seen.has(instance.key)) this.#breach(operation, `answered ${instance.key} twice`);
+      if (seen.has(instance.key)) this.#violation(operation, `answered ${instance.key} twice`);
       seen.set(instance.key, instance);
     }
     const scope = { service: action.service, prefix: '', tag: '' };
@@ -112,16 +118,16 @@ export class Reads implements Observer {
     for (const [key, instance] of seen) {
       const there = inexact === true ? this.#ledger.at(key, instance.modifyRevision) : expected.get(key);
       if (isSame(there, instance)) continue;
-      this.#breach(operation, `at revision ${revision} ${key} was ${shown(there)}, answered was ${shown(instance)}`);
+      this.#violation(operation, `at revision ${revision} ${key} was ${shown(there)}, answered was ${shown(instance)}`);
     }
     if (action.filtered || inexact === true) return;
     for (const [key, there] of expected) {
       if (seen.has(key)) continue;
-      this.#breach(operation, `at revision ${revision} ${key} was ${shown(there)}, it is not in the answer`);
+      this.#violation(operation, `at revision ${revision} ${key} was ${shown(there)}, it is not in the answer`);
     }
   }
 
-  #breach(operation: Operation, text: string): void {
+  #violation(operation: Operation, text: string): void {
     this.#view.breach(this.name, `${callLine(operation)}: ${text}`);
   }
 }

@@ -36,7 +36,7 @@ export class Rejections implements Observer {
     } else if (action.kind === 'batch' && outcome.reason === 'ALREADY_REGISTERED') {
       const absent = action.absent ?? [];
       if (absent.some((key) => this.#was(operation, key, (there) => there !== undefined))) return;
-      this.#breach(operation, `none of ${absent.join(', ') || 'nothing'} was there meanwhile`);
+      this.#violation(operation, `none of ${absent.join(', ') || 'nothing'} was there meanwhile`);
     }
   }
 
@@ -56,14 +56,14 @@ export class Rejections implements Observer {
   #lease(operation: Operation, leaseId: number): void {
     const lease = this.#ledger.leases.get(leaseId);
     if (lease === undefined || lease.ended !== undefined) return;
-    this.#breach(operation, `lease ${leaseId} is said to be gone, it has not ended`);
+    this.#violation(operation, `lease ${leaseId} is said to be gone, it has not ended`);
   }
 
   #demand(operation: Operation, key: KeyText, isReason: (there: LedgerInstance | undefined) => boolean): void {
     if (this.#was(operation, key, isReason)) return;
     const { revision } = this.#horizon.askedAt(operation);
     const there = shown(this.#ledger.at(key, this.#ledger.revision));
-    this.#breach(operation, `that was not so between revision ${revision} and now, where the log has ${there}`);
+    this.#violation(operation, `that was not so between revision ${revision} and now, where the log has ${there}`);
   }
 
   /** Whether `is` held at any revision since the highest one seen when the call started. */
@@ -74,7 +74,7 @@ export class Rejections implements Observer {
     return changes.some((change) => change.key === key && is(change.after));
   }
 
-  #breach(operation: Operation, text: string): void {
+  #violation(operation: Operation, text: string): void {
     this.#view.breach(this.name, `${callLine(operation)}: ${text}`);
   }
 }

@@ -49,34 +49,34 @@ export class Sessions implements Observer {
     const operation = command.operations.find((one) => one.key === key);
     const where = `revision ${revision} (index ${index}): session ${session}`;
     if (operation === undefined) {
-      this.#breach(`${where} changes ${key} to ${shown(after)}, its write does not name it`);
+      this.#violation(`${where} changes ${key} to ${shown(after)}, its write does not name it`);
       return;
     }
     const isOwn = before?.leaseId === session;
     if (operation.kind !== 'register') {
-      if (!isOwn) this.#breach(`${where} has ${operation.kind} of ${key} work on ${shown(before)}`);
+      if (!isOwn) this.#violation(`${where} has ${operation.kind} of ${key} work on ${shown(before)}`);
       const { incarnation } = operation;
       if (incarnation === 0 || incarnation === before?.incarnation) return;
-      this.#breach(`${where} means incarnation ${incarnation} of ${key}, changed is ${shown(before)}`);
+      this.#violation(`${where} means incarnation ${incarnation} of ${key}, changed is ${shown(before)}`);
       return;
     }
-    if (after?.leaseId !== session) this.#breach(`${where} registers ${key} as ${shown(after)}`);
+    if (after?.leaseId !== session) this.#violation(`${where} registers ${key} as ${shown(after)}`);
     if (!operation.restore) {
       this.#lost.delete(`${session} ${key}`);
       return;
     }
     const lostAt = this.#lost.get(`${session} ${key}`);
-    if (lostAt !== undefined) this.#breach(`${where} takes ${key} back by itself, it lost it at ${lostAt}`);
+    if (lostAt !== undefined) this.#violation(`${where} takes ${key} back by itself, it lost it at ${lostAt}`);
     if (before === undefined || isOwn) return;
     const [mine, theirs] = [this.#clients.get(after?.value ?? 0), this.#clients.get(before.value)];
     if (mine === theirs && operation.incarnation === before.incarnation) return;
-    this.#breach(
+    this.#violation(
       `${where} of ${mine} takes ${key} back by itself as incarnation ${operation.incarnation} ` +
         `over ${shown(before)} of ${theirs}`,
     );
   }
 
-  #breach(text: string): void {
+  #violation(text: string): void {
     this.#view.breach(this.name, text);
   }
 }

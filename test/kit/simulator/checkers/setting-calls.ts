@@ -29,15 +29,15 @@ export class SettingCalls implements Observer {
   readonly #horizon: SeenRevisions;
   readonly #versions: SettingVersions;
   /** By the mark of the call. */
-  readonly #answers = new Map<string, Answer>();
+  readonly #responses = new Map<string, Answer>();
   readonly #returned: { readonly operation: Operation; readonly known: number }[] = [];
   #followedTo = 0;
 
-  constructor(view: RunView, ledger: Ledger, horizon: SeenRevisions, bounds: StateMachineLimits) {
+  constructor(view: RunView, ledger: Ledger, horizon: SeenRevisions, limits: StateMachineLimits) {
     this.#view = view;
     this.#ledger = ledger;
     this.#horizon = horizon;
-    this.#versions = new SettingVersions(bounds);
+    this.#versions = new SettingVersions(limits);
   }
 
   see(event: SimEvent): void {
@@ -66,12 +66,12 @@ export class SettingCalls implements Observer {
   }
 
   #apply(mark: string, change: SettingsChange, result: CommandResult): string {
-    const first = this.#answers.get(mark);
+    const first = this.#responses.get(mark);
     if (first !== undefined) {
       return isDeepStrictEqual(first.result, result) ? '' : `it was applied before, at ${first.result.revision}`;
     }
     const made = result.kind === 'table-changed' ? readSettingsResult(result.result) : undefined;
-    this.#answers.set(mark, { change, result, made });
+    this.#responses.set(mark, { change, result, made });
     const isTooLarge = this.#versions.isTooLarge(change);
     if (made !== undefined) {
       return isTooLarge ? 'one revision has too many changes' : this.#versions.apply(change, made, result.revision);
@@ -86,12 +86,13 @@ export class SettingCalls implements Observer {
     }
     if (action.kind === 'get-setting') return outcome?.kind === 'ok' ? this.#judgeRead(action.name, outcome) : '';
     if (action.kind !== 'change-settings') return '';
-    const answer = this.#answers.get(action.mark);
-    if (answer !== undefined && !isSameChange(action, answer.change)) return 'the log has another change';
-    const hasChanged = answer?.made?.outcomes.some(({ isChanged }) => isChanged) === true;
-    if (outcome?.kind === 'ok') return answer === undefined ? 'the log does not have it' : judgeAnswer(outcome, answer);
-    if (outcome?.kind === 'failed') return hasChanged ? `changed settings at ${answer?.result.revision}` : '';
-    if (outcome?.kind === 'refused') return hasChanged || answer === undefined ? 'the log does not refuse it' : '';
+    const response = this.#responses.get(action.mark);
+    if (response !== undefined && !isSameChange(action, response.change)) return 'the log has another change';
+    const hasChanged = response?.made?.outcomes.some(({ isChanged }) => isChanged) === true;
+    if (outcome?.kind === 'ok')
+      return response === undefined ? 'the log does not have it' : judgeAnswer(outcome, response);
+    if (outcome?.kind === 'failed') return hasChanged ? `changed settings at ${response?.result.revision}` : '';
+    if (outcome?.kind === 'refused') return hasChanged || response === undefined ? 'the log does not refuse it' : '';
     return '';
   }
 

@@ -24,13 +24,13 @@ type Outcome = SettingsResult['outcomes'][number];
  * small limits this model accepts either result.
  */
 export class SettingVersions {
-  readonly #bounds: StateMachineLimits;
+  readonly #limits: StateMachineLimits;
   readonly #forgets: boolean;
   readonly #versions = new Map<string, SettingVersion[]>();
 
-  constructor(bounds: StateMachineLimits) {
-    this.#bounds = bounds;
-    this.#forgets = forgetsSettings(bounds);
+  constructor(limits: StateMachineLimits) {
+    this.#limits = limits;
+    this.#forgets = forgetsSettings(limits);
   }
 
   /** As of a revision; undefined: it is not there. */
@@ -44,7 +44,7 @@ export class SettingVersions {
     const changed = this.#chosen(change).filter((operation) => {
       return operation.kind !== 'restore' && this.#next(operation, undefined) !== undefined;
     });
-    return changed.length > this.#bounds.eventsPerRevisionMax;
+    return changed.length > this.#limits.eventsPerRevisionMax;
   }
 
   /** Applies a change with the state machine's result. Returns why that result is wrong, or ''. */
@@ -101,7 +101,7 @@ export class SettingVersions {
   #former(name: string, version: number, answered: number | undefined): number | undefined {
     const all = this.#of(name);
     const present = this.at(name, Infinity);
-    const known = all.slice(-this.#bounds.keyVersionsMax).filter(({ value }) => value !== 0);
+    const known = all.slice(-this.#limits.keyVersionsMax).filter(({ value }) => value !== 0);
     const former = version === 0 ? known.filter((each) => each !== present) : known;
     const found = version === 0 ? former.at(-1) : former.find((each) => each.version === version);
     const deletion = all.findLast(({ value }) => value === 0);

@@ -35,10 +35,10 @@ export class SettingWatches implements Observer {
   /** By member: the revision of the last snapshot that it installed. */
   readonly #replaced = new Map<string, number>();
 
-  constructor(view: RunView, versionsAtEnd: VersionsAtEnd, bounds: StateMachineLimits) {
+  constructor(view: RunView, versionsAtEnd: VersionsAtEnd, limits: StateMachineLimits) {
     this.#view = view;
-    this.#forgetsSettings = forgetsSettings(bounds);
-    this.#forgetsChanges = bounds.tableChangesMax < stateMachineLimits.tableChangesMax;
+    this.#forgetsSettings = forgetsSettings(limits);
+    this.#forgetsChanges = limits.tableChangesMax < stateMachineLimits.tableChangesMax;
     this.#versionsAtEnd = versionsAtEnd;
   }
 

@@ -40,17 +40,18 @@ export class StateSafety implements Observer {
     const who = `${applied.member} (life ${applied.life})`;
     // Loads from a wrong directory are not reported.
     const isFirst = life.index === 0 && this.#strangers.has(applied.member);
-    if (index !== life.index + 1 && !isFirst) this.#breach(`${who} applied ${index} behind ${life.index}`);
-    if (revision < life.revision) this.#breach(`${who} fell from revision ${life.revision} to ${revision} at ${index}`);
+    if (index !== life.index + 1 && !isFirst) this.#violation(`${who} applied ${index} behind ${life.index}`);
+    if (revision < life.revision)
+      this.#violation(`${who} fell from revision ${life.revision} to ${revision} at ${index}`);
     life.index = index;
     life.revision = revision;
     const known = this.#ledger.entry(index);
     if (known !== undefined) this.#compare(applied, known, who);
     else if (index !== this.#ledger.index + 1) {
-      this.#breach(`${who} applied ${index}, nobody has applied more than ${this.#ledger.index}`);
+      this.#violation(`${who} applied ${index}, nobody has applied more than ${this.#ledger.index}`);
     } else {
       const problem = this.#ledger.add(applied, this.#view.nowMs);
-      if (problem !== '') this.#breach(problem);
+      if (problem !== '') this.#violation(problem);
     }
   }
 
@@ -58,18 +59,18 @@ export class StateSafety implements Observer {
     const { index, revision, hash } = loaded;
     const life = this.#life(loaded);
     const who = `${loaded.member} (life ${loaded.life})`;
-    if (index < life.index) this.#breach(`${who} loaded index ${index}, it had applied ${life.index}`);
+    if (index < life.index) this.#violation(`${who} loaded index ${index}, it had applied ${life.index}`);
     life.index = index;
     life.revision = revision;
     if (index === 0 && this.#ledger.emptyHash === '') this.#ledger.emptyHash = hash;
     if (index > this.#ledger.index) {
-      this.#breach(`${who} loaded index ${index}, nobody has applied more than ${this.#ledger.index}`);
+      this.#violation(`${who} loaded index ${index}, nobody has applied more than ${this.#ledger.index}`);
       return;
     }
     const [expectedHash, expected] = [this.#ledger.hashAt(index), this.#ledger.revisionAt(index)];
-    if (hash !== expectedHash) this.#breach(`${who} loaded hash ${hash} at ${index}, applied was ${expectedHash}`);
+    if (hash !== expectedHash) this.#violation(`${who} loaded hash ${hash} at ${index}, applied was ${expectedHash}`);
     if (revision !== expected) {
-      this.#breach(`${who} loaded revision ${revision} at ${index}, applied was ${expected}`);
+      this.#violation(`${who} loaded revision ${revision} at ${index}, applied was ${expected}`);
     }
   }
 
@@ -83,11 +84,11 @@ export class StateSafety implements Observer {
     const { index, term, hash, revision, results, events, data } = applied;
     const differ = (what: string, own: string | number, theirs: string | number): void => {
       if (own === theirs) return;
-      this.#breach(`${who} applied ${index} with ${what} ${own}, ${known.member} with ${theirs}`);
+      this.#violation(`${who} applied ${index} with ${what} ${own}, ${known.member} with ${theirs}`);
     };
     differ('term', term, known.term);
     if (data !== known.data && Buffer.compare(data, known.data) !== 0) {
-      this.#breach(
+      this.#violation(
         `${who} applied other bytes at ${index} (${data.length}) than ${known.member} (${known.data.length})`,
       );
     }
@@ -102,7 +103,7 @@ export class StateSafety implements Observer {
     }
   }
 
-  #breach(text: string): void {
+  #violation(text: string): void {
     this.#view.breach(this.name, text);
   }
 }

@@ -66,7 +66,7 @@ export class Values implements Observer {
     for (const [key, value] of valuesOf(operation.action)) {
       const change = this.#ledger.changes.find(({ after }) => after?.key === key && after.value === value);
       if (change === undefined) continue;
-      this.#breach(`${callLine(operation)}: had no effect, revision ${change.revision} has ${shown(change.after)}`);
+      this.#violation(`${callLine(operation)}: had no effect, revision ${change.revision} has ${shown(change.after)}`);
     }
   }
 
@@ -75,30 +75,30 @@ export class Values implements Observer {
     const where = `revision ${revision} (index ${change.index}) puts ${key} ${shown(after)}`;
     const sender = this.#senders.get(value);
     if (sender === undefined) {
-      this.#breach(`${where}: nobody has sent it`);
+      this.#violation(`${where}: nobody has sent it`);
       return;
     }
     const { action } = sender;
     if (!valuesOf(action).some(([sent, number]) => sent === key && number === value)) {
-      this.#breach(`${where}: it was sent by ${callLine(sender)}`);
+      this.#violation(`${where}: it was sent by ${callLine(sender)}`);
     }
-    if (isDead(sender)) this.#breach(`${where}: it had no effect, said the answer to ${callLine(sender)}`);
+    if (isDead(sender)) this.#violation(`${where}: it had no effect, said the answer to ${callLine(sender)}`);
     const once = onceBy(change, value);
     const earlier = once === '' ? undefined : this.#put.get(once);
-    if (earlier !== undefined) this.#breach(`${where}: it was put at ${earlier} already, by ${callLine(sender)}`);
+    if (earlier !== undefined) this.#violation(`${where}: it was put at ${earlier} already, by ${callLine(sender)}`);
     this.#put.set(once, revision);
     if (action.kind === 'batch' && action.absent?.includes(key) === true && before !== undefined) {
-      this.#breach(`${where}: over ${shown(before)}, meant was over nothing by ${callLine(sender)}`);
+      this.#violation(`${where}: over ${shown(before)}, meant was over nothing by ${callLine(sender)}`);
     }
     if (action.kind === 'update' && command.kind === 'update' && after?.incarnation !== action.incarnation) {
-      this.#breach(`${where}: meant was incarnation ${action.incarnation} by ${callLine(sender)}`);
+      this.#violation(`${where}: meant was incarnation ${action.incarnation} by ${callLine(sender)}`);
     }
     if (action.kind !== 'register' || command.kind !== 'register') return;
     if (action.ifAbsent && before !== undefined) {
-      this.#breach(`${where}: over ${shown(before)}, meant was over nothing by ${callLine(sender)}`);
+      this.#violation(`${where}: over ${shown(before)}, meant was over nothing by ${callLine(sender)}`);
     }
     if (action.ifIncarnation !== 0 && before?.incarnation !== action.ifIncarnation) {
-      this.#breach(`${where}: over ${shown(before)}, meant was ${action.ifIncarnation} by ${callLine(sender)}`);
+      this.#violation(`${where}: over ${shown(before)}, meant was ${action.ifIncarnation} by ${callLine(sender)}`);
     }
   }
 
@@ -106,14 +106,14 @@ export class Values implements Observer {
     const where = `revision ${revision} (index ${index}) removes ${key} ${shown(before)} as ${cause}`;
     const leaseId = before?.leaseId ?? 0;
     if (cause === 'lease-expired' || cause === 'lease-revoked') {
-      if (leaseId === 0) this.#breach(`${where}: it is persistent`);
-      if (cause === 'lease-revoked' && !this.#revoked.has(leaseId)) this.#breach(`${where}: nobody has revoked it`);
+      if (leaseId === 0) this.#violation(`${where}: it is persistent`);
+      if (cause === 'lease-revoked' && !this.#revoked.has(leaseId)) this.#violation(`${where}: nobody has revoked it`);
       return;
     }
     // Closing a session removes all its instances, and only its client can close it.
     if (command.kind === 'close-session' || command.kind === 'reap-lease') {
-      if (this.#ledger.leases.get(leaseId)?.isSession !== true) this.#breach(`${where}: by ${command.kind}`);
-      if (!this.#closed.has(leaseId)) this.#breach(`${where}: nobody has closed its session`);
+      if (this.#ledger.leases.get(leaseId)?.isSession !== true) this.#violation(`${where}: by ${command.kind}`);
+      if (!this.#closed.has(leaseId)) this.#violation(`${where}: nobody has closed its session`);
       return;
     }
     // A client that closes an expired session deregisters its instances, which the leader may not have reaped yet.
@@ -123,10 +123,10 @@ export class Values implements Observer {
     const isAsked = asked.some(({ operation, incarnation }) => {
       return !isDead(operation) && (incarnation === 0 || incarnation === before?.incarnation);
     });
-    if (!isAsked) this.#breach(`${where}: nobody has asked for it`);
+    if (!isAsked) this.#violation(`${where}: nobody has asked for it`);
   }
 
-  #breach(text: string): void {
+  #violation(text: string): void {
     this.#view.breach(this.name, text);
   }
 }

@@ -56,17 +56,17 @@ export class Watches implements Observer {
   readonly #view: RunView;
   readonly #ledger: Ledger;
   readonly #horizon: SeenRevisions;
-  readonly #bounds: ResetLimits;
+  readonly #limits: ResetLimits;
   readonly #watches = new Map<number, Watch>();
   /** When each member last loaded its state from disk or a snapshot. */
   readonly #loaded = new Map<string, { readonly event: number; readonly revision: number }>();
   #events = 0;
 
-  constructor(view: RunView, ledger: Ledger, horizon: SeenRevisions, bounds: ResetLimits) {
+  constructor(view: RunView, ledger: Ledger, horizon: SeenRevisions, limits: ResetLimits) {
     this.#view = view;
     this.#ledger = ledger;
     this.#horizon = horizon;
-    this.#bounds = bounds;
+    this.#limits = limits;
   }
 
   see(event: SimEvent): void {
@@ -95,7 +95,7 @@ export class Watches implements Observer {
       }
       const [missed] = this.#changes(last, to, revision);
       if (missed === undefined) continue;
-      this.#breach(last, `ends at ${to}, it was never told of ${shownTold(missed)}; the log ends at ${revision}`);
+      this.#violation(last, `ends at ${to}, it was never told of ${shownTold(missed)}; the log ends at ${revision}`);
     }
   }
 
@@ -120,42 +120,43 @@ export class Watches implements Observer {
     watch.ended = false;
     watch.fresh = fresh;
     if (fresh || since === watch.to) return;
-    if (watch.last !== undefined) this.#breach(watch.last, `goes on from ${since}, it stood at ${watch.to}`);
+    if (watch.last !== undefined) this.#violation(watch.last, `goes on from ${since}, it stood at ${watch.to}`);
     watch.to = since;
   }
 
   #watched(step: WatchStep): void {
     const watch = this.#watches.get(step.watch);
     if (watch === undefined || watch.ended) {
-      this.#breach(step, watch === undefined ? 'was never opened' : 'was told more after its end');
+      this.#violation(step, watch === undefined ? 'was never opened' : 'was told more after its end');
       return;
     }
     const { from, to, ageMs } = step;
     if (to > this.#ledger.revision) {
-      this.#breach(step, `is at a revision that nobody has applied, the last is ${this.#ledger.revision}`);
+      this.#violation(step, `is at a revision that nobody has applied, the last is ${this.#ledger.revision}`);
     }
-    if (!(ageMs >= 0)) this.#breach(step, `states an age of ${ageMs} ms`);
-    if (to < watch.to) this.#breach(step, `falls behind ${watch.to}`);
+    if (!(ageMs >= 0)) this.#violation(step, `states an age of ${ageMs} ms`);
+    if (to < watch.to) this.#violation(step, `falls behind ${watch.to}`);
     switch (step.kind) {
       case 'snapshot':
         // A linearizable snapshot has no age.
         if (watch.last === undefined && ageMs === 0 && to < watch.known) {
-          this.#breach(step, `is linearizable, ${watch.known} was known when it was opened`);
+          this.#violation(step, `is linearizable, ${watch.known} was known when it was opened`);
         }
         if (watch.last === undefined && ageMs > 0) this.#checkAge(step, watch);
-        if (!watch.fresh) this.#breach(step, `is a snapshot of a watch that stood at ${watch.to}`);
+        if (!watch.fresh) this.#violation(step, `is a snapshot of a watch that stood at ${watch.to}`);
         this.#checkWhole(step);
         break;
       case 'reset':
         // A restarted watch gets a reset, which replaces its state. Revision 0 cannot be resumed from.
         if (!watch.fresh && watch.to > 0) this.#checkResetAllowed(step, watch);
-        else if (watch.fresh && watch.last === undefined) this.#breach(step, 'is a reset where a snapshot was to come');
+        else if (watch.fresh && watch.last === undefined)
+          this.#violation(step, 'is a reset where a snapshot was to come');
         this.#checkWhole(step);
         break;
       case 'delta':
       case 'progress':
-        if (watch.fresh) this.#breach(step, 'comes before the snapshot');
-        else if (from !== watch.to) this.#breach(step, `does not go on from ${watch.to}`);
+        if (watch.fresh) this.#violation(step, 'comes before the snapshot');
+        else if (from !== watch.to) this.#violation(step, `does not go on from ${watch.to}`);
         this.#checkDelta(step);
         break;
       default:
@@ -171,7 +172,7 @@ export class Watches implements Observer {
   #checkAge(step: WatchStep, { openedMs }: Watch): void {
     const known = this.#horizon.before(openedMs - step.ageMs / this.#view.clockRateMin);
     if (step.to >= known) return;
-    this.#breach(
+    this.#violation(
       step,
       `says an age of ${step.ageMs} ms, ${known} was known longer before it was opened at ${openedMs}`,
     );
@@ -182,11 +183,11 @@ export class Watches implements Observer {
     const changes = this.#changes(step, from, to);
     if (kind === 'progress') {
       const [missed] = changes;
-      if (events.length > 0) this.#breach(step, `is a mark of progress with ${events.length} events`);
-      if (missed !== undefined) this.#breach(step, `hides ${shownTold(missed)}`);
+      if (events.length > 0) this.#violation(step, `is a mark of progress with ${events.length} events`);
+      if (missed !== undefined) this.#violation(step, `hides ${shownTold(missed)}`);
       return;
     }
-    if (to <= from) this.#breach(step, 'has no revision in it');
+    if (to <= from) this.#violation(step, 'has no revision in it');
     if (coalesced) this.#checkCoalesced(step);
     else this.#checkPlain(step, changes);
   }
@@ -196,7 +197,7 @@ export class Watches implements Observer {
     for (let i = 0; i < Math.max(events.length, changes.length); i++) {
       const [event, told] = [events[i], changes[i]];
       if (event === undefined || told === undefined || !isToldBy(event, told)) {
-        this.#breach(step, `event ${i} is ${shownEvent(event)}, the log has ${shownTold(told)}`);
+        this.#violation(step, `event ${i} is ${shownEvent(event)}, the log has ${shownTold(told)}`);
         return;
       }
       if (event.kind === 'put') this.#checkTag(step, event, told.change.after);
@@ -211,23 +212,23 @@ export class Watches implements Observer {
     const named = new Set<string>();
     for (const event of events) {
       const key = keyOf(event);
-      if (named.has(key)) this.#breach(step, `names ${key} twice`);
+      if (named.has(key)) this.#violation(step, `names ${key} twice`);
       named.add(key);
-      if (!changed.has(key)) this.#breach(step, `names ${key}, which has not changed`);
+      if (!changed.has(key)) this.#violation(step, `names ${key}, which has not changed`);
       const there = this.#ledger.at(key, to);
       if (event.kind === 'put') {
         this.#checkPut(step, event, there);
         continue;
       }
       const isGone = event.kind === 'delete' ? there === undefined : there !== undefined && !hasTag(there, tag);
-      if (!isGone) this.#breach(step, `says that ${key} ${event.kind}, it is ${shown(there)}`);
+      if (!isGone) this.#violation(step, `says that ${key} ${event.kind}, it is ${shown(there)}`);
     }
     for (const key of changed) {
       if (named.has(key)) continue;
       const [before, after] = [this.#ledger.at(key, from), this.#ledger.at(key, to)];
       if (!hasTag(before, tag) && !hasTag(after, tag)) continue;
       if (isSame(before, after)) continue;
-      this.#breach(step, `does not name ${key}, which went from ${shown(before)} to ${shown(after)}`);
+      this.#violation(step, `does not name ${key}, which went from ${shown(before)} to ${shown(after)}`);
     }
   }
 
@@ -238,28 +239,28 @@ export class Watches implements Observer {
     const named = new Set<string>();
     for (const event of events) {
       const key = keyOf(event);
-      if (event.kind !== 'put') this.#breach(step, `has ${event.kind} of ${key}`);
+      if (event.kind !== 'put') this.#violation(step, `has ${event.kind} of ${key}`);
       else this.#checkPut(step, event, expected.get(key));
-      if (named.has(key)) this.#breach(step, `names ${key} twice`);
+      if (named.has(key)) this.#violation(step, `names ${key} twice`);
       named.add(key);
     }
     for (const [key, there] of expected) {
-      if (!named.has(key)) this.#breach(step, `does not name ${key}, which is ${shown(there)}`);
+      if (!named.has(key)) this.#violation(step, `does not name ${key}, which is ${shown(there)}`);
     }
   }
 
   #checkPut(step: WatchStep, event: Extract<StepEvent, { kind: 'put' }>, there: LedgerInstance | undefined): void {
     const { instance, revision } = event;
     if (!isSame(there, instance)) {
-      this.#breach(step, `says that ${instance.key} is ${shown(instance)}, it is ${shown(there)}`);
+      this.#violation(step, `says that ${instance.key} is ${shown(instance)}, it is ${shown(there)}`);
     }
-    if (revision !== instance.modifyRevision) this.#breach(step, `puts ${shown(instance)} at revision ${revision}`);
+    if (revision !== instance.modifyRevision) this.#violation(step, `puts ${shown(instance)} at revision ${revision}`);
     this.#checkTag(step, event, there);
   }
 
   #checkTag(step: WatchStep, { tagged, instance }: Extract<StepEvent, { kind: 'put' }>, there?: LedgerInstance): void {
     if (step.tag === '' || (tagged && hasTag(there, step.tag))) return;
-    this.#breach(step, `puts ${instance.key} ${shown(there)}, which is without the tag ${step.tag}`);
+    this.#violation(step, `puts ${instance.key} ${shown(there)}, which is without the tag ${step.tag}`);
   }
 
   #checkResetAllowed(step: WatchStep, { to: from, lastEvent }: Watch): void {
@@ -268,7 +269,7 @@ export class Watches implements Observer {
     if (loaded.event > lastEvent) return;
     // A stored history begins with its oldest change. It does not say whether there were earlier ones.
     if (from < loaded.revision && this.#ledger.changesIn(0, from + 1).length === 0) return;
-    const { historyRevisionsMin, queuedEventsMin, revisionEventsMin } = this.#bounds;
+    const { historyRevisionsMin, queuedEventsMin, revisionEventsMin } = this.#limits;
     if (from < this.#ledger.revision - historyRevisionsMin) return;
     const changes = this.#ledger.changesIn(from, step.to);
     if (changes.length >= queuedEventsMin) return;
@@ -278,7 +279,10 @@ export class Watches implements Observer {
       revision = change.revision;
       if (events >= revisionEventsMin) return;
     }
-    this.#breach(step, `is a reset from ${from}, the log ends at ${this.#ledger.revision} and reaches back far enough`);
+    this.#violation(
+      step,
+      `is a reset from ${from}, the log ends at ${this.#ledger.revision} and reaches back far enough`,
+    );
   }
 
   /** The changes in (from, to] as a watch should see them. */
@@ -293,7 +297,7 @@ export class Watches implements Observer {
     return told;
   }
 
-  #breach({ watch, client, member, kind, coalesced, from, to, ...scope }: WatchStep, text: string): void {
+  #violation({ watch, client, member, kind, coalesced, from, to, ...scope }: WatchStep, text: string): void {
     const of = scope.service === '' ? `prefix "${scope.prefix}"` : scope.service;
     const tag = scope.tag === '' ? '' : ` with ${scope.tag}`;
     const name = coalesced ? `coalesced ${kind}` : kind;

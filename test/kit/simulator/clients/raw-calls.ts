@@ -61,9 +61,9 @@ async function rawWrite(process: ClientProcess, draw: Draw, requestId: string, c
   const key = keys.pick(draw, process.host);
   if (draw.chance(0.4)) {
     const encoded = v1.DeregisterRequest.encode({ key: toKey(keyOf(key)), requestId });
-    const answers = copiesOf(process, methods.deregister, encoded, copies);
+    const responses = copiesOf(process, methods.deregister, encoded, copies);
     await process.call({ kind: 'deregister', key, incarnation: 0 }, () =>
-      firstOf(process, answers, (bytes) => {
+      firstOf(process, responses, (bytes) => {
         const { header, existed } = v1.DeregisterResponse.decode(bytes);
         return { ...okOutcome(fromHeader(header)), existed };
       }),
@@ -121,16 +121,16 @@ function copyOf(
 /** Returns the outcome of the first definite response. Later responses must agree. */
 function firstOf(
   process: ClientProcess,
-  answers: readonly Promise<Copy>[],
+  responses: readonly Promise<Copy>[],
   read: (bytes: Buffer) => Outcome,
 ): Promise<Outcome> {
   return new Promise((resolve) => {
-    let left = answers.length;
+    let left = responses.length;
     let isOpen = false;
     let said: Outcome | undefined;
     const take = (copy: Copy): void => {
       left -= 1;
-      const outcome = 'bytes' in copy ? read(copy.bytes) : refusal(copy.error);
+      const outcome = 'bytes' in copy ? read(copy.bytes) : rejection(copy.error);
       if (outcome.kind === 'ok' || outcome.kind === 'refused') {
         if (said !== undefined && resultOf(said) !== resultOf(outcome)) {
           const texts = `${resultOf(said)} and then ${resultOf(outcome)}`;
@@ -143,11 +143,11 @@ function firstOf(
       }
       if (left === 0) resolve({ kind: isOpen ? 'unknown' : 'failed', reason: 'COPIES' });
     };
-    for (const answer of answers) void answer.then(take);
+    for (const response of responses) void response.then(take);
   });
 }
 
-function refusal(error: ClientError): Outcome {
+function rejection(error: ClientError): Outcome {
   if (['ALREADY_REGISTERED', 'SUPERSEDED', 'UNKNOWN_INSTANCE'].includes(error.reason)) {
     return { kind: 'refused', reason: error.reason };
   }

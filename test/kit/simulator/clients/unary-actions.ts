@@ -24,16 +24,16 @@ export async function register(process: ClientProcess, draw: Draw, lease: HeldLe
   await process.call(
     { kind: 'register', key, value, lifetime, leaseId, ttlMs, restore: false, ifAbsent, ifIncarnation },
     async () => {
-      const answer = await process.client.register({
+      const response = await process.client.register({
         instance: instanceOf(key, value),
         lifetime: lease !== undefined ? { leaseId } : isNew ? { ttlMs } : { persistent: true },
         ifAbsent,
         ifIncarnation,
       });
-      const { header, incarnation, replaced } = answer;
+      const { header, incarnation, replaced } = response;
       keys.heard(key, incarnation);
-      if (isNew && !process.isOver) hold(process, { leaseId: answer.leaseId, ttlMs: answer.ttlMs, isKept });
-      return { ...okOutcome(header), incarnation, replaced, leaseId: answer.leaseId };
+      if (isNew && !process.isOver) hold(process, { leaseId: response.leaseId, ttlMs: response.ttlMs, isKept });
+      return { ...okOutcome(header), incarnation, replaced, leaseId: response.leaseId };
     },
   );
 }

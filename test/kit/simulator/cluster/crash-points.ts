@@ -1,4 +1,4 @@
-import type { DiskStep } from '../../twins/memory-disk.ts';
+import type { DiskStep } from '../../fakes/memory-disk.ts';
 
 /**
  * Points around durable or visible steps at which a process may crash. They are triggered by the member's injected

@@ -1,8 +1,8 @@
 import type { Clock } from '../../../../src/base/clock.ts';
 import type { Random } from '../../../../src/base/random.ts';
-import { type DiskFault, type DiskStep, keepNothing, MemoryDisk, randomCrash } from '../../twins/memory-disk.ts';
-import { MemoryStateEngine } from '../../twins/memory-state-engine.ts';
-import type { MemoryStateMedium } from '../../twins/memory-state-medium.ts';
+import { type DiskFault, type DiskStep, keepNothing, MemoryDisk, randomCrash } from '../../fakes/memory-disk.ts';
+import { MemoryStateEngine } from '../../fakes/memory-state-engine.ts';
+import type { MemoryStateMedium } from '../../fakes/memory-state-medium.ts';
 import { type CrashPoint, pointAfter, pointBefore } from './crash-points.ts';
 
 /** A failure to inject into the next matching step. */

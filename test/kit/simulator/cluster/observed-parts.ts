@@ -10,7 +10,7 @@ import type { AppliedEntry } from '../../../../src/core/state-machine/interfaces
 import { RegistryState } from '../../../../src/core/state-machine/registry-state.ts';
 import type { ApplyOutcome, StateMachineLimits } from '../../../../src/core/state-machine/types.ts';
 import type { HardStateRecord } from '../../../../src/core/storage/log/hard-state.ts';
-import { MemoryTransport, type MemoryTransportOptions } from '../../twins/memory-transport.ts';
+import { MemoryTransport, type MemoryTransportOptions } from '../../fakes/memory-transport.ts';
 import type { Forwarded } from '../../../../src/core/transport/types.ts';
 import type { WatchSink } from '../../../../src/core/watch/types.ts';
 import { isMembershipEntry } from '../checkers/membership-entry.ts';
@@ -75,8 +75,8 @@ export class ObservedState extends RegistryState {
   #isHonest = false;
   #loaded: SimEvent | undefined;
 
-  constructor(bounds: StateMachineLimits | undefined, tap: ProcessTap, levels: LevelRange) {
-    super(bounds, levels);
+  constructor(limits: StateMachineLimits | undefined, tap: ProcessTap, levels: LevelRange) {
+    super(limits, levels);
     this.#tap = tap;
   }
 
@@ -154,8 +154,8 @@ export function observeStorage(storage: ReplicaStorage, tap: ProcessTap): Replic
   const { member, life } = tap;
   let found: Awaited<ReturnType<ReplicaStorage['openLog']>> | undefined;
   const tell = ({ term, vote, boot }: HardStateRecord): void => {
-    const { damage, recovered } = must(found, 'the log is opened before the hard state');
-    const [baseIndex, isDamaged] = [recovered.base.index, damage !== undefined];
+    const { corruption, recovered } = must(found, 'the log is opened before the hard state');
+    const [baseIndex, isDamaged] = [recovered.base.index, corruption !== undefined];
     tap.tell({ kind: 'recovered', member, life, term, vote, boot, baseIndex, entries: recovered.entries, isDamaged });
   };
   return {
@@ -234,14 +234,14 @@ function tellTurn(turn: ConsensusTurn, tap: ProcessTap, asked: Map<string, numbe
   if (turn.committed.some(({ data }) => isMembershipEntry(data))) tap.hit('beforeConfApply');
   for (const { context, index } of turn.confirmedReads) {
     const key = `${context.boot} ${context.counter}`;
-    const askedMs = asked.get(key);
+    const requestedMs = asked.get(key);
     asked.delete(key);
-    if (context.member === member && askedMs !== undefined) {
+    if (context.member === member && requestedMs !== undefined) {
       tap.hit('beforeReadIndexReply');
-      tap.tell({ kind: 'read-confirmed', member, askedMs, index });
+      tap.tell({ kind: 'read-confirmed', member, requestedMs, index });
     }
   }
-  for (const { boot, counter } of turn.voidedReads) asked.delete(`${boot} ${counter}`);
+  for (const { boot, counter } of turn.abortedReads) asked.delete(`${boot} ${counter}`);
 }
 
 /** Wraps the registry to trigger a crash point for each watch batch. */

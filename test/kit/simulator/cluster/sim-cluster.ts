@@ -3,7 +3,7 @@ import { StorageError } from '../../../../src/domain/errors.ts';
 import { type LevelRange, supportedLevels } from '../../../../src/domain/feature-levels.ts';
 import { type Random, SeededRandom } from '../../../../src/base/random.ts';
 import { configKeysIn, configTableName } from '../../../../src/core/state-machine/tables/config-table.ts';
-import { MemoryNetwork } from '../../twins/memory-network.ts';
+import { MemoryNetwork } from '../../fakes/memory-network.ts';
 import type { KnownMemberships } from '../checkers/known-memberships.ts';
 import type { LoggedMembership } from '../checkers/membership-entry.ts';
 import { requestJoin } from '../operators/join.ts';
@@ -274,7 +274,7 @@ export class SimCluster {
       setup,
       levels: member.levels,
       initialMembers: isFirst ? ids.map((id) => ({ id, peerAddress: `${id}:1` })) : [],
-      ...(isFirst ? {} : { join: { ask: (address: string) => requestJoin(this, member, life, address) } }),
+      ...(isFirst ? {} : { join: { request: (address: string) => requestJoin(this, member, life, address) } }),
       machine: member.machine,
       disk: member.disk,
       network: this.network,

@@ -11,8 +11,8 @@ import { composeServices, type MemberServices } from '../../../../src/server/mem
 import { openMemberStorage } from '../../../../src/server/member-storage.ts';
 import type { StateMachineLimits } from '../../../../src/core/state-machine/types.ts';
 import type { InitialMember } from '../../../../src/core/storage/directory/directory-identity.ts';
-import type { MemoryNetwork } from '../../twins/memory-network.ts';
-import { behindThread } from '../../twins/behind-thread.ts';
+import type { MemoryNetwork } from '../../fakes/memory-network.ts';
+import { behindThread } from '../../fakes/behind-thread.ts';
 import type { SimEvent } from '../types.ts';
 import type { Targets } from '../world/targets.ts';
 import { type MachineClock, ProcessClock } from '../world/process-clock.ts';
@@ -36,7 +36,7 @@ export interface MemberSetup {
   readonly newFollowerEntriesMax: number;
   readonly flushIntervalMs: number;
   readonly watchBacklogBytesMax: number;
-  readonly bounds: StateMachineLimits;
+  readonly limits: StateMachineLimits;
   readonly twoThreads: boolean;
 }
 
@@ -150,12 +150,12 @@ export class SimProcess implements ProcessTap {
       },
       times: setup.times,
       levels,
-      createState: () => new ObservedState(setup.bounds, this, levels),
+      createState: () => new ObservedState(setup.limits, this, levels),
       flushIntervalMs: setup.flushIntervalMs,
       logKeepBytes: setup.logKeepBytes,
       unflushedBytesMax: 256 * 1024 * 1024,
       stateBytesMax: Number.POSITIVE_INFINITY,
-      duties: (parts) => this.#services?.health.duties(parts) ?? [],
+      leaderTasks: (parts) => this.#services?.health.leaderTasks(parts) ?? [],
     });
     this.#replica = replica;
     this.#serve(replica, fatal);

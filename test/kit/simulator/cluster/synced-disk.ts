@@ -1,4 +1,4 @@
-import type { MemoryDisk } from '../../twins/memory-disk.ts';
+import type { MemoryDisk } from '../../fakes/memory-disk.ts';
 import { decodeLogCheckpoint, logCheckpointPath } from '../../../../src/core/storage/log/log-checkpoint.ts';
 import { pageBytes, readFrame } from '../../../../src/core/storage/log/frame.ts';
 import { hardStateIn, hardStatePath } from '../../../../src/core/storage/log/hard-state-file.ts';

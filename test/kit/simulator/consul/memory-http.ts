@@ -121,7 +121,7 @@ async function responseOf(front: ConsulFrontEnd, request: HttpRequest, socket: E
   const { method, url } = request;
   // A real stream uses `process.nextTick`, which the simulator does not control.
   const message = { method, url, headers: {}, socket, iterator: () => [Buffer.from(request.body)] };
-  const { body, headers = {}, status } = await front.answer(message as unknown as IncomingMessage);
+  const { body, headers = {}, status } = await front.respond(message as unknown as IncomingMessage);
   if (typeof body === 'string' || body instanceof Uint8Array)
     return { status, headers, body: Buffer.from(body).toString() };
   let text = '';

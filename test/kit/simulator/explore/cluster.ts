@@ -15,7 +15,7 @@ export type Move =
   | { readonly kind: 'deliver'; readonly message: Message; readonly keeps: boolean }
   | { readonly kind: 'lose'; readonly message: Message };
 
-const noOutput: Output = { messages: [], asked: [], confirmed: [], voided: [], applied: [] };
+const noOutput: Output = { messages: [], asked: [], confirmed: [], aborted: [], applied: [] };
 
 export const memberNames = ['a', 'b', 'c', 'd', 'e'] as const;
 

@@ -17,7 +17,7 @@ import type {
 import { noMembership, votersOnly } from '../../../../src/core/raft/membership.ts';
 import type { Membership } from '../../../../src/core/raft/membership.ts';
 import type { MembershipChange } from '../../../../src/core/raft/membership-plan.ts';
-import { recordOf } from '../../twins/memberships.ts';
+import { recordOf } from '../../fakes/memberships.ts';
 import { copyOf } from './inspectable-core.ts';
 
 /** An input to one member. The host's other work follows immediately. */
@@ -49,7 +49,7 @@ export interface Output {
   readonly messages: readonly Message[];
   readonly asked: readonly ReadContext[];
   readonly confirmed: readonly ConfirmedRead[];
-  readonly voided: readonly ReadContext[];
+  readonly aborted: readonly ReadContext[];
   readonly applied: readonly Entry[];
 }
 
@@ -285,14 +285,14 @@ export class Host {
   #drain(asked: readonly ReadContext[]): Output {
     const messages: Message[] = [];
     const confirmed: ConfirmedRead[] = [];
-    const voided: ReadContext[] = [];
+    const aborted: ReadContext[] = [];
     const applied: Entry[] = [];
     for (let calls = 0; this.core.hasReady(); calls++) {
       if (calls > readyCallsMax) throw new Error(`${this.id} is ready for ever: ${JSON.stringify(this.core.status())}`);
       const ready = this.core.ready();
       messages.push(...ready.messages);
       confirmed.push(...ready.confirmedReads);
-      voided.push(...ready.voidedReads);
+      aborted.push(...ready.abortedReads);
       applied.push(...ready.committed);
       if (ready.snapshotsWanted.length > 0) this.wanted = [...new Set([...this.wanted, ...ready.snapshotsWanted])];
       if (ready.persist !== undefined) this.unwritten = [...this.unwritten, ready.persist];
@@ -300,7 +300,7 @@ export class Host {
       this.#apply(ready.committed);
     }
     if (this.core.role !== 'leader') this.wanted = [];
-    return { messages, asked, confirmed, voided, applied };
+    return { messages, asked, confirmed, aborted, applied };
   }
 
   #apply(committed: readonly Entry[]): void {

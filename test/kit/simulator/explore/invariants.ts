@@ -53,8 +53,8 @@ function orderBreach({ log, applied, commit }: View): string | undefined {
 
 function sentBreach(after: View, messages: readonly Message[]): string | undefined {
   for (const message of messages) {
-    const breach = messageBreach(after, message);
-    if (breach !== undefined) return `I8: ${breach}`;
+    const violation = messageBreach(after, message);
+    if (violation !== undefined) return `I8: ${violation}`;
   }
   return undefined;
 }
@@ -140,13 +140,13 @@ export function judge(ghost: Ghost, change: Change): InvariantResult {
   if (judged.breach !== undefined) return judged;
   next = judged.ghost;
   const diskChanged = !isSame(before.disk, after.disk);
-  const breach =
+  const violation =
     // Unchanged logs need no new check.
     (diskChanged || !isSame(before.log, after.log) ? matchingBreach(after, views) : undefined) ??
     (diskChanged || next.commits.length > known ? durableBreach(next, views) : undefined) ??
     (diskChanged || after.role === 'leader' ? acknowledgedBreach(after, views) : undefined);
-  if (breach !== undefined) return { ghost: next, breach };
-  const answered = output.confirmed.length + output.voided.length > 0;
+  if (violation !== undefined) return { ghost: next, breach: violation };
+  const answered = output.confirmed.length + output.aborted.length > 0;
   const forgotten = before.boot !== after.boot && next.reads.size > 0;
   return output.asked.length > 0 || answered || forgotten ? judgeReads(next, change) : { ghost: next };
 }
@@ -249,10 +249,10 @@ function judgeReads(ghost: Ghost, { before, after, output }: Change): InvariantR
   }
   // Entries that this move commits do not precede the request.
   for (const context of output.asked) reads.set(readKey(context), ghost.commits.length);
-  for (const context of output.voided) reads.delete(readKey(context));
+  for (const context of output.aborted) reads.delete(readKey(context));
   for (const read of output.confirmed) {
-    const breach = readBreach(reads, read);
-    if (breach !== undefined) return { ghost, breach: `reads: ${after.id} ${breach}` };
+    const violation = readBreach(reads, read);
+    if (violation !== undefined) return { ghost, breach: `reads: ${after.id} ${violation}` };
     reads.delete(readKey(read.context));
   }
   return { ghost: { ...ghost, reads } };

@@ -70,9 +70,19 @@ export async function runJob(job: Job, host: JobHost): Promise<JobResult> {
     if (!(error instanceof ScriptViolation)) throw error;
     const { story } = replayText(RaftCore, error.text);
     const { name, kind } = job;
-    const breach = { what: error.what, text: error.text, story };
+    const violation = { what: error.what, text: error.text, story };
     const ms = host.nowMs() - startMs;
-    return { name, kind, count: 0, transitions: 0, depth: 0, complete: false, notes: 'on the way there', ms, breach };
+    return {
+      name,
+      kind,
+      count: 0,
+      transitions: 0,
+      depth: 0,
+      complete: false,
+      notes: 'on the way there',
+      ms,
+      breach: violation,
+    };
   }
 }
 
@@ -95,7 +105,7 @@ async function runSearch(job: Exclude<Job, { kind: 'walk' }>, host: JobHost, sta
     result.breach === undefined
       ? comparePaths(search, result, host.comparedPaths ?? comparedPathsDefault, situation, script.words)
       : 0;
-  const breach = result.breach === undefined ? undefined : searchBreach(result.breach, situation, script.words);
+  const violation = result.breach === undefined ? undefined : searchBreach(result.breach, situation, script.words);
   return {
     name: job.name,
     kind: job.kind,
@@ -105,7 +115,7 @@ async function runSearch(job: Exclude<Job, { kind: 'walk' }>, host: JobHost, sta
     complete: result.complete,
     notes: `${result.localStates} member states, ${result.coreRuns} runs of the core, ${compared} paths compared`,
     ms,
-    ...(breach === undefined ? {} : { breach }),
+    ...(violation === undefined ? {} : { breach: violation }),
   };
 }
 
@@ -176,9 +186,9 @@ function runWalk(job: Extract<Job, { kind: 'walk' }>, host: JobHost, startMs: nu
   };
 }
 
-function walkBreach(breach: NonNullable<WalkResult['breach']>): FoundViolation {
-  const whole = replayPlans(RaftCore, breach.members, breach.plans);
-  return breachOf(breach.what, whole.breach === undefined ? whole : shrink(RaftCore, breach.members, whole));
+function walkBreach(violation: NonNullable<WalkResult['breach']>): FoundViolation {
+  const whole = replayPlans(RaftCore, violation.members, violation.plans);
+  return breachOf(violation.what, whole.breach === undefined ? whole : shrink(RaftCore, violation.members, whole));
 }
 
 function walkNotes({ lives, elections, commits, reads, crashes, snapshots, changes }: WalkResult): string {

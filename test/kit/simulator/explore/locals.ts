@@ -196,13 +196,13 @@ export class Locals {
     try {
       output = host.take(this.inputOf(code));
     } catch (error) {
-      const none = { messages: [], asked: [], confirmed: [], voided: [], applied: [] };
+      const none = { messages: [], asked: [], confirmed: [], aborted: [], applied: [] };
       return { to: local, sent: [], output: none, breach: coreStopped(host.id, error) };
     }
     const to = this.numberOf(host);
     const sent = output.messages.map((message) => this.messageNumberOf(message));
-    const breach = localViolation(this.view(local), this.view(to), output);
-    return { to, sent, output, ...(breach === undefined ? {} : { breach: `${host.id}: ${breach}` }) };
+    const violation = localViolation(this.view(local), this.view(to), output);
+    return { to, sent, output, ...(violation === undefined ? {} : { breach: `${host.id}: ${violation}` }) };
   }
 }
 

@@ -85,8 +85,8 @@ export function shrink(Core: typeof RaftCore, members: number, failing: ReplayRe
 }
 
 /** Extracts I6 from `a: I6: ...` or `I6: ...`. All assertion failures in the core count as one kind. */
-function invariantOf(breach: string | undefined): string {
-  return /I\d+|reads|stopped itself/.exec(breach ?? '')?.[0] ?? '';
+function invariantOf(violation: string | undefined): string {
+  return /I\d+|reads|stopped itself/.exec(violation ?? '')?.[0] ?? '';
 }
 
 class Follower {

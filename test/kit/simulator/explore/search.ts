@@ -81,7 +81,7 @@ export class Search {
   #at = 0;
   #transitions = 0;
   #depth = 0;
-  #breach: Violation | undefined;
+  #violation: Violation | undefined;
 
   /** @param start A cluster of inspectable cores. Its hosts are copied. */
   constructor(start: Cluster, options: SearchOptions) {
@@ -107,7 +107,7 @@ export class Search {
       this.#rowLength = this.#queue.take(this.#row);
       if (this.#rowLength < 0) return this.#result(true);
       this.#expand();
-      if (this.#breach !== undefined || this.#seen.size >= this.#options.statesMax) return this.#result(false);
+      if (this.#violation !== undefined || this.#seen.size >= this.#options.statesMax) return this.#result(false);
       if (this.#at % progressEvery === 0 && this.#options.mustStop?.(this.#result(false)) === true) {
         return this.#result(false);
       }
@@ -122,19 +122,19 @@ export class Search {
       complete,
       localStates: this.locals.count,
       coreRuns: this.locals.runs,
-      ...(this.#breach === undefined ? {} : { breach: this.#breach }),
+      ...(this.#violation === undefined ? {} : { breach: this.#violation }),
     };
   }
 
   #expand(): void {
     for (let member = 0; member < this.#members; member++) this.#views[member] = this.#viewOf(member);
     this.#deliver();
-    for (let member = 0; member < this.#members && this.#breach === undefined; member++) this.#expandMember(member);
+    for (let member = 0; member < this.#members && this.#violation === undefined; member++) this.#expandMember(member);
   }
 
   #deliver(): void {
     const first = this.#members + 2;
-    for (let at = first; at < this.#rowLength && this.#breach === undefined; at++) {
+    for (let at = first; at < this.#rowLength && this.#violation === undefined; at++) {
       const message = this.#row[at] ?? 0;
       if (at > first && this.#row[at - 1] === message) continue;
       const target = this.locals.targetOf(message);
@@ -178,7 +178,7 @@ export class Search {
   }
 
   #input(member: number, input: Input, budget?: BudgetName): void {
-    if (this.#breach !== undefined || (budget !== undefined && this.#left(budget) === 0)) return;
+    if (this.#violation !== undefined || (budget !== undefined && this.#left(budget) === 0)) return;
     const left = budget === undefined ? this.#budget : spent(this.#budget, budget);
     this.#go(member, this.locals.codeOf(input), -1, left);
   }
@@ -190,7 +190,7 @@ export class Search {
     this.#transitions += 1;
     const move = code + member * memberShift + (code < messagesMax && takes < 0 ? keepsFlag : 0);
     if (outcome.breach !== undefined) {
-      this.#breach = { what: outcome.breach, path: this.#pathTo(move) };
+      this.#violation = { what: outcome.breach, path: this.#pathTo(move) };
       return;
     }
     const after = this.locals.view(outcome.to);
@@ -209,7 +209,7 @@ export class Search {
     const judged = judge(ghost, { before, after, output: outcome.output, views: this.#views });
     this.#views[member] = before;
     if (judged.breach === undefined) return judged.ghost === ghost ? number : this.#ghostNumber(judged.ghost);
-    this.#breach = { what: judged.breach, path: this.#pathTo(move) };
+    this.#violation = { what: judged.breach, path: this.#pathTo(move) };
     return -1;
   }
 

@@ -7,10 +7,10 @@ import type { View } from './view.ts';
 /** Describes a move and its result in one line. */
 export function storyLine(move: Move, before: View | undefined, after: View | undefined, step: Step): string {
   const effects = before === undefined || after === undefined ? [] : effectsOf(before, after);
-  const { asked, confirmed, voided, messages } = step.output;
+  const { asked, confirmed, aborted, messages } = step.output;
   for (const context of asked) effects.push(`asks for read ${context.counter}`);
   for (const { context, index } of confirmed) effects.push(`may read ${context.counter} at ${index}`);
-  for (const context of voided) effects.push(`read ${context.counter} is void`);
+  for (const context of aborted) effects.push(`read ${context.counter} is void`);
   if (messages.length > 0)
     effects.push(`sends ${messages.map((message) => `${message.to}: ${messageText(message)}`).join(', ')}`);
   const end = effects.length === 0 ? '' : ` -> ${effects.join('; ')}`;

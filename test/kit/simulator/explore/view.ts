@@ -1,5 +1,5 @@
 import type { LogBase, MemberId, PrefixHash, Role } from '../../../../src/core/raft/types.ts';
-import { mayHaveVote, membershipText } from '../../twins/memberships.ts';
+import { mayHaveVote, membershipText } from '../../fakes/memberships.ts';
 import type { Host } from './host.ts';
 
 /** Terms and prefix hashes of a log from `base` (its own included) on; hashes as the numbers of hashNumber(). */

@@ -63,7 +63,7 @@ export class Walk {
   readonly #random: SeededRandom;
   readonly #options: WalkOptions;
   readonly #counts = { steps: 0, lives: 0, elections: 0, commits: 0, reads: 0, crashes: 0, snapshots: 0, changes: 0 };
-  #breach: WalkResult['breach'];
+  #violation: WalkResult['breach'];
 
   constructor(Core: typeof RaftCore, options: WalkOptions) {
     this.#Core = Core;
@@ -74,7 +74,7 @@ export class Walk {
   run(): WalkResult {
     const { steps, mustStop } = this.#options;
     let nextProgress = progressEvery;
-    while (this.#counts.steps < steps && this.#breach === undefined) {
+    while (this.#counts.steps < steps && this.#violation === undefined) {
       this.#live();
       if (this.#counts.steps < nextProgress) continue;
       nextProgress = this.#counts.steps + progressEvery;
@@ -84,7 +84,7 @@ export class Walk {
   }
 
   #result(): WalkResult {
-    return { ...this.#counts, ...(this.#breach === undefined ? {} : { breach: this.#breach }) };
+    return { ...this.#counts, ...(this.#violation === undefined ? {} : { breach: this.#violation }) };
   }
 
   #live(): void {
@@ -101,7 +101,7 @@ export class Walk {
       moves.push(move);
       const { breach } = life.cluster.make(move);
       if (breach !== undefined) {
-        this.#breach = { what: breach, members, plans: moves.map(planOf) };
+        this.#violation = { what: breach, members, plans: moves.map(planOf) };
         return;
       }
       if (move.kind === 'at' && move.input.kind === 'crash') this.#counts.crashes += 1;

@@ -53,10 +53,10 @@ export function generateHistory(plan: HistoryPlan, random: Random): GeneratedHis
       continue;
     }
     const before = registry.revision;
-    const answer = registry.apply(turn, input);
+    const response = registry.apply(turn, input);
     const isOpen = end === Infinity;
-    operations.push({ client, key, start, end, input, output: isOpen ? undefined : answer });
-    if (!isOpen) registry.answered(turn, answer);
+    operations.push({ client, key, start, end, input, output: isOpen ? undefined : response });
+    if (!isOpen) registry.answered(turn, response);
     const { revision } = registry;
     const isChange = revision > before;
     if (isChange || !isOpen) {
@@ -125,9 +125,9 @@ class PlainRegistry {
     return { kind: 'deregister', incarnation: drawn < 90 ? 0 : incarnation };
   }
 
-  answered({ client }: Turn, answer: InstanceOutput): void {
-    if (answer.kind === 'registered' || answer.kind === 'found') this.#known.set(client, answer.incarnation);
-    if (answer.kind === 'refused') this.#known.delete(client);
+  answered({ client }: Turn, response: InstanceOutput): void {
+    if (response.kind === 'registered' || response.kind === 'found') this.#known.set(client, response.incarnation);
+    if (response.kind === 'refused') this.#known.delete(client);
   }
 
   apply({ key }: Turn, input: InstanceInput): InstanceOutput {

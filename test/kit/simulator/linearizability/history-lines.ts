@@ -54,8 +54,8 @@ const operation = z.strictObject({
 /** Writes a history as JSON lines, one per operation, for people and other checkers. Infinity becomes null. */
 export function writeHistory(history: readonly InstanceOperation[]): string {
   return history
-    .map(({ end, output: answer, ...rest }) =>
-      JSON.stringify({ ...rest, end: end === Infinity ? null : end, output: answer ?? null }),
+    .map(({ end, output: response, ...rest }) =>
+      JSON.stringify({ ...rest, end: end === Infinity ? null : end, output: response ?? null }),
     )
     .map((line) => `${line}\n`)
     .join('');
@@ -78,6 +78,6 @@ function readLine(line: string, number: number): InstanceOperation {
     const [issue] = parsed.error.issues;
     throw new HistoryError(`line ${number}: ${issue?.path.join('.') ?? ''}: ${issue?.message ?? 'is no operation'}`);
   }
-  const { end, output: answer, ...rest } = parsed.data;
-  return { ...rest, end: end ?? Infinity, output: answer ?? undefined };
+  const { end, output: response, ...rest } = parsed.data;
+  return { ...rest, end: end ?? Infinity, output: response ?? undefined };
 }

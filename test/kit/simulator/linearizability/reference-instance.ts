@@ -37,16 +37,16 @@ export function applyReference(state: ReferenceInstance, input: InstanceInput, i
       return applyRegister(state, input, incarnation);
     case 'update': {
       const { content, session } = input;
-      if (there === undefined) return refuse('UNKNOWN_INSTANCE', state);
-      if (!isMeant(there, input)) return refuse('SUPERSEDED', state);
-      if (session === undefined && there.lease === 'ended') return refuse('UNKNOWN_INSTANCE', state);
+      if (there === undefined) return reject('UNKNOWN_INSTANCE', state);
+      if (!isMeant(there, input)) return reject('SUPERSEDED', state);
+      if (session === undefined && there.lease === 'ended') return reject('UNKNOWN_INSTANCE', state);
       const next = { ...state, there: { ...there, content } };
       return [{ kind: 'updated', changed: there.content !== content }, next];
     }
     case 'deregister': {
       if (there === undefined) return [{ kind: 'deregistered', existed: false }, state];
       const isAny = input.session === undefined && input.incarnation === 0;
-      if (!isAny && !isMeant(there, input)) return refuse('SUPERSEDED', state);
+      if (!isAny && !isMeant(there, input)) return reject('SUPERSEDED', state);
       const lostBy = withLost(state, input.session);
       return [
         { kind: 'deregistered', existed: true },
@@ -63,10 +63,10 @@ function applyRegister(state: ReferenceInstance, input: Register, incarnation: n
   const { condition, content, lifetime } = input;
   const session = lifetime.kind === 'session' ? lifetime.session : '';
   const isEqual = there !== undefined && there.content === content;
-  if (condition.kind === 'if-absent' && there !== undefined) return refuse('ALREADY_REGISTERED', state);
+  if (condition.kind === 'if-absent' && there !== undefined) return reject('ALREADY_REGISTERED', state);
   if (condition.kind === 'if-incarnation') {
-    if (there === undefined) return refuse('UNKNOWN_INSTANCE', state);
-    if (there.incarnation !== condition.incarnation) return refuse('SUPERSEDED', state);
+    if (there === undefined) return reject('UNKNOWN_INSTANCE', state);
+    if (there.incarnation !== condition.incarnation) return reject('SUPERSEDED', state);
   }
   if (condition.kind === 'keep-equal' && isEqual && there.lease === 'none' && lifetime.kind === 'persistent') {
     return [{ kind: 'kept', incarnation: there.incarnation }, state];
@@ -75,7 +75,7 @@ function applyRegister(state: ReferenceInstance, input: Register, incarnation: n
     const isLost = state.lostBy.includes(session);
     if (isEqual && there.session === session) return [{ kind: 'kept', incarnation: there.incarnation }, state];
     const isFree = there === undefined || there.incarnation === condition.ownIncarnation;
-    if (isLost || !isFree) return refuse('SUPERSEDED', state);
+    if (isLost || !isFree) return reject('SUPERSEDED', state);
   }
   const lostBy = withLost(state, session).filter((name) => name !== session);
   const lease = lifetime.kind === 'persistent' ? 'none' : 'live';
@@ -98,6 +98,6 @@ function withLost({ there, lostBy }: ReferenceInstance, by: string | undefined):
   return [...lostBy.filter((name) => name !== there.session), there.session];
 }
 
-function refuse(reason: 'ALREADY_REGISTERED' | 'SUPERSEDED' | 'UNKNOWN_INSTANCE', state: ReferenceInstance): Applied {
+function reject(reason: 'ALREADY_REGISTERED' | 'SUPERSEDED' | 'UNKNOWN_INSTANCE', state: ReferenceInstance): Applied {
   return [{ kind: 'refused', reason, incarnation: state.there?.incarnation ?? 0 }, state];
 }

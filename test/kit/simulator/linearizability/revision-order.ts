@@ -54,12 +54,12 @@ export function checkRevisionOrder(
 ): RevisionVerdict {
   for (const [index, operation] of history.entries()) checkOperation(index, operation);
   const isRevised = ({ kind }: RevisionOperation): boolean => kind !== 'stale' || staleNeverBack;
-  const breach =
+  const violation =
     twiceMade(history) ??
     realTimeBreach(history) ??
     // Monotonicity is per client, so each client's history is checked separately.
     firstBreach(clientsOf(history.filter(isRevised)), backBreach);
-  return breach ?? { ok: true };
+  return violation ?? { ok: true };
 }
 
 type Breach = Extract<RevisionVerdict, { ok: false }>;
@@ -91,8 +91,8 @@ function realTimeBreach(history: readonly RevisionOperation[]): Breach | undefin
   });
 }
 
-function backBreach(answers: readonly RevisionOperation[]): Breach | undefined {
-  return sweep(answers, (highest, { revision }) => (revision < highest.revision ? 'back' : undefined));
+function backBreach(responses: readonly RevisionOperation[]): Breach | undefined {
+  return sweep(responses, (highest, { revision }) => (revision < highest.revision ? 'back' : undefined));
 }
 
 /** Visits the operations in start order, each with the highest revision returned before it began. */
@@ -131,8 +131,8 @@ function clientsOf(history: readonly RevisionOperation[]): readonly (readonly Re
 
 function firstBreach<Item>(items: readonly Item[], judge: (item: Item) => Breach | undefined): Breach | undefined {
   for (const item of items) {
-    const breach = judge(item);
-    if (breach !== undefined) return breach;
+    const violation = judge(item);
+    if (violation !== undefined) return violation;
   }
   return undefined;
 }

@@ -37,8 +37,8 @@ export function loadMutants(directory = mutantsDirectory): Mutant[] {
 export function parseMutant(name: string, text: string): Mutant {
   const diff = parseDiff(name, text);
   for (const { path } of diff.files) {
-    if (!/^(?:src|test\/kit\/twins)\/[\w./-]+\.ts$/.test(path))
-      throw new Error(`${name}: ${path} is no source of src/ and no twin`);
+    if (!/^(?:src|test\/kit\/fakes)\/[\w./-]+\.ts$/.test(path))
+      throw new Error(`${name}: ${path} is no source of src/ and no fake`);
   }
   const lines = Math.max(diff.linesRemoved, diff.linesAdded);
   if (lines > changedLinesMax) throw new Error(`${name}: ${lines} changed lines, at most ${changedLinesMax}`);

@@ -68,9 +68,9 @@ export class Operator {
     const replica = through?.life?.replica;
     if (through === undefined || replica === undefined) return 'again';
     try {
-      const answer = await withTimeout(world, order(replica.admin));
-      detail(`${text}, through ${through.id}: ${answer === undefined ? 'no answer' : 'done'}`);
-      if (answer !== undefined) return 'done';
+      const response = await withTimeout(world, order(replica.admin));
+      detail(`${text}, through ${through.id}: ${response === undefined ? 'no answer' : 'done'}`);
+      if (response !== undefined) return 'done';
       note('an order has no answer');
       return 'again';
     } catch (error) {

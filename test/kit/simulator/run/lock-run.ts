@@ -125,7 +125,7 @@ export class LockRun {
         newFollowerEntriesMax: 5_000,
         flushIntervalMs: 200,
         watchBacklogBytesMax: 64 * 1024,
-        bounds: stateMachineLimits,
+        limits: stateMachineLimits,
         twoThreads: false,
       },
       world: this.world,

@@ -187,7 +187,7 @@ function planGeneral(seed: number, profile: GeneralName, random: Random): RunPla
   const share = (usual: number): number => (swarm ? below(7) : usual);
   const { work } = shape;
   // One seed in four uses the production limits.
-  const bounds = random.below('small bounds', 4) === 0 ? stateMachineLimits : randomLimits(random, eventsMin);
+  const limits = random.below('small bounds', 4) === 0 ? stateMachineLimits : randomLimits(random, eventsMin);
   return {
     seed,
     profile,
@@ -207,8 +207,8 @@ function planGeneral(seed: number, profile: GeneralName, random: Random): RunPla
       newFollowerEntriesMax: [1, 20, 5_000][random.below('new-follower-entries', 3)] ?? 1,
       flushIntervalMs: pick([50, 100, 200, 1_000]),
       watchBacklogBytesMax: pick([2, 8, 64]) * 1024,
-      bounds: {
-        ...bounds,
+      limits: {
+        ...limits,
         ...(missing && { missingMax: pick([2, 3, 6]), missingPerServiceMax: pick([2, 4]) }),
         historyRevisionsMax: pick([40, 200, 100_000]),
       },

@@ -99,14 +99,14 @@ export class SeedPool {
         expectWord();
         child.send(current);
       };
-      child.on('message', (answer: WorkerMessage) => {
+      child.on('message', (response: WorkerMessage) => {
         if (this.#stopped || overdue !== '') return;
-        if (answer.kind === 'busy') {
-          if (answer.cpuMs > seedMsMax) end(`has not ended in ${seedMsMax} ms of processor time`);
+        if (response.kind === 'busy') {
+          if (response.cpuMs > seedMsMax) end(`has not ended in ${seedMsMax} ms of processor time`);
           else expectWord();
           return;
         }
-        if (answer.kind === 'report') onReport(answer.report);
+        if (response.kind === 'report') onReport(response.report);
         give();
       });
       child.on('exit', (code, signal) => {
@@ -155,7 +155,7 @@ function lostReport({ run: { seed, profile }, how }: LostRun): SeedReport {
 
 /** The worker's loop: responds to each run with its report until the parent disconnects. */
 export function serveSeeds(run: (run: SeedRun) => Promise<SeedReport>): void {
-  const tell = (answer: WorkerMessage): void => void process.send?.(answer);
+  const tell = (response: WorkerMessage): void => void process.send?.(response);
   process.on('message', (message: SeedRun) => {
     const stopTelling = reportCpuTime((cpuMs) => tell({ kind: 'busy', cpuMs }));
     run(message).then(

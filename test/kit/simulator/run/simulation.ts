@@ -84,7 +84,7 @@ export class Simulation {
   readonly #situations: Situations;
   readonly #observers: readonly Observer[];
   readonly #random: SeededRandom;
-  #breach: Violation | undefined;
+  #violation: Violation | undefined;
   #steps = 0;
 
   constructor(options: SimulationOptions) {
@@ -175,7 +175,7 @@ export class Simulation {
       resetBounds: resetBoundsOf(plan),
       versionsAtEnd: () => this.#cluster.settings(),
       // A deleted Consul lock is forgotten at once, which raises the first version of every new key.
-      bounds: plan.consulActions > 0 ? { ...plan.setup.bounds, deletedKeysMax: 0 } : plan.setup.bounds,
+      limits: plan.consulActions > 0 ? { ...plan.setup.limits, deletedKeysMax: 0 } : plan.setup.limits,
       pauses: {
         tickMs: plan.setup.times.tickMs,
         of: (id, fromMs, toMs) => this.#cluster.pausesOf(id, fromMs, toMs),
@@ -193,11 +193,11 @@ export class Simulation {
     if (plan.profile === 'missing') setFailOpenFull(this.#cluster, this.world);
     await this.#advance(plan.safetyMs);
     await this.#liveness();
-    if (this.#breach === undefined) {
+    if (this.#violation === undefined) {
       this.#workload.tellHoldings();
       this.#tell({ kind: 'phase', phase: 'end' });
       for (const observer of this.#observers) {
-        if (this.#breach === undefined) this.#guard(() => observer.atEnd?.());
+        if (this.#violation === undefined) this.#guard(() => observer.atEnd?.());
       }
     }
     return this.#report();
@@ -312,7 +312,7 @@ export class Simulation {
 
   async #until(what: string, msMax: number, look: () => boolean): Promise<void> {
     const endMs = this.world.monotonicMs() + msMax;
-    while (this.#breach === undefined && !look()) {
+    while (this.#violation === undefined && !look()) {
       if (this.world.monotonicMs() >= endMs) {
         this.#note('liveness', `waited ${msMax} ms in vain for ${what}: ${this.#cluster.describe()}`);
         return;
@@ -325,9 +325,9 @@ export class Simulation {
     const endMs = this.world.monotonicMs() + ms;
     let goesOn = true;
     // Yield to Node.js periodically, so that it reports unhandled rejections.
-    while (goesOn && this.#breach === undefined) {
+    while (goesOn && this.#violation === undefined) {
       await outsidePromises(() => {
-        for (let i = 0; i < stepsPerTurn && goesOn && this.#breach === undefined; i++) {
+        for (let i = 0; i < stepsPerTurn && goesOn && this.#violation === undefined; i++) {
           this.#guard(() => {
             goesOn = this.world.step(endMs);
           });
@@ -358,11 +358,11 @@ export class Simulation {
   }
 
   #note(checker: string, text: string): void {
-    this.#breach ??= { checker, text, atMs: this.world.monotonicMs() };
+    this.#violation ??= { checker, text, atMs: this.world.monotonicMs() };
   }
 
   #tell(event: SimEvent): void {
-    if (this.#breach !== undefined) return;
+    if (this.#violation !== undefined) return;
     for (const observer of this.#observers) observer.see(event);
   }
 
@@ -408,7 +408,7 @@ export class Simulation {
   #report(): RunReport {
     return {
       plan: this.plan,
-      breach: this.#breach,
+      breach: this.#violation,
       virtualMs: this.world.monotonicMs(),
       steps: this.#steps,
       events: this.#trace.events,
@@ -424,9 +424,9 @@ export class Simulation {
 
 /** Below these a watch must go on without a reset. */
 function resetBoundsOf({ setup }: RunPlan): ResetLimits {
-  const { watchBacklogBytesMax, bounds } = setup;
+  const { watchBacklogBytesMax, limits } = setup;
   const revisionEventsMin = Math.floor(watchBacklogBytesMax / eventBytesMax);
-  return { ...defaultResetLimits, revisionEventsMin, historyRevisionsMin: bounds.historyRevisionsMax };
+  return { ...defaultResetLimits, revisionEventsMin, historyRevisionsMin: limits.historyRevisionsMax };
 }
 
 /** Whether an older build exited because the others had raised the feature level. It is then upgraded. */

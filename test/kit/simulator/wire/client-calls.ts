@@ -53,7 +53,7 @@ export class MemoryClientCall implements PendingCall, RunningCall {
   readonly #callback: AnswerCallback;
   readonly #deadline: Timer | undefined;
   #wire: ClientWire | undefined;
-  #answer: Buffer | undefined;
+  #response: Buffer | undefined;
   #over = false;
 
   constructor(clock: Clock, path: string, request: Buffer, callback: AnswerCallback, timeoutMs?: number) {
@@ -73,7 +73,7 @@ export class MemoryClientCall implements PendingCall, RunningCall {
   }
 
   receive(bytes: Buffer): void {
-    this.#answer = bytes;
+    this.#response = bytes;
   }
 
   credit(): void {
@@ -85,7 +85,7 @@ export class MemoryClientCall implements PendingCall, RunningCall {
     this.#end();
     // Never complete synchronously.
     queueMicrotask(() => {
-      if (ending.code === status.OK) this.#callback(null, this.#answer);
+      if (ending.code === status.OK) this.#callback(null, this.#response);
       else this.#callback(serviceError(ending));
     });
   }

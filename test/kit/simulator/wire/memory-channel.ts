@@ -10,7 +10,7 @@ const reconnectMsMin = 100;
 const reconnectMsMax = 1_000;
 const reconnectFactor = 1.6;
 
-type Events = 'onReady' | 'onRefused' | 'onGoingAway' | 'onLost';
+type Events = 'onReady' | 'onRejected' | 'onGoingAway' | 'onLost';
 
 export interface MemoryChannelOptions {
   readonly clock: HostClock;
@@ -83,7 +83,7 @@ export class MemoryChannel implements RawChannel {
   #dial(): MemoryConnection {
     const connection: MemoryConnection = this.#options.dial({
       onReady: () => this.#ready(connection),
-      onRefused: (cause) => this.#refused(cause),
+      onRejected: (cause) => this.#refused(cause),
       onGoingAway: () => this.#goingAway(connection),
       onLost: () => this.#lost(connection),
     });

@@ -25,7 +25,7 @@ export interface ConnectionOptions {
   readonly number: number;
   readonly onReady: () => void;
   /** The connection attempt failed. */
-  readonly onRefused: (cause: string) => void;
+  readonly onRejected: (cause: string) => void;
   /** The member sent GOAWAY: no new calls. */
   readonly onGoingAway: () => void;
   /** The connection has closed, and its calls were notified. */
@@ -170,7 +170,7 @@ export class MemoryConnection {
   #refused(cause: string): void {
     if (this.#clientState !== 'connecting') return;
     this.#closeClient();
-    this.#options.onRefused(cause);
+    this.#options.onRejected(cause);
   }
 
   #lost(details: string): void {

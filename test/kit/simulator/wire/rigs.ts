@@ -47,7 +47,7 @@ type Stream = ServerDuplexStream<Buffer, Buffer>;
 /** Handlers that follow the instructions in a request and log all their events. */
 export function probe(log: string[]): Service {
   const definition: ServiceDefinition = bytesService('probe.Probe', { Ask: 'unary', Talk: 'bidi' });
-  const refusal = (): ReturnType<typeof callStatusOf> =>
+  const rejection = (): ReturnType<typeof callStatusOf> =>
     callStatusOf(new RollcallError('OVERLOADED', 'not now, ünïcode', { retryAfterMs: 1_500, facts: { member: 'a' } }));
   return {
     definition,
@@ -58,12 +58,12 @@ export function probe(log: string[]): Service {
         log.push(`asked ${text}, deadline ${left}`);
         call.on('cancelled', () => log.push(`ask ${text} is over: ${call.cancelled}`));
         if (text === 'echo') callback(null, call.request);
-        else if (text === 'refuse') callback(refusal());
+        else if (text === 'refuse') callback(rejection());
         // Otherwise, never respond.
       },
       Talk: (stream: Stream) => {
         log.push('opened');
-        stream.on('data', (bytes: Buffer) => talk(stream, String(bytes.subarray(0, 100)), log, refusal));
+        stream.on('data', (bytes: Buffer) => talk(stream, String(bytes.subarray(0, 100)), log, rejection));
         stream.on('end', () => {
           log.push('end');
           if (!log.includes('got keep')) stream.end();
@@ -74,13 +74,13 @@ export function probe(log: string[]): Service {
   };
 }
 
-function talk(stream: Stream, text: string, log: string[], refusal: () => object): void {
+function talk(stream: Stream, text: string, log: string[], rejection: () => object): void {
   log.push(`got ${text}`);
   const [word, count] = text.split(' ');
   if (word === 'echo') stream.write(Buffer.from(text), () => log.push('taken echo'));
   if (word === 'refuse') {
     stream.write(Buffer.from('before'));
-    stream.emit('error', refusal());
+    stream.emit('error', rejection());
     stream.resume();
   }
   if (word === 'end') stream.end();

@@ -44,7 +44,7 @@ const silent: GrpcObserver = {
   callEnded: () => undefined,
   streamsChanged: () => undefined,
   connectionsChanged: () => undefined,
-  connectionRefused: () => undefined,
+  connectionRejected: () => undefined,
   unknownFields: () => undefined,
 };
 

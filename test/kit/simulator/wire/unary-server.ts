@@ -25,15 +25,15 @@ export function runUnary(
   limits: GrpcLimits,
   wire: ServerStreamWire,
 ): RunningUnary | undefined {
-  const refuse = (code: number, details: string): undefined => {
+  const reject = (code: number, details: string): undefined => {
     wire.end({ code, details, metadata: new Metadata() });
   };
   if (typeof handler === 'string' || request === undefined) {
-    return refuse(status.UNIMPLEMENTED, `The server does not implement the method ${String(handler)}`);
+    return reject(status.UNIMPLEMENTED, `The server does not implement the method ${String(handler)}`);
   }
   const { receiveBytesMax, sendBytesMax } = limits;
   if (request.length > receiveBytesMax) {
-    return refuse(
+    return reject(
       status.RESOURCE_EXHAUSTED,
       `Received message larger than max (${request.length} vs ${receiveBytesMax})`,
     );

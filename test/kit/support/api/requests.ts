@@ -17,7 +17,7 @@ export function registerBytes(spec: Spec = {}, rest: rollcall.v1.IRegisterReques
 }
 
 /** `FIELD: rest of the message`, or the reason where there is no field; '' where nothing is rejected. */
-export function refusalOf(call: () => unknown): string {
+export function rejectionOf(call: () => unknown): string {
   try {
     call();
   } catch (error) {

@@ -45,7 +45,7 @@ export interface TestIo {
   readonly stderr?: Writable;
   readonly signal?: AbortSignal;
   readonly launcherPath?: string;
-  readonly ask?: CliIo['ask'];
+  readonly prompt?: CliIo['prompt'];
   readonly screen?: CliIo['screen'];
   readonly runtime?: CliIo['runtime'];
 }
@@ -61,7 +61,7 @@ export function testIo(given: TestIo = {}): CliIo {
     workingDirectory: process.cwd(),
     programName: 'rollcall',
     environment: process.env,
-    ask: given.ask,
+    prompt: given.prompt,
     screen: given.screen,
     runtime: given.runtime,
     interrupted: () => signal,

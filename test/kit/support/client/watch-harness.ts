@@ -12,9 +12,9 @@ export const K = v1.WatchBatchKind;
 export const members: FakeMember[] = [];
 export const clients: RollcallClient[] = [];
 
-/** Responds to each watch with `answer`, which may send any number of messages. */
+/** Responds to each watch with `respond`, which may send any number of messages. */
 export function watches(
-  answer: (create: Create, send: (response: Response) => void, stream: Stream) => void,
+  respond: (create: Create, send: (response: Response) => void, stream: Stream) => void,
   creates: Create[] = [],
   acks: [number, number][] = [],
 ): Behaviour {
@@ -28,7 +28,7 @@ export function watches(
         const { watchId = 0 } = create;
         const send = (response: Response): void =>
           void stream.write(Buffer.from(v1.WatchResponse.encode({ watchId, ...response }).finish()));
-        answer(create, send, stream);
+        respond(create, send, stream);
       });
     },
   };

@@ -65,7 +65,7 @@ function arrivalCases(bench: Bench, send: Send): void {
     expect(seen[1]?.body.length).toBe(0);
     // Batches are unaffected.
     a.beat(b, 1);
-    await bench.twin.until('a batch', () => b.rounds(a).length === 1);
+    await bench.rig.until('a batch', () => b.rounds(a).length === 1);
   });
 
   it('reports a rejection by the receiver, before or after it starts reading', async () => {
@@ -83,7 +83,7 @@ function arrivalCases(bench: Bench, send: Send): void {
     await expect(settle(bench, send(a, b, pieces(3, 1_000)))).rejects.toMatchObject(refused);
     reads = true;
     await expect(settle(bench, send(a, b, pieces(3, 1_000)))).rejects.toMatchObject(refused);
-    expect(b.transport.refusals().get('snapshot-refused')).toBe(2);
+    expect(b.transport.rejections().get('snapshot-refused')).toBe(2);
   });
 
   it('needs a connected peer', async () => {
@@ -114,7 +114,7 @@ function breakCases(bench: Bench, send: Send): void {
       throw new TypeError('iterator is closed');
     })();
     await expect(settle(bench, send(a, b, body))).rejects.toThrow(new TypeError('iterator is closed'));
-    await bench.twin.until('the receiver told', () => ends.length > 0);
+    await bench.rig.until('the receiver told', () => ends.length > 0);
     expect(ends[0]).toBeInstanceOf(Error);
     // The transfer slot is free again.
     await expect(settle(bench, send(a, b, pieces(1, 1)))).resolves.toBe(1);
@@ -146,9 +146,9 @@ function goneCases(bench: Bench, send: Send): void {
     })();
     let sent: unknown;
     send(a, b, body).catch((error: unknown) => (sent = error));
-    await bench.twin.until('the receiver to read', () => hasBegun);
-    await bench.twin.kill(a.transport);
-    await bench.twin.until('the receiver told', () => ends.length > 0);
+    await bench.rig.until('the receiver to read', () => hasBegun);
+    await bench.rig.kill(a.transport);
+    await bench.rig.until('the receiver told', () => ends.length > 0);
     expect(ends[0]).toBeInstanceOf(Error);
     held.open();
     // A killed process sees no error; a stopped one does.
@@ -169,11 +169,11 @@ function goneCases(bench: Bench, send: Send): void {
       }
     })();
     const sent = settle(bench, send(a, b, body));
-    await bench.twin.pass(50);
-    await bench.twin.kill(b.transport);
+    await bench.rig.pass(50);
+    await bench.rig.kill(b.transport);
     await expect(sent).rejects.toMatchObject(unavailable);
     held.open();
-    await bench.twin.until('the source closed', () => closed);
+    await bench.rig.until('the source closed', () => closed);
   });
 }
 
@@ -187,7 +187,7 @@ function stoppedCases(bench: Bench, send: Send): void {
     };
     const [a, b] = await bench.pair({}, { onSnapshot });
     const sent = settle(bench, send(a, b, pieces(1, 1_000)));
-    await bench.twin.pass(50);
+    await bench.rig.pass(50);
     const stopped = b.transport.stop(100);
     await expect(sent).rejects.toMatchObject(unavailable);
     await settle(bench, stopped);
@@ -221,7 +221,7 @@ function stallCases(bench: Bench, send: Send): void {
     const onSnapshot = (incoming: IncomingSnapshot): Promise<number> => {
       return readAll(incoming).then(() => held.opened.then(() => 1));
     };
-    const [a, b] = await bench.pair({ limits: { snapshotAnswerMsMax: 150 } }, { onSnapshot });
+    const [a, b] = await bench.pair({ limits: { snapshotResponseMsMax: 150 } }, { onSnapshot });
     const silent = { ...unavailable, message: expect.stringContaining('no answer to the snapshot') };
     await expect(settle(bench, send(a, b, pieces(1, 10)))).rejects.toMatchObject(silent);
     held.open();
@@ -251,7 +251,7 @@ function boundCases(bench: Bench, send: Send): void {
     );
     for (let before = -1; taken !== before; ) {
       before = taken;
-      await bench.twin.pass(300);
+      await bench.rig.pass(300);
     }
     // 100 pieces are 25 MiB. Only as much as the stream and sockets buffer is in flight.
     expect(taken).toBeLessThan(60);
@@ -275,7 +275,7 @@ function boundCases(bench: Bench, send: Send): void {
     await bench.connected(c, b);
     const first = settle(bench, send(a, b, pieces(1, 100)));
     await expect(send(a, b, pieces(1, 1))).rejects.toMatchObject(unavailable);
-    await bench.twin.pass(50);
+    await bench.rig.pass(50);
     const busy = { ...unavailable, message: expect.stringContaining('snapshot-busy: ') };
     await expect(settle(bench, send(c, b, pieces(1, 1)))).rejects.toMatchObject(busy);
     held.open();

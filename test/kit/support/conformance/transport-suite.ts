@@ -5,7 +5,7 @@ import type { LocalIdentity } from '../../../../src/core/transport/types.ts';
 import { Bench, settle } from '../transport/bench.ts';
 import { formOf, identityOf, peerOf } from '../transport/member.ts';
 import { heartbeat } from '../transport/messages.ts';
-import type { TransportTwin } from '../transport/twins.ts';
+import type { TransportRig } from '../transport/rigs.ts';
 import { evidenceCases } from './transport-evidence-cases.ts';
 import { callerCases } from './transport-caller-cases.ts';
 import { peersCases } from './transport-peers-cases.ts';
@@ -16,9 +16,9 @@ import { snapshotCases } from './transport-snapshot-cases.ts';
  *
  * @param isCertified Members have certificates, so none can impersonate another.
  */
-export function transportSuite(name: string, makeTwin: () => TransportTwin, isCertified = false): void {
+export function transportSuite(name: string, makeRig: () => TransportRig, isCertified = false): void {
   describe(`transport: ${name}`, () => {
-    const bench = new Bench(makeTwin);
+    const bench = new Bench(makeRig);
     beforeEach(() => bench.open());
     afterEach(() => bench.close());
     connectionCases(bench);
@@ -45,29 +45,29 @@ function connectionCases(bench: Bench): void {
     expect(a.connected).toEqual(['b']);
     expect([a.transport.bootOf('b'), b.transport.bootOf('a'), a.transport.bootOf('x')]).toEqual([8, 3, 0]);
     a.beat(b, 1);
-    await bench.twin.until('a batch at b', () => b.batches.length > 0);
+    await bench.rig.until('a batch at b', () => b.batches.length > 0);
     const [status] = b.transport.status();
     expect(status).toMatchObject({ memberId: 'a', address: a.address, connected: true, boot: 3 });
     expect(status).toMatchObject({ clientAddress: 'clients-a:1', queuedBytes: 0, droppedBatches: 0 });
-    expect(status?.lastHeardMs).toBeLessThanOrEqual(bench.twin.clock.monotonicMs());
+    expect(status?.lastHeardMs).toBeLessThanOrEqual(bench.rig.clock.monotonicMs());
   });
 
   it("knows a peer's boot number before reporting it as connected", async () => {
     const [a, b] = [await bench.member('a'), await bench.member('b', { boot: 4 })];
     // b has a dead address for a, so it never connects, but its response identifies it.
-    const nowhere = { ...peerOf(a), address: bench.twin.address('nobody', 1) };
+    const nowhere = { ...peerOf(a), address: bench.rig.address('nobody', 1) };
     b.transport.setIdentity(identityOf(b), [nowhere]);
     a.join([b]);
-    await bench.twin.until('a connected', () => a.isConnected(b));
+    await bench.rig.until('a connected', () => a.isConnected(b));
     expect(a.transport.bootOf('b')).toBe(4);
   });
 
   it('waits for a peer to bootstrap, and then connects at once', async () => {
     const [a, b] = [await bench.member('a'), await bench.member('b')];
     a.join([b]);
-    await bench.twin.until('a told', () => a.unreachable.length > 0);
+    await bench.rig.until('a told', () => a.unreachable.length > 0);
     expect(a.reasons(b)).toEqual([expect.stringMatching(/^not-ready: /)]);
-    await bench.twin.until('another attempt', () => (b.transport.refusals().get('not-ready') ?? 0) > 1);
+    await bench.rig.until('another attempt', () => (b.transport.rejections().get('not-ready') ?? 0) > 1);
     b.join([a]);
     await bench.connected(a, b);
     // Reported once, however often it dialed.
@@ -76,8 +76,8 @@ function connectionCases(bench: Bench): void {
 
   it('reports a dead peer, and reconnects after its restart', async () => {
     const [a, b] = await bench.pair();
-    await bench.twin.kill(b.transport);
-    await bench.twin.until('a told', () => a.unreachable.length > 0);
+    await bench.rig.kill(b.transport);
+    await bench.rig.until('a told', () => a.unreachable.length > 0);
     expect(a.isConnected(b)).toBe(false);
     expect(a.beat(b, 1)).toBe(false);
     const next = await bench.member('b', { boot: 2, port: b.port });
@@ -86,7 +86,7 @@ function connectionCases(bench: Bench): void {
     expect(a.transport.bootOf('b')).toBe(2);
     expect(a.connected).toEqual(['b', 'b']);
     expect([a.beat(next, 5), next.beat(a, 6)]).toEqual([true, true]);
-    await bench.twin.until('both heard', () => next.rounds(a).length > 0 && a.rounds(next).length > 0);
+    await bench.rig.until('both heard', () => next.rounds(a).length > 0 && a.rounds(next).length > 0);
     // Nothing that was lost is sent again.
     expect([next.rounds(a), a.rounds(next)]).toEqual([[5], [6]]);
   });
@@ -99,13 +99,13 @@ function sendingCases(bench: Bench): void {
     a.forward(b, 7);
     a.beat(b, 3);
     a.forward(b, 8);
-    await bench.twin.until('the first turn', () => b.batches.length > 0);
+    await bench.rig.until('the first turn', () => b.batches.length > 0);
     expect(b.batches).toHaveLength(1);
     for (const round of range(4, 400)) {
       a.beat(b, round);
-      if (round % 10 === 0) await bench.twin.pass(1);
+      if (round % 10 === 0) await bench.rig.pass(1);
     }
-    await bench.twin.until('all of it', () => b.rounds(a).length >= 399);
+    await bench.rig.until('all of it', () => b.rounds(a).length >= 399);
     expect(b.rounds(a)).toEqual(range(1, 400));
     expect(b.forwardedIds(a)).toEqual([7, 8]);
     expect(b.batches.length).toBeLessThan(100);
@@ -129,7 +129,7 @@ function sendingCases(bench: Bench): void {
       expect(a.transport.send('b', [{ ...append, ...head }], [])).toBe(true);
     });
     const arrived = () => b.batches.flatMap((batch) => batch.messages);
-    await bench.twin.until('all of it', () => arrived().length === sizes.length);
+    await bench.rig.until('all of it', () => arrived().length === sizes.length);
     arrived().forEach((message, at) => {
       if (message.kind !== 'append') throw new Error(`${message.kind} arrived`);
       const data = message.entries[0]?.data ?? new Uint8Array(1);
@@ -148,7 +148,7 @@ function sendingCases(bench: Bench): void {
     b.join([a]);
     await bench.connected(a, b);
     a.beat(b, 3);
-    await bench.twin.until('what was taken', () => b.rounds(a).length > 0);
+    await bench.rig.until('what was taken', () => b.rounds(a).length > 0);
     expect(b.rounds(a)).toEqual([3]);
   });
 
@@ -162,7 +162,7 @@ function sendingCases(bench: Bench): void {
 
 function overflowCases(bench: Bench): void {
   const bytesOf = (id: number, body: Uint8Array): number =>
-    encodeItems([], [{ id, answer: false, body }]).reduce((sum, item) => sum + item.bytes, 0);
+    encodeItems([], [{ id, isResponse: false, body }]).reduce((sum, item) => sum + item.bytes, 0);
 
   it('accepts exactly queueBytesMax, then rejects and reports it once until the queue drains', async () => {
     const queueBytesMax = 10_000;
@@ -178,8 +178,8 @@ function overflowCases(bench: Bench): void {
       expect(a.transport.status()[0]?.queuedBytes).toBe(queueBytesMax);
       expect([a.forward(b, 4), a.beat(b, 1)]).toEqual([false, false]);
       expect(a.reasons(b)).toHaveLength(episode - 1);
-      await bench.twin.until('the queue empty', () => a.transport.status()[0]?.queuedBytes === 0);
-      await bench.twin.until('all of it', () => b.forwardedIds(a).length === 2 * episode);
+      await bench.rig.until('the queue empty', () => a.transport.status()[0]?.queuedBytes === 0);
+      await bench.rig.until('all of it', () => b.forwardedIds(a).length === 2 * episode);
       expect(a.reasons(b)).toEqual(Array.from({ length: episode }, () => 'queue-full: 10000 bytes are queued'));
       expect(a.transport.status()[0]?.droppedBatches).toBe(3 * episode);
     }
@@ -193,7 +193,7 @@ function overflowCases(bench: Bench): void {
     expect(a.beat(b, 4, 5, 6)).toBe(false);
     expect(a.beat(b, 4, 5)).toBe(true);
     expect(a.beat(b, 6)).toBe(false);
-    await bench.twin.until('what was taken', () => b.rounds(a).length === 5);
+    await bench.rig.until('what was taken', () => b.rounds(a).length === 5);
     expect(b.rounds(a)).toEqual([1, 2, 3, 4, 5]);
   });
 }
@@ -208,15 +208,15 @@ function identityCases(bench: Bench, isCertified: boolean): void {
   const possible = strangers.filter(([, { memberId }]) => memberId === undefined || !isCertified);
   it.each(possible)('rejects a caller: %s', async (reason, change) => {
     const [a, b] = [await bench.member('a'), await bench.member('b')];
-    const nowhere = { ...peerOf(a), address: bench.twin.address('nobody', 1) };
+    const nowhere = { ...peerOf(a), address: bench.rig.address('nobody', 1) };
     b.transport.setIdentity(identityOf(b), [nowhere]);
     // A caller that uses b's id must address b by a different one.
     const target = change.memberId === 'b' ? { ...peerOf(b), memberId: 'z' } : peerOf(b);
     a.transport.setIdentity({ ...identityOf(a), ...change }, [target]);
-    await bench.twin.until('a told', () => a.unreachable.length > 0);
+    await bench.rig.until('a told', () => a.unreachable.length > 0);
     const expected = change.memberId === 'b' ? 'wrong-addressee' : reason;
     expect(a.unreachable[0]?.reason).toMatch(new RegExp(`^${expected}: `));
-    expect(b.transport.refusals().get(expected as 'wrong-cluster')).toBeGreaterThan(0);
+    expect(b.transport.rejections().get(expected as 'wrong-cluster')).toBeGreaterThan(0);
     expect([b.batches, b.connected]).toEqual([[], []]);
   });
 
@@ -226,7 +226,7 @@ function identityCases(bench: Bench, isCertified: boolean): void {
     b.join([a]);
     // The address of c leads to b.
     a.transport.setIdentity(identityOf(a), [{ ...peerOf(b), memberId: 'c' }]);
-    await bench.twin.until('a told', () => a.unreachable.length > 0);
+    await bench.rig.until('a told', () => a.unreachable.length > 0);
     expect(a.unreachable[0]?.reason).toMatch(/^wrong-addressee: /);
     expect(a.transport.status()[0]?.connected).toBe(false);
   });
@@ -235,21 +235,21 @@ function identityCases(bench: Bench, isCertified: boolean): void {
 function copyCases(bench: Bench): void {
   it('rejects a lower boot number, which indicates an old copy of the directory', async () => {
     const [a, b] = await bench.pair({}, { boot: 5 });
-    await bench.twin.kill(b.transport);
-    await bench.twin.until('a told', () => a.unreachable.length > 0);
+    await bench.rig.kill(b.transport);
+    await bench.rig.until('a told', () => a.unreachable.length > 0);
     const copy = await bench.member('b', { boot: 4, port: b.port });
     copy.join([a]);
-    await bench.twin.until('the copy told', () => copy.reasons(a).some((reason) => reason.startsWith('old-copy: ')));
+    await bench.rig.until('the copy told', () => copy.reasons(a).some((reason) => reason.startsWith('old-copy: ')));
     // Both directions fail: a reports that it knows a later boot, and does not accept the copy as its peer.
-    await bench.twin.until('a told of it', () => a.reasons(b).some((reason) => reason.includes('receiver-old-copy')));
-    await bench.twin.until('named here too', () =>
+    await bench.rig.until('a told of it', () => a.reasons(b).some((reason) => reason.includes('receiver-old-copy')));
+    await bench.rig.until('named here too', () =>
       copy.reasons(a).some((reason) => reason.startsWith('receiver-old-copy: ')),
     );
     expect([a.isConnected(copy), copy.isConnected(a)]).toEqual([false, false]);
     expect(a.transport.bootOf('b')).toBe(5);
     expect(a.rounds(copy)).toEqual([]);
     // The right one comes back.
-    await bench.twin.kill(copy.transport);
+    await bench.rig.kill(copy.transport);
     const next = await bench.member('b', { boot: 6, port: b.port });
     next.join([a]);
     await bench.connected(a, next);
@@ -257,19 +257,19 @@ function copyCases(bench: Bench): void {
 
   it('rejects a second start with the same boot number, which indicates a copied directory', async () => {
     const [a, b] = await bench.pair({}, { boot: 5, startId: 50 });
-    await bench.twin.kill(b.transport);
-    await bench.twin.until('a told', () => a.unreachable.length > 0);
+    await bench.rig.kill(b.transport);
+    await bench.rig.until('a told', () => a.unreachable.length > 0);
     const copy = await bench.member('b', { boot: 5, startId: 51, port: b.port });
     copy.join([a]);
-    await bench.twin.until('the copy told', () => copy.reasons(a).some((reason) => reason.startsWith('old-copy: ')));
-    await bench.twin.until('a told of it', () => a.reasons(b).some((reason) => reason.includes('receiver-old-copy')));
-    await bench.twin.until('named here too', () =>
+    await bench.rig.until('the copy told', () => copy.reasons(a).some((reason) => reason.startsWith('old-copy: ')));
+    await bench.rig.until('a told of it', () => a.reasons(b).some((reason) => reason.includes('receiver-old-copy')));
+    await bench.rig.until('named here too', () =>
       copy.reasons(a).some((reason) => reason.startsWith('receiver-old-copy: ')),
     );
     expect([a.isConnected(copy), copy.isConnected(a)]).toEqual([false, false]);
     expect([a.beat(copy, 1), copy.beat(a, 1)]).toEqual([false, false]);
     // The right one is told apart from the copy by its next boot.
-    await bench.twin.kill(copy.transport);
+    await bench.rig.kill(copy.transport);
     const next = await bench.member('b', { boot: 6, startId: 60, port: b.port });
     next.join([a]);
     await bench.connected(a, next);
@@ -290,7 +290,7 @@ function formCases(bench: Bench): void {
 
   it('returns UNAVAILABLE if nothing responds', async () => {
     const a = await bench.member('a');
-    const asked = settle(bench, a.transport.form(bench.twin.address('nobody', 1), formOf('a'), 300));
+    const asked = settle(bench, a.transport.form(bench.rig.address('nobody', 1), formOf('a'), 300));
     await expect(asked).rejects.toMatchObject({ name: 'RollcallError', code: 'UNAVAILABLE', retryable: true });
   });
 }
@@ -303,8 +303,8 @@ function stopCases(bench: Bench): void {
     expect(a.beat(b, 99)).toBe(false);
     await settle(bench, stopped);
     await settle(bench, a.transport.stop(2_000));
-    await bench.twin.until('all of it', () => b.rounds(a).length === 49);
-    await bench.twin.until('b told', () => b.reasons(a).some((reason) => reason.startsWith('stopping: ')));
+    await bench.rig.until('all of it', () => b.rounds(a).length === 49);
+    await bench.rig.until('b told', () => b.reasons(a).some((reason) => reason.startsWith('stopping: ')));
     const failed = { code: 'UNAVAILABLE' } satisfies Partial<RollcallError>;
     await expect(a.transport.form(b.address, formOf('a'), 100)).rejects.toMatchObject(failed);
     await expect(
@@ -317,7 +317,7 @@ function stopCases(bench: Bench): void {
     const [a, b] = [await bench.member('a'), await bench.member('b')];
     await settle(bench, b.transport.stop(100));
     a.join([b]);
-    await bench.twin.pass(5);
+    await bench.rig.pass(5);
     await settle(bench, a.transport.stop(100));
     expect([a.isConnected(b), a.beat(b, 1)]).toEqual([false, false]);
   });

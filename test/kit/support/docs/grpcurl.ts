@@ -32,9 +32,9 @@ export async function expectGrpcurl(line: string): Promise<void> {
   try {
     const call = client.makeBidiStreamRequest(`/${service}/${method}`, same, same, { deadline: Date.now() + 20_000 });
     call.end(Buffer.from(request.encode(message).finish()));
-    const answers: unknown[] = [];
-    for await (const answer of call) answers.push(answer);
-    expect(answers).not.toEqual([]);
+    const responses: unknown[] = [];
+    for await (const response of call) responses.push(response);
+    expect(responses).not.toEqual([]);
   } finally {
     client.close();
   }

@@ -56,7 +56,7 @@ export class ChattyService {
 
   private constructor() {
     this.#server.addService(definition, {
-      echo: (call: grpc.ServerUnaryCall<Buffer, Buffer>, answer: grpc.sendUnaryData<Buffer>) => {
+      echo: (call: grpc.ServerUnaryCall<Buffer, Buffer>, respond: grpc.sendUnaryData<Buffer>) => {
         this.seen.push(call.metadata);
         const first = new grpc.Metadata();
         for (const value of call.metadata.get('x-twice')) first.add('x-twice', value);
@@ -65,20 +65,20 @@ export class ChattyService {
         const trailer = new grpc.Metadata();
         trailer.set('x-trailer', 'last');
         trailer.set('x-trailer-bin', Buffer.from([0, 255]));
-        answer(null, call.request, trailer);
+        respond(null, call.request, trailer);
       },
-      fail: (_call: unknown, answer: grpc.sendUnaryData<Buffer>) => {
+      fail: (_call: unknown, respond: grpc.sendUnaryData<Buffer>) => {
         const metadata = new grpc.Metadata();
         metadata.set('grpc-status-details-bin', failure.details);
-        answer({ code: failure.code, details: failure.message, metadata });
+        respond({ code: failure.code, details: failure.message, metadata });
       },
       count: (call: grpc.ServerWritableStream<Buffer, Buffer>) => {
         for (let i = 0; i < (call.request[0] ?? 0); i++) call.write(Buffer.from([i]));
         call.end();
       },
-      sum: (call: grpc.ServerReadableStream<Buffer, Buffer>, answer: grpc.sendUnaryData<Buffer>) => {
+      sum: (call: grpc.ServerReadableStream<Buffer, Buffer>, respond: grpc.sendUnaryData<Buffer>) => {
         let sum = 0;
-        call.on('data', ([number = 0]: Buffer) => (sum += number)).on('end', () => answer(null, Buffer.from([sum])));
+        call.on('data', ([number = 0]: Buffer) => (sum += number)).on('end', () => respond(null, Buffer.from([sum])));
       },
       chat: (call: grpc.ServerDuplexStream<Buffer, Buffer>) => {
         // grpc-js also emits this for some finished calls.
@@ -131,8 +131,8 @@ export class ChattyClient extends grpc.Client {
     return new Promise((resolve, reject) => {
       const deadline = Date.now() + timeoutMs;
       const { path } = definition[name];
-      this.makeUnaryRequest(path, same, same, message, sent, { deadline }, (error, answer = Buffer.alloc(0)) =>
-        error === null ? resolve(answer) : reject(error),
+      this.makeUnaryRequest(path, same, same, message, sent, { deadline }, (error, response = Buffer.alloc(0)) =>
+        error === null ? resolve(response) : reject(error),
       );
     });
   }

@@ -77,8 +77,8 @@ export class TestGateway {
         new Map([['secret', { name: 'shop', hasToken: true, gate }]]),
         anonymous ? { name: '-', hasToken: false, gate } : undefined,
       ),
-      answerPlain: ({ route }) => Promise.resolve({ status: 200, json: { route } }),
-      forwardJson: (call, answer) => json.forward(call, answer),
+      respondPlain: ({ route }) => Promise.resolve({ status: 200, json: { route } }),
+      forwardJson: (call, respond) => json.forward(call, respond),
       pseudonym,
       isSecure: certificate !== undefined,
       trustedProxies: options.trustedProxies ?? [],
@@ -90,7 +90,7 @@ export class TestGateway {
     });
     const grpc = new GrpcProxy({ server, calls, pseudonym, trustedProxies: options.trustedProxies ?? [] });
     const http1 = (this.server = server.server);
-    const onGrpc = (...call: Parameters<GrpcProxy['answer']>): void => void grpc.answer(...call);
+    const onGrpc = (...call: Parameters<GrpcProxy['respond']>): void => void grpc.respond(...call);
     const http2 = createHttp2Server({ clock: clock ?? system, http1, onGrpc });
     multiplexProtocols({ http1, http2, clock: clock ?? system, certificate });
   }

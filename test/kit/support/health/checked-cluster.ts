@@ -22,13 +22,13 @@ export class CheckedCluster extends MemoryCluster {
   readonly idle = new Set<string>();
   answer: Answer = () => ({ failure: 0 });
 
-  constructor(options: Omit<MemoryClusterOptions, 'duties'> = {}) {
+  constructor(options: Omit<MemoryClusterOptions, 'leaderTasks'> = {}) {
     super({
       ...options,
-      duties: (parts, id) => {
+      leaderTasks: (parts, id) => {
         const health = this.#healthOf(id);
         this.health.set(id, health);
-        return health.duties(parts);
+        return health.leaderTasks(parts);
       },
     });
   }

@@ -19,12 +19,12 @@ export function joined(contents: Contents, prefix: string = ''): Buffer {
 }
 
 /** Loads a state again as after a clean stop. Its memory must give the same runs as its stored records. */
-export function reloadFromCache(from: RegistryState, contents: Contents, bounds: StateMachineLimits): RegistryState {
+export function reloadFromCache(from: RegistryState, contents: Contents, limits: StateMachineLimits): RegistryState {
   for (const range of from.heldRanges()) {
     const held = packed((packer) => [...range.pack(packer)]);
     assert(held.equals(joined(contents, range.prefix)), `runs of ${range.prefix} differ`);
   }
-  const state = new RegistryState(bounds);
+  const state = new RegistryState(limits);
   const records = joined(contents);
   state.beginLoad(from.position, from.stateHash());
   unpackRecords(records, state.addPacked.bind(state));

@@ -23,15 +23,15 @@ export interface Stamp {
 
 /** A state with its applied entries and flushed records. */
 export class Driver {
-  readonly bounds: StateMachineLimits;
+  readonly limits: StateMachineLimits;
   readonly state: RegistryState;
   readonly entries: AppliedEntry[] = [];
   readonly store = new Map<string, Uint8Array>();
   #term = 1;
 
-  constructor(bounds: Partial<StateMachineLimits> = {}) {
-    this.bounds = { ...stateMachineLimits, ...bounds };
-    this.state = new RegistryState(this.bounds);
+  constructor(limits: Partial<StateMachineLimits> = {}) {
+    this.limits = { ...stateMachineLimits, ...limits };
+    this.state = new RegistryState(this.limits);
   }
 
   /** Applies these commands as one entry. */
@@ -126,19 +126,19 @@ export function start(id: string, spec: string = `spec of ${id}`): SessionOperat
 export function reload(
   contents: ReadonlyMap<string, Uint8Array>,
   position: { readonly index: number; readonly term: number; readonly revision: number },
-  bounds: StateMachineLimits = stateMachineLimits,
+  limits: StateMachineLimits = stateMachineLimits,
   way?: 'packed' | 'by-key',
 ): { readonly state: RegistryState; readonly stateHash: string } {
   if (way === undefined) {
-    const byKey = reload(contents, position, bounds, 'by-key');
-    const packed = reload(contents, position, bounds, 'packed');
+    const byKey = reload(contents, position, limits, 'by-key');
+    const packed = reload(contents, position, limits, 'packed');
     assertEqual(packed.stateHash, byKey.stateHash, 'hash of a packed load');
-    const flat = reloadFromCache(packed.state, contents, bounds);
+    const flat = reloadFromCache(packed.state, contents, limits);
     assertEqual(flat.storedBytes, byKey.state.storedBytes, 'bytes of a flat load');
     assertEqual(flat.historyFloor, byKey.state.historyFloor, 'floor of a flat load');
     return packed;
   }
-  const state = new RegistryState(bounds);
+  const state = new RegistryState(limits);
   state.beginLoad(position);
   for (const key of [...contents.keys()].toSorted((a, b) => (a < b ? -1 : 1))) {
     const value = must(contents.get(key), key);

@@ -42,11 +42,11 @@ export interface Heard {
 }
 
 /** Runs a server until the test ends. A result other than undefined is sent as JSON. */
-export async function serve(answer: (heard: Heard, response: ServerResponse) => unknown): Promise<string> {
+export async function serve(respond: (heard: Heard, response: ServerResponse) => unknown): Promise<string> {
   const server = createServer((request, response) => {
     void text(request).then((body) => {
       const { headers, method = '', url = '' } = request;
-      const value = answer({ method, url: new URL(url, 'http://127.0.0.1'), headers, body }, response);
+      const value = respond({ method, url: new URL(url, 'http://127.0.0.1'), headers, body }, response);
       if (value !== undefined) response.end(JSON.stringify(value));
     });
   });

@@ -1,35 +1,35 @@
 import { Member, type MemberOptions } from './member.ts';
-import type { TransportTwin } from './twins.ts';
+import type { TransportRig } from './rigs.ts';
 
 /** The members of one test. */
 export class Bench {
-  readonly #makeTwin: () => TransportTwin;
-  #twin: TransportTwin | undefined;
+  readonly #makeRig: () => TransportRig;
+  #rig: TransportRig | undefined;
   #members: Member[] = [];
 
-  constructor(makeTwin: () => TransportTwin) {
-    this.#makeTwin = makeTwin;
+  constructor(makeRig: () => TransportRig) {
+    this.#makeRig = makeRig;
   }
 
-  get twin(): TransportTwin {
-    if (this.#twin === undefined) throw new Error('no test runs');
-    return this.#twin;
+  get rig(): TransportRig {
+    if (this.#rig === undefined) throw new Error('no test runs');
+    return this.#rig;
   }
 
   open(): void {
-    this.#twin = this.#makeTwin();
+    this.#rig = this.#makeRig();
   }
 
   async close(): Promise<void> {
     for (const { name, reentered } of this.#members) {
       if (reentered > 0) throw new Error(`the owner of ${name} was called from within a call of its own`);
     }
-    await Promise.all(this.#members.map((member) => this.twin.kill(member.transport)));
+    await Promise.all(this.#members.map((member) => this.rig.kill(member.transport)));
     this.#members = [];
   }
 
   async member(memberName: string, options: MemberOptions = {}): Promise<Member> {
-    const member = new Member(this.twin, memberName, options);
+    const member = new Member(this.rig, memberName, options);
     this.#members.push(member);
     return member.start();
   }
@@ -44,7 +44,7 @@ export class Bench {
   }
 
   async connected(one: Member, two: Member): Promise<void> {
-    await this.twin.until('both ways connected', () => one.isConnected(two) && two.isConnected(one));
+    await this.rig.until('both ways connected', () => one.isConnected(two) && two.isConnected(one));
   }
 }
 
@@ -53,6 +53,6 @@ export async function settle<T>(bench: Bench, promise: Promise<T>): Promise<T> {
   let over = false;
   const end = (): void => void (over = true);
   promise.then(end, end);
-  await bench.twin.until('a promise settled', () => over);
+  await bench.rig.until('a promise settled', () => over);
   return promise;
 }

@@ -12,7 +12,7 @@ import type {
   TransportHandlers,
 } from '../../../../src/core/transport/types.ts';
 import { heartbeat } from './messages.ts';
-import type { TransportTwin } from './twins.ts';
+import type { TransportRig } from './rigs.ts';
 
 interface Batch {
   readonly from: MemberId;
@@ -46,16 +46,16 @@ export class Member implements TransportHandlers {
   readonly transport: PeerTransport;
   port = 0;
   #inCall = false;
-  readonly #twin: TransportTwin;
+  readonly #rig: TransportRig;
   readonly #onSnapshot: (incoming: IncomingSnapshot) => Promise<number>;
 
-  constructor(twin: TransportTwin, name: string, options: MemberOptions = {}) {
+  constructor(rig: TransportRig, name: string, options: MemberOptions = {}) {
     this.name = name;
     this.boot = options.boot ?? 1;
     this.startId = options.startId ?? 7;
-    this.#twin = twin;
+    this.#rig = rig;
     this.#onSnapshot = options.onSnapshot ?? (() => Promise.reject(new Error('no snapshot wanted')));
-    this.transport = twin.create(name, options.port ?? 0, options.limits ?? {});
+    this.transport = rig.create(name, options.port ?? 0, options.limits ?? {});
   }
 
   async start(): Promise<this> {
@@ -71,7 +71,7 @@ export class Member implements TransportHandlers {
   }
 
   get address(): string {
-    return this.#twin.address(this.name, this.port);
+    return this.#rig.address(this.name, this.port);
   }
 
   join(peers: readonly Member[], change: Partial<LocalIdentity> = {}): void {
@@ -95,7 +95,7 @@ export class Member implements TransportHandlers {
   }
 
   forward(to: Member, id: number, body: Uint8Array = new Uint8Array(0)): boolean {
-    return this.call(() => this.transport.send(to.name, [], [{ id, answer: false, body }]));
+    return this.call(() => this.transport.send(to.name, [], [{ id, isResponse: false, body }]));
   }
 
   /** Numbers of the heartbeats that came from a member. */

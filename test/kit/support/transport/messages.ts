@@ -79,7 +79,7 @@ export const messages: fc.Arbitrary<Message> = fc.oneof(
   fc.record({ kind: kind('read-index-reply'), ...head, contexts, index: numbers }),
 );
 
-export const forwardedCalls: fc.Arbitrary<Forwarded> = fc.record({ id: numbers, answer: fc.boolean(), body: data });
+export const forwardedCalls: fc.Arbitrary<Forwarded> = fc.record({ id: numbers, isResponse: fc.boolean(), body: data });
 
 const levels = fc.tuple(positive, positive).map(([a, b]) => ({ min: Math.min(a, b), max: Math.max(a, b) }));
 

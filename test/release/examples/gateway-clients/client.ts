@@ -24,13 +24,13 @@ function statusOf(call: Call): Promise<grpc.StatusObject> {
 
 async function show(name: string, messages: readonly string[], given = new grpc.Metadata()): Promise<void> {
   const call = open(name, given, {}, messages);
-  const answers: string[] = [];
+  const responses: string[] = [];
   let first: grpc.Metadata | undefined;
   call.on('metadata', (metadata: grpc.Metadata) => (first = metadata));
-  call.on('data', (answer: Buffer) => answers.push(answer.toString('latin1')));
+  call.on('data', (response: Buffer) => responses.push(response.toString('latin1')));
   const { code, details, metadata } = await statusOf(call);
   for (const each of [first, metadata]) each?.remove('date');
-  tell(name, code, details, answers, first?.toJSON(), metadata.toJSON());
+  tell(name, code, details, responses, first?.toJSON(), metadata.toJSON());
 }
 
 async function hang(options: grpc.CallOptions): Promise<void> {

@@ -15,10 +15,10 @@ export class Backends {
     const server = new Server();
     this.#servers.set(backend, server);
     server.addService(bytesService('grpc.health.v1.Health', { Check: 'unary' }), {
-      Check: ({ metadata }: ServerUnaryCall<Buffer, Buffer>, answer: (error: null, bytes: Buffer) => void) => {
+      Check: ({ metadata }: ServerUnaryCall<Buffer, Buffer>, respond: (error: null, bytes: Buffer) => void) => {
         const agent = String(metadata.get('user-agent')[0]);
         this.#calls.push({ backend, caller: Object.entries(agents).find(([, text]) => agent.startsWith(text))?.[0] });
-        answer(null, Buffer.of(0x08, 0x01));
+        respond(null, Buffer.of(0x08, 0x01));
       },
     });
     return new Promise((resolve, reject) => {

@@ -77,10 +77,10 @@ describe('the linearizability checker', () => {
     );
     batch.end();
     expect(only(batch)).toContain(key);
-    const refusal = new Story();
-    answered(refusal, registerAction(1, { ifAbsent: true }), { kind: 'refused', reason: 'ALREADY_REGISTERED' });
-    refusal.end();
-    expect(only(refusal)).toContain(key);
+    const rejection = new Story();
+    answered(rejection, registerAction(1, { ifAbsent: true }), { kind: 'refused', reason: 'ALREADY_REGISTERED' });
+    rejection.end();
+    expect(only(rejection)).toContain(key);
     const update = new Story();
     const changed = { kind: 'ok', revision: 1, member: 'a', changed: true } as const;
     answered(update, { kind: 'update', key, value: 1, incarnation: 1 }, changed);

@@ -35,8 +35,8 @@ class Told {
   readonly #checker: Memberships;
 
   constructor() {
-    const breach = (_checker: string, text: string): void => void this.breaches.push(text);
-    this.#checker = new Memberships({ nowMs: 0, clockRateMax: 1, clockRateMin: 1, breach }, this.known);
+    const violation = (_checker: string, text: string): void => void this.breaches.push(text);
+    this.#checker = new Memberships({ nowMs: 0, clockRateMax: 1, clockRateMin: 1, breach: violation }, this.known);
   }
 
   see(event: SimEvent): void {

@@ -22,8 +22,8 @@ class Told {
   readonly #checker: RaftDisks;
 
   constructor() {
-    const breach = (checker: string, text: string): void => void this.breaches.push(`${checker}: ${text}`);
-    const view = { nowMs: 0, clockRateMax: 1, clockRateMin: 1, breach };
+    const violation = (checker: string, text: string): void => void this.breaches.push(`${checker}: ${text}`);
+    const view = { nowMs: 0, clockRateMax: 1, clockRateMin: 1, breach: violation };
     this.#checker = new RaftDisks({
       view,
       memberships: this.memberships,

@@ -132,9 +132,9 @@ describe('the Raft durability checker', () => {
     story.committed('a', entry(1, 1));
     story.wait(1);
     story.committed('a', entry(2, 1));
-    story.tell({ kind: 'read-confirmed', member: 'b', askedMs: 1_001, index: 1 });
+    story.tell({ kind: 'read-confirmed', member: 'b', requestedMs: 1_001, index: 1 });
     expect(story.breaches).toEqual([]);
-    story.tell({ kind: 'read-confirmed', member: 'b', askedMs: 1_002, index: 1 });
+    story.tell({ kind: 'read-confirmed', member: 'b', requestedMs: 1_002, index: 1 });
     expectViolation(story, 'raft-promises', 'a read of b asked at 1002 is confirmed at 1, 2 was committed before');
   });
 });

@@ -13,7 +13,7 @@ function ask(story: Story, fields: Partial<Discover> = {}): Operation {
 }
 
 /** Both instances as they are now, unless the fields say otherwise. */
-function answer(story: Story, operation: Operation, fields: Partial<Ok> = {}): void {
+function respond(story: Story, operation: Operation, fields: Partial<Ok> = {}): void {
   const instances = [key, other].flatMap((name) => story.seen(name) ?? []);
   story.ok(operation, { instances, ageMs: 0, inexact: false, ...fields });
 }
@@ -29,24 +29,24 @@ describe('the read checker', () => {
   it('accepts linearizable, stale, filtered and paged responses', () => {
     const story = told();
     const before = must(story.seen(), 'instance');
-    answer(story, ask(story));
+    respond(story, ask(story));
     const stale = ask(story, { consistency: 'stale' });
     story.register(3);
-    answer(story, stale, {
+    respond(story, stale, {
       revision: 2,
       instances: [before, must(story.seen(other), 'other')],
       member: 'b',
       ageMs: 100,
     });
-    answer(story, ask(story, { filtered: true }), { instances: [must(story.seen(), 'one')] });
-    answer(story, ask(story), { instances: [before, must(story.seen(other), 'other')], inexact: true });
-    answer(story, ask(story, { minRevision: 3, consistency: 'stale' }));
+    respond(story, ask(story, { filtered: true }), { instances: [must(story.seen(), 'one')] });
+    respond(story, ask(story), { instances: [before, must(story.seen(other), 'other')], inexact: true });
+    respond(story, ask(story, { minRevision: 3, consistency: 'stale' }));
     expect(story.breaches.filter(({ checker }) => checker === 'reads')).toEqual([]);
   });
 
   it('detects a linearizable response that is older than an earlier response or watch batch', () => {
     const story = told();
-    answer(story, ask(story), { revision: 1, instances: [must(story.seen(), 'one')] });
+    respond(story, ask(story), { revision: 1, instances: [must(story.seen(), 'one')] });
     expectViolation(story, 'reads', 'answered revision 1, when it was asked 2 was known already');
     const watched = new Story();
     watched.register(1);
@@ -58,7 +58,7 @@ describe('the read checker', () => {
       about: { service: 'api', prefix: '', tag: '' },
     });
     watched.step({ kind: 'snapshot', events: [watched.put()] });
-    answer(watched, ask(watched), { revision: 0, instances: [] });
+    respond(watched, ask(watched), { revision: 0, instances: [] });
     expectViolation(watched, 'reads', 'answered revision 0, when it was asked 1 was known already');
   });
 
@@ -67,13 +67,13 @@ describe('the read checker', () => {
     const operation = ask(story);
     const instances = [key, other].map((name) => must(story.seen(name), 'instance'));
     story.register(3);
-    answer(story, operation, { revision: 2, instances });
+    respond(story, operation, { revision: 2, instances });
     expect(story.breaches.filter(({ checker }) => checker === 'reads')).toEqual([]);
   });
 
   it('detects a response below the minimum revision', () => {
     const story = told();
-    answer(story, ask(story, { consistency: 'stale', minRevision: 3 }));
+    respond(story, ask(story, { consistency: 'stale', minRevision: 3 }));
     expectViolation(story, 'reads', 'answered revision 2, asked for at least 3');
   });
 
@@ -85,7 +85,7 @@ describe('the read checker', () => {
       const instances = [must(story.seen(), 'one')];
       story.register(2, { key: other });
       story.wait(900);
-      answer(story, ask(story, { consistency: 'stale' }), { revision: 1, instances, ageMs });
+      respond(story, ask(story, { consistency: 'stale' }), { revision: 1, instances, ageMs });
       return story;
     };
     expectViolation(old(809), 'reads', 'answered revision 1 of age 809 ms, 2 was known before');
@@ -96,16 +96,16 @@ describe('the read checker', () => {
   it('detects non-monotonic reads by one client from one process', () => {
     const story = told();
     const stale = { consistency: 'stale' } as const;
-    answer(story, ask(story, stale), { ageMs: 9e15, member: 'b' });
+    respond(story, ask(story, stale), { ageMs: 9e15, member: 'b' });
     const one = [must(story.seen(), 'one')];
-    answer(story, ask(story, stale), { ageMs: 9e15, member: 'c', revision: 1, instances: one });
+    respond(story, ask(story, stale), { ageMs: 9e15, member: 'c', revision: 1, instances: one });
     expectClean(story);
-    answer(story, ask(story, stale), { ageMs: 9e15, member: 'b', revision: 1, instances: one });
+    respond(story, ask(story, stale), { ageMs: 9e15, member: 'b', revision: 1, instances: one });
     expectViolation(story, 'reads', 'b answered revision 1, this client had 2 from it before');
     const restarted = told();
-    answer(restarted, ask(restarted, stale), { ageMs: 9e15, member: 'b' });
+    respond(restarted, ask(restarted, stale), { ageMs: 9e15, member: 'b' });
     restarted.tell({ kind: 'started', member: 'b', life: 2 });
-    answer(restarted, ask(restarted, stale), { ageMs: 9e15, member: 'b', revision: 1, instances: one });
+    respond(restarted, ask(restarted, stale), { ageMs: 9e15, member: 'b', revision: 1, instances: one });
     expectClean(restarted);
   });
 
@@ -128,7 +128,7 @@ describe('the read checker', () => {
   ];
   it.each(contents)('detects a response that %s', (_what, fields, text) => {
     const story = told();
-    answer(story, ask(story), fields(story));
+    respond(story, ask(story), fields(story));
     expectViolation(story, 'reads', text);
   });
 
@@ -136,10 +136,10 @@ describe('the read checker', () => {
     const story = told();
     const before = must(story.seen(), 'one');
     story.register(3);
-    answer(story, ask(story, { filtered: true }), { instances: [before] });
+    respond(story, ask(story, { filtered: true }), { instances: [before] });
     expectViolation(story, 'reads', 'was value 3 incarnation 3 at 3 lease 0, answered was value 1');
     const future = told();
-    answer(future, ask(future), { revision: 7 });
+    respond(future, ask(future), { revision: 7 });
     expectClean(future);
     future.end();
     expectViolation(future, 'reads', 'answered revision 7, the log ends at 2');
@@ -154,7 +154,7 @@ describe('the read checker', () => {
       name: { namespace: 'default', service: 'api', id: 'two' },
       incarnation: 0,
     });
-    answer(story, operation, { instances: [must(story.seen(), 'one'), { ...must(story.seen(), 'one'), key: other }] });
+    respond(story, operation, { instances: [must(story.seen(), 'one'), { ...must(story.seen(), 'one'), key: other }] });
     expectClean(story);
     story.applyOn(applied, 'a');
     expectViolation(story, 'reads', 'default/api/two was nothing');

@@ -5,7 +5,7 @@ import { expectViolation, expectClean, key, registerAction, Story } from '../../
 const ttlMs = 5_500;
 
 /** Sends a request that is rejected 100 ms later. `meanwhile` runs in between. */
-function refuse(story: Story, action: Action, reason: string, meanwhile: () => void = () => undefined): void {
+function reject(story: Story, action: Action, reason: string, meanwhile: () => void = () => undefined): void {
   const operation = story.invoke(action, 'y');
   story.wait(50);
   meanwhile();
@@ -32,16 +32,16 @@ describe('the rejection checker', () => {
   it('accepts a rejection that was justified at any time during the call', () => {
     const story = new Story();
     story.register(1);
-    refuse(story, ifAbsent, 'ALREADY_REGISTERED');
-    refuse(story, registerAction(8, { ifIncarnation: 99 }), 'SUPERSEDED');
+    reject(story, ifAbsent, 'ALREADY_REGISTERED');
+    reject(story, registerAction(8, { ifIncarnation: 99 }), 'SUPERSEDED');
     // Removed, and put again, before the answer.
-    refuse(story, ifAbsent, 'ALREADY_REGISTERED', () => story.deregister());
-    refuse(story, registerAction(9, { ifIncarnation: 1 }), 'UNKNOWN_INSTANCE');
-    refuse(story, ifAbsent, 'ALREADY_REGISTERED', () => {
+    reject(story, ifAbsent, 'ALREADY_REGISTERED', () => story.deregister());
+    reject(story, registerAction(9, { ifIncarnation: 1 }), 'UNKNOWN_INSTANCE');
+    reject(story, ifAbsent, 'ALREADY_REGISTERED', () => {
       story.register(2);
       story.deregister();
     });
-    refuse(story, { kind: 'batch', keys: [key], values: [5], absent: [key] }, 'ALREADY_REGISTERED', () => {
+    reject(story, { kind: 'batch', keys: [key], values: [5], absent: [key] }, 'ALREADY_REGISTERED', () => {
       story.register(3);
     });
     expectClean(story);
@@ -51,28 +51,28 @@ describe('the rejection checker', () => {
     const story = new Story();
     story.register(1);
     story.deregister();
-    refuse(story, ifAbsent, 'ALREADY_REGISTERED');
+    reject(story, ifAbsent, 'ALREADY_REGISTERED');
     expectViolation(story, 'refusals', 'that was not so between revision 2 and now, where the log has nothing');
   });
 
   it('detects a rejection of the current incarnation, or for a condition that was not requested', () => {
     const story = new Story();
     story.register(1);
-    refuse(story, registerAction(8, { ifIncarnation: 1 }), 'SUPERSEDED');
+    reject(story, registerAction(8, { ifIncarnation: 1 }), 'SUPERSEDED');
     expectViolation(story, 'refusals', 'incarnation 1');
     const free = new Story();
     free.register(1);
-    refuse(free, registerAction(8), 'ALREADY_REGISTERED');
+    reject(free, registerAction(8), 'ALREADY_REGISTERED');
     expectViolation(free, 'refusals', 'that was not so');
     const there = new Story();
     there.register(1);
-    refuse(there, registerAction(8, { ifIncarnation: 1 }), 'UNKNOWN_INSTANCE');
+    reject(there, registerAction(8, { ifIncarnation: 1 }), 'UNKNOWN_INSTANCE');
     expectViolation(there, 'refusals', 'that was not so');
   });
 
   it('detects a rejected batch whose instances did not exist', () => {
     const story = new Story();
-    refuse(story, { kind: 'batch', keys: [key], values: [5], absent: [key] }, 'ALREADY_REGISTERED');
+    reject(story, { kind: 'batch', keys: [key], values: [5], absent: [key] }, 'ALREADY_REGISTERED');
     expectViolation(story, 'refusals', `none of ${key} was there meanwhile`);
   });
 
@@ -81,7 +81,7 @@ describe('the rejection checker', () => {
     const renewal = story.invoke({ kind: 'renew', leaseId: 1, ttlMs });
     expire(story);
     story.ok(renewal, { existed: false });
-    refuse(story, registerAction(2, { lifetime: 'lease', leaseId: 1 }), 'UNKNOWN_LEASE');
+    reject(story, registerAction(2, { lifetime: 'lease', leaseId: 1 }), 'UNKNOWN_LEASE');
     expectClean(story);
   });
 
@@ -96,7 +96,7 @@ describe('the rejection checker', () => {
 
   it('detects a registration that is rejected although its lease is live', () => {
     const story = granted();
-    refuse(story, registerAction(2, { lifetime: 'lease', leaseId: 1 }), 'UNKNOWN_LEASE');
+    reject(story, registerAction(2, { lifetime: 'lease', leaseId: 1 }), 'UNKNOWN_LEASE');
     expectViolation(story, 'refusals', 'lease 1 is said to be gone, it has not ended');
   });
 });

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { diskSteps } from '../../../kit/twins/memory-disk.ts';
+import { diskSteps } from '../../../kit/fakes/memory-disk.ts';
 import { segmentPath } from '../../../../src/core/storage/log/segment.ts';
 import { crashPoints, pointAfter, pointBefore } from '../../../kit/simulator/cluster/crash-points.ts';
 

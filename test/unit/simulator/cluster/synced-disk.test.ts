@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { must } from '../../../../src/base/assert.ts';
 import { openHardState } from '../../../../src/core/storage/log/hard-state-file.ts';
-import { keepNothing, MemoryDisk } from '../../../kit/twins/memory-disk.ts';
+import { keepNothing, MemoryDisk } from '../../../kit/fakes/memory-disk.ts';
 import type { SegmentedLog } from '../../../../src/core/storage/log/segmented-log.ts';
 import { baseOf, emptyBase, entriesAfter, membership } from '../../../kit/doubles/log-entries.ts';
 import { newLogDisk, openLog } from '../../../kit/doubles/log-fixture.ts';

@@ -78,10 +78,11 @@ function operationsOf({ calls, swapped }: typeof history extends fc.Arbitrary<in
       const at = index * 5;
       const times = { client: `c${index}`, key: 'x', start: at - before, input: asked };
       const possible = expirySteps(state);
-      const [answer, next] = applyReference(possible[chance] ?? state, asked, index + 1);
+      const [response, next] = applyReference(possible[chance] ?? state, asked, index + 1);
       if (!isOpen || chance % 2 === 0) state = next;
       if (isOpen) return { ...times, end: Infinity, output: undefined };
-      const output = isTelling || answer.kind !== 'refused' ? answer : { kind: answer.kind, reason: answer.reason };
+      const output =
+        isTelling || response.kind !== 'refused' ? response : { kind: response.kind, reason: response.reason };
       return { ...times, end: at + after, output };
     },
   );
@@ -100,8 +101,8 @@ const successors: Successors<InstanceInput, InstanceOutput, ReferenceInstance> =
   const next = new Map<string, ReferenceInstance>();
   for (const now of expirySteps(state)) {
     for (const given of incarnationsAbove(state.floor)) {
-      const [answer, after] = applyReference(now, asked, given);
-      if (output === undefined || isAnswer(answer, output)) next.set(JSON.stringify(after), after);
+      const [response, after] = applyReference(now, asked, given);
+      if (output === undefined || isAnswer(response, output)) next.set(JSON.stringify(after), after);
     }
   }
   return [...next.values()];
@@ -113,9 +114,9 @@ function incarnationsAbove(floor: number): readonly number[] {
   return [floor + 0.5, ...told.filter((is) => is > floor)];
 }
 
-function isAnswer(answer: InstanceOutput, told: InstanceOutput): boolean {
-  if (answer.kind !== 'refused' || told.kind !== 'refused') return isDeepStrictEqual(answer, told);
-  return answer.reason === told.reason && (told.incarnation ?? answer.incarnation) === answer.incarnation;
+function isAnswer(response: InstanceOutput, told: InstanceOutput): boolean {
+  if (response.kind !== 'refused' || told.kind !== 'refused') return isDeepStrictEqual(response, told);
+  return response.reason === told.reason && (told.incarnation ?? response.incarnation) === response.incarnation;
 }
 
 describe('the instance model, compared with brute force', () => {

@@ -7,7 +7,7 @@ import {
 } from '../../../kit/simulator/linearizability/revision-order.ts';
 import { HistoryError } from '../../../kit/simulator/linearizability/types.ts';
 
-function answer(
+function respond(
   kind: RevisionOperation['kind'],
   start: number,
   end: number,
@@ -24,38 +24,38 @@ function ruleOf(history: readonly RevisionOperation[], staleNeverBack = false): 
 
 describe('checkRevisionOrder', () => {
   it('requires a higher revision for a change that began after a response', () => {
-    expect(ruleOf([answer('change', 0, 1, 5), answer('change', 2, 3, 6)])).toBe('none');
-    expect(ruleOf([answer('change', 0, 1, 6), answer('change', 2, 3, 5)])).toBe('change-after');
-    expect(ruleOf([answer('read', 0, 1, 5, 'a'), answer('change', 2, 3, 5, 'b')])).toBe('change-after');
-    expect(ruleOf([answer('stale', 0, 1, 5, 'a'), answer('change', 2, 3, 5, 'b')])).toBe('change-after');
-    expect(ruleOf([answer('change', 0, 2, 6), answer('change', 2, 3, 5)])).toBe('none');
+    expect(ruleOf([respond('change', 0, 1, 5), respond('change', 2, 3, 6)])).toBe('none');
+    expect(ruleOf([respond('change', 0, 1, 6), respond('change', 2, 3, 5)])).toBe('change-after');
+    expect(ruleOf([respond('read', 0, 1, 5, 'a'), respond('change', 2, 3, 5, 'b')])).toBe('change-after');
+    expect(ruleOf([respond('stale', 0, 1, 5, 'a'), respond('change', 2, 3, 5, 'b')])).toBe('change-after');
+    expect(ruleOf([respond('change', 0, 2, 6), respond('change', 2, 3, 5)])).toBe('none');
   });
 
   it('requires at least the same revision for a read that began after a response', () => {
-    expect(ruleOf([answer('change', 0, 1, 5, 'a'), answer('read', 2, 3, 5, 'b')])).toBe('none');
-    expect(ruleOf([answer('change', 0, 1, 5, 'a'), answer('read', 2, 3, 4, 'b')])).toBe('read-after');
-    expect(ruleOf([answer('change', 0, 1, 5, 'a'), answer('stale', 2, 3, 4, 'b')])).toBe('none');
+    expect(ruleOf([respond('change', 0, 1, 5, 'a'), respond('read', 2, 3, 5, 'b')])).toBe('none');
+    expect(ruleOf([respond('change', 0, 1, 5, 'a'), respond('read', 2, 3, 4, 'b')])).toBe('read-after');
+    expect(ruleOf([respond('change', 0, 1, 5, 'a'), respond('stale', 2, 3, 4, 'b')])).toBe('none');
   });
 
   it('allows only one change per revision', () => {
-    expect(ruleOf([answer('change', 0, 9, 5), answer('change', 0, 9, 5)])).toBe('unique');
-    expect(ruleOf([answer('change', 0, 9, 5), answer('read', 0, 9, 5)])).toBe('none');
+    expect(ruleOf([respond('change', 0, 9, 5), respond('change', 0, 9, 5)])).toBe('unique');
+    expect(ruleOf([respond('change', 0, 9, 5), respond('read', 0, 9, 5)])).toBe('none');
   });
 
   it('requires monotonic revisions per client where they are guaranteed', () => {
-    const back = [answer('stale', 0, 1, 5), answer('stale', 2, 3, 4)];
+    const back = [respond('stale', 0, 1, 5), respond('stale', 2, 3, 4)];
     expect(ruleOf(back)).toBe('none');
     expect(ruleOf(back, true)).toBe('back');
-    expect(ruleOf([answer('stale', 0, 1, 5), answer('stale', 2, 3, 4, 'other')], true)).toBe('none');
+    expect(ruleOf([respond('stale', 0, 1, 5), respond('stale', 2, 3, 4, 'other')], true)).toBe('none');
   });
 
   it('treats a change with a lost response as never ending', () => {
-    expect(ruleOf([answer('change', 0, Infinity, 9), answer('read', 5, 6, 3)])).toBe('none');
-    expect(ruleOf([answer('read', 0, 1, 9), answer('change', 5, Infinity, 9)])).toBe('change-after');
+    expect(ruleOf([respond('change', 0, Infinity, 9), respond('read', 5, 6, 3)])).toBe('none');
+    expect(ruleOf([respond('read', 0, 1, 9), respond('change', 5, Infinity, 9)])).toBe('change-after');
   });
 
   it('names both operations', () => {
-    const [first, second] = [answer('change', 0, 1, 6, 'a'), answer('read', 2, 3, 5, 'b')];
+    const [first, second] = [respond('change', 0, 1, 6, 'a'), respond('read', 2, 3, 5, 'b')];
     expect(checkRevisionOrder([second, first])).toMatchObject({ ok: false, first, second });
     const verdict = checkRevisionOrder([first, second]);
     expect(!verdict.ok && verdict.text).toContain('[0 .. 1] a: change at revision 6: key');
@@ -63,11 +63,11 @@ describe('checkRevisionOrder', () => {
 
   it('rejects invalid operations', () => {
     const bad = [
-      answer('read', Number.NaN, 1, 1),
-      answer('read', 2, 1, 1),
-      answer('read', 0, Infinity, 1),
-      answer('read', 0, 1, -1),
-      answer('read', 0, 1, 0.5),
+      respond('read', Number.NaN, 1, 1),
+      respond('read', 2, 1, 1),
+      respond('read', 0, Infinity, 1),
+      respond('read', 0, 1, -1),
+      respond('read', 0, 1, 0.5),
     ];
     for (const operation of bad) expect(() => checkRevisionOrder([operation])).toThrow(HistoryError);
   });
@@ -82,7 +82,7 @@ describe('checkRevisionOrder', () => {
         revision: fc.nat(5),
         kind: fc.constantFrom('change' as const, 'read' as const, 'stale' as const),
       })
-      .map(({ client, start, length, revision, kind }) => answer(kind, start, start + length, revision, client));
+      .map(({ client, start, length, revision, kind }) => respond(kind, start, start + length, revision, client));
     fc.assert(
       fc.property(fc.array(operation, { maxLength: 5 }), fc.boolean(), (history, staleNeverBack) => {
         const expected = history.every((one, i) =>

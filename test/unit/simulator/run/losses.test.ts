@@ -5,8 +5,11 @@ import { Losses } from '../../../kit/simulator/run/losses.ts';
 it('detects data loss that no fault explains, once per unrepaired loss', () => {
   const breaches: string[] = [];
   const suffered = new Set<string>();
-  const breach = (_checker: string, text: string): void => void breaches.push(text);
-  const losses = new Losses({ nowMs: 0, clockRateMax: 1, clockRateMin: 1, breach }, { member: () => ({ suffered }) });
+  const violation = (_checker: string, text: string): void => void breaches.push(text);
+  const losses = new Losses(
+    { nowMs: 0, clockRateMax: 1, clockRateMin: 1, breach: violation },
+    { member: () => ({ suffered }) },
+  );
   const tell = (event: ReplicaEvent): void => losses.see({ kind: 'replica', member: 'a', life: 1, event });
   const damaged: ReplicaEvent = { kind: 'log-damaged', lastIndex: 1, problem: 'a bad page' };
   suffered.add('data');

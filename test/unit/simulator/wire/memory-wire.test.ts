@@ -9,8 +9,8 @@ const talk = '/probe.Probe/Talk';
 
 function asked(rig: MemoryRig, text: string): string[] {
   const log: string[] = [];
-  rig.channel.call(ask, Buffer.from(text), (error: ServiceError | null, answer) => {
-    log.push(error === null ? `answer ${String(answer)}` : ClientError.ofCall(error, 'member:7400').reason);
+  rig.channel.call(ask, Buffer.from(text), (error: ServiceError | null, response) => {
+    log.push(error === null ? `answer ${String(response)}` : ClientError.ofCall(error, 'member:7400').reason);
   });
   return log;
 }

@@ -15,9 +15,9 @@ export class MemorySnapshot implements OutgoingSnapshot {
   readonly #network: MemoryNetwork;
   readonly #there: Lane;
   readonly #back: Lane;
-  readonly #answer: Promise<Uint8Array>;
+  readonly #response: Promise<Uint8Array>;
   readonly #chunks = new ChunkQueue();
-  #succeed: (answer: Uint8Array) => void = () => {};
+  #succeed: (response: Uint8Array) => void = () => {};
   #fail: (error: Error) => void = () => {};
   #credits = windowChunks;
   #onCredit: (() => void) | undefined;
@@ -28,7 +28,7 @@ export class MemorySnapshot implements OutgoingSnapshot {
     this.#network = network;
     this.dialer = dialer;
     this.toHost = host;
-    this.#answer = new Promise((resolve) => (this.#succeed = resolve));
+    this.#response = new Promise((resolve) => (this.#succeed = resolve));
     this.failed = new Promise((_resolve, reject) => (this.#fail = reject));
     this.#there = network.lane(dialer.host, host);
     this.#back = network.lane(host, dialer.host);
@@ -46,7 +46,7 @@ export class MemorySnapshot implements OutgoingSnapshot {
 
   finish(): Promise<Uint8Array> {
     this.#there.post('end', nothing, () => this.#chunks.end());
-    return Promise.race([this.#answer, this.failed]);
+    return Promise.race([this.#response, this.failed]);
   }
 
   abort(reason: string): void {
@@ -71,7 +71,7 @@ export class MemorySnapshot implements OutgoingSnapshot {
     }
     this.#chunks.onTaken = () => this.#back.post('credit', nothing, () => this.#credited());
     this.taker.acceptor.snapshot(this.#chunks).then(
-      (answer) => this.#back.post('answer', answer, () => this.#ended(() => this.#succeed(answer))),
+      (response) => this.#back.post('answer', response, () => this.#ended(() => this.#succeed(response))),
       (error: unknown) => {
         if (!(error instanceof PeerRejection)) return crash(error);
         this.#back.post('answer', nothing, () => this.#ended(() => this.#fail(new Error(error.message))));

@@ -183,7 +183,7 @@ export class MemoryNetwork {
     const taker = this.#stations.get(packet.to);
     if (taker === undefined) return false;
     if (how === 'open') {
-      const events = taker.acceptor.messages({ accept: () => {}, refuse: () => {} });
+      const events = taker.acceptor.messages({ accept: () => {}, reject: () => {} });
       events.onBatch(packet.bytes);
       return true;
     }

@@ -93,7 +93,7 @@ class MemoryWire implements PeerWire {
     });
   }
 
-  askForm(address: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+  requestBootstrapState(address: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     const dialer = this.#dialer();
     const { host, port } = this.#network.dial(dialer.host, address);
     const there = this.#network.lane(dialer.host, host);
@@ -102,19 +102,19 @@ class MemoryWire implements PeerWire {
       const timer = this.#clock.setTimer(timeoutMs, () => reject(new Error(`no answer within ${timeoutMs} ms`)));
       there.post('form', request, () => {
         const taker = this.#network.find(host, port);
-        const answer = (bytes: Uint8Array, settle: () => void): void => {
+        const respond = (bytes: Uint8Array, settle: () => void): void => {
           back.post('form', bytes, () => {
             timer.cancel();
             settle();
           });
         };
-        if (taker === undefined) return answer(nothing, () => reject(new Error(`connect refused ${address}`)));
+        if (taker === undefined) return respond(nothing, () => reject(new Error(`connect refused ${address}`)));
         try {
           const bytes = taker.acceptor.form(request);
-          answer(bytes, () => resolve(bytes));
+          respond(bytes, () => resolve(bytes));
         } catch (error) {
           if (!(error instanceof PeerRejection)) throw error;
-          answer(nothing, () => reject(new Error(error.message)));
+          respond(nothing, () => reject(new Error(error.message)));
         }
       });
     });
@@ -196,9 +196,9 @@ class MemoryMessages implements OutgoingMessages {
           if (!this.#silent && this.dialer.alive) this.#events.onAccepted(identity);
         });
       },
-      refuse: (refusal) => {
+      reject: (rejection) => {
         this.#incoming = undefined;
-        this.#back.post('end', nothing, () => this.#endDialer(refusal.message, refusal.refuser));
+        this.#back.post('end', nothing, () => this.#endDialer(rejection.message, rejection.rejecter));
       },
     });
   }

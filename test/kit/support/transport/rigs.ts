@@ -1,17 +1,17 @@
 // Drivers for the gRPC and in-memory transports, used by the conformance suite.
-import { ManualClock } from '../../twins/manual-clock.ts';
+import { ManualClock } from '../../fakes/manual-clock.ts';
 import type { Clock } from '../../../../src/base/clock.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
 import { SystemClock } from '../../../../src/base/system-clock.ts';
 import { GrpcTransport } from '../../../../src/core/transport/grpc-transport.ts';
 import type { TransportLimits } from '../../../../src/core/transport/transport-limits.ts';
-import { MemoryNetwork, type MemoryNetworkOptions } from '../../twins/memory-network.ts';
-import { MemoryTransport } from '../../twins/memory-transport.ts';
+import { MemoryNetwork, type MemoryNetworkOptions } from '../../fakes/memory-network.ts';
+import { MemoryTransport } from '../../fakes/memory-transport.ts';
 import type { TlsOptions } from '../../../../src/daemon/net/tls.ts';
 import type { PeerTransport } from '../../../../src/core/transport/peer-transport.ts';
 
 /** Creates members and advances time, for either transport. */
-export interface TransportTwin {
+export interface TransportRig {
   readonly clock: Clock;
   /** @param port 0, or that of an earlier boot of the member. */
   create(host: string, port: number, limits: Partial<TransportLimits>): PeerTransport;
@@ -27,7 +27,7 @@ export interface TransportTwin {
 const patienceMs = 10_000;
 
 /** @param tlsOf Returns a member's TLS options. Default: plaintext. */
-export function grpcTwin(tlsOf?: (name: string) => TlsOptions): TransportTwin {
+export function grpcRig(tlsOf?: (name: string) => TlsOptions): TransportRig {
   const clock = new SystemClock();
   let seed = 1;
   const wait = (ms: number): Promise<void> => new Promise((resolve) => clock.setTimer(ms, resolve));
@@ -52,12 +52,12 @@ export function grpcTwin(tlsOf?: (name: string) => TlsOptions): TransportTwin {
   };
 }
 
-export interface MemoryTwin extends TransportTwin {
+export interface MemoryRig extends TransportRig {
   readonly clock: ManualClock;
   readonly network: MemoryNetwork;
 }
 
-export function memoryTwin(options: Omit<MemoryNetworkOptions, 'clock'> = {}): MemoryTwin {
+export function memoryRig(options: Omit<MemoryNetworkOptions, 'clock'> = {}): MemoryRig {
   const clock = new ManualClock();
   const network = new MemoryNetwork({ clock, ...options });
   let seed = 1;

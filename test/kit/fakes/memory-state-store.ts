@@ -63,7 +63,7 @@ export class MemoryStateStore implements StateStore {
     return new MemoryStateStore(file, medium, clock, mark);
   }
 
-  get mark(): StateCheckpoint {
+  get checkpoint(): StateCheckpoint {
     return this.#mark;
   }
 
@@ -112,12 +112,12 @@ export class MemoryStateStore implements StateStore {
 }
 
 class MemoryStateSnapshot implements StateSnapshot {
-  readonly mark: StateCheckpoint;
+  readonly checkpoint: StateCheckpoint;
   readonly #read: (batchMax: number) => AsyncIterable<readonly StateChange[]>;
   #closed = false;
 
   constructor(mark: StateCheckpoint, read: (batchMax: number) => AsyncIterable<readonly StateChange[]>) {
-    this.mark = mark;
+    this.checkpoint = mark;
     this.#read = read;
   }
 
