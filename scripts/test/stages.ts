@@ -21,7 +21,9 @@ export const sourceStages: readonly Stage[] = [
   { name: 'format', args: [tool('@biomejs/biome/bin/biome'), 'format', '.'] },
   { name: 'types', args: [tool('typescript/bin/tsc'), '--noEmit', '--incremental', '--tsBuildInfoFile', buildInfo] },
   { name: 'types of the page', args: [tool('typescript/bin/tsc'), '--noEmit', '-p', 'src/ui'] },
-  { name: 'unused files', args: [tool('knip/bin/knip.js'), '--production'] },
+  { name: 'unused files', args: [tool('knip/bin/knip.js'), '--production', '--include', 'files'] },
+  // An export that only a test imports counts as used.
+  { name: 'unused exports', args: [tool('knip/bin/knip.js'), '--include', 'exports,types'] },
 ];
 
 /** Generated files match their sources. */

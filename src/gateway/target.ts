@@ -2,7 +2,7 @@ import { parametersOf } from './routes/form-fields.ts';
 import { Problem } from './problem.ts';
 
 /** Routes of the gateway itself. A service with one of these names is reached below `/service/`. */
-export const plainRoutes = ['register', 'query', 'invoke', 'dispatch', 'aggregate'] as const;
+const plainRoutes = ['register', 'query', 'invoke', 'dispatch', 'aggregate'] as const;
 export type PlainRoute = (typeof plainRoutes)[number];
 
 export interface PlainTarget {

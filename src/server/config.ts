@@ -14,7 +14,7 @@ import type { TlsPaths } from './tls-files.ts';
 import { outputPath } from './output-paths.ts';
 
 /** One of the initial members of a cluster; addresses as `host:port`. */
-export interface ConfiguredMember {
+interface ConfiguredMember {
   readonly id: string;
   readonly peerAddress: string;
   readonly clientAddress: string;

@@ -81,7 +81,7 @@ export interface ReadyInfo {
 type HttpAddresses = Omit<ReadyInfo, 'clientAddress'>;
 
 /** How a member joins a running cluster. */
-export interface JoinRun {
+interface JoinRun {
   /** The member stays a learner. */
   readonly learner: boolean;
   /**

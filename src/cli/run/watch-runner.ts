@@ -4,7 +4,7 @@ import { exitCodes } from '../exit-codes.ts';
 import type { JsonFields } from '../output/json-documents.ts';
 import { jsonLine } from '../output/output.ts';
 
-export type WatchState = JsonFields<'rollcall.present.v1'>;
+type WatchState = JsonFields<'rollcall.present.v1'>;
 
 interface Change {
   /** The input of the run, read when it starts. */

@@ -21,7 +21,7 @@ const dayMs = 86_400_000;
 /** Certificates are backdated to allow for clock skew. */
 const earlierMs = 300_000;
 export const caDays = 3_650;
-export const certificateDays = 365;
+const certificateDays = 365;
 
 /** A certificate and its key, as PEM. */
 export interface Issued {

@@ -11,7 +11,7 @@ import { CliError, exitCodes } from '../exit-codes.ts';
 import { checkFreeMemory, withoutGarbage } from './command-memory.ts';
 
 /** Record counts by kind. */
-export type SnapshotCounts = JsonFields<'rollcall.snapshot.v1'>['counts'];
+type SnapshotCounts = JsonFields<'rollcall.snapshot.v1'>['counts'];
 
 export interface SnapshotContent {
   readonly head: BackupHeader;

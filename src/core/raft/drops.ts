@@ -13,7 +13,7 @@
  */
 export type DropReason = (typeof dropReasons)[number];
 
-export const dropReasons = [
+const dropReasons = [
   'malformed',
   'unknown-member',
   'not-addressed',

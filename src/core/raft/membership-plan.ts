@@ -32,7 +32,7 @@ export type MembershipChange =
  */
 export type PlanRejection = (typeof planRejections)[number];
 
-export const planRejections = [
+const planRejections = [
   'joint',
   'bad-record',
   'unknown-id',

@@ -50,8 +50,8 @@ export const membersMax = 31;
 /** How many removed ids are remembered; see `rememberedIds`. */
 export const removedIdsMax = 256;
 /** Length limits of an id and an address. Both are printable ASCII without spaces. */
-export const memberIdMax = 128;
-export const memberAddressMax = 256;
+const memberIdMax = 128;
+const memberAddressMax = 256;
 
 const textPattern = /^[\x21-\x7e]+$/;
 const directoryIdPattern = /^[0-9a-f]{32}$/;
@@ -146,7 +146,7 @@ export function sortedById<T extends { readonly id: MemberId }>(records: readonl
   return [...records].sort((left, right) => byCodeUnit(left.id, right.id));
 }
 
-export function sortedIds(ids: readonly MemberId[]): MemberId[] {
+function sortedIds(ids: readonly MemberId[]): MemberId[] {
   return [...ids].sort(byCodeUnit);
 }
 

@@ -6,7 +6,7 @@ import { isActive, isCaughtUp, successorOf } from './reconfigure.ts';
 import type { LogBase, MemberId, Role } from './types.ts';
 
 /** The leader's view of one peer. */
-export interface PeerStatus {
+interface PeerStatus {
   readonly id: MemberId;
   readonly state: ProgressState;
   readonly match: number;

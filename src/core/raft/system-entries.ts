@@ -21,7 +21,7 @@ import { causeTextBytesMax, checkMembership, membersMax, membershipProblem, remo
 import type { LearnerRecord, MemberRecord, Membership, MembershipCause } from './membership.ts';
 
 /** No batch of commands begins with this byte or a greater one. */
-export const systemTagMin = 0xf0;
+const systemTagMin = 0xf0;
 const membershipTag = 0xf0;
 const featureLevelTag = 0xf1;
 

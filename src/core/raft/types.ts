@@ -123,7 +123,7 @@ export interface SnapshotMessage extends MessageHead {
 }
 
 /** Tells the target of a leadership transfer to campaign immediately (thesis, section 3.10). */
-export interface TimeoutNow extends MessageHead {
+interface TimeoutNow extends MessageHead {
   readonly kind: 'timeout-now';
   /** The target campaigns only if its log matches the leader's up to this index. Earlier versions send 0. */
   readonly index: number;

@@ -7,7 +7,7 @@ import type { ConsensusPort, RecoveredConsensus } from './consensus/consensus-po
 import { loadStartupCache, type UnverifiedCache } from './cached-startup.ts';
 import type { FlushedState, ServingStorage } from './storage.ts';
 
-export interface LostState {
+interface LostState {
   readonly from: 'log' | 'leader';
   readonly problem: string;
   /** The state is intact, but differed from that of the majority. */

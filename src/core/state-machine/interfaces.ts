@@ -1,5 +1,5 @@
 import type { TableChange, TableReader } from './tables/table.ts';
-import type { ApplyOutcome, ChangeEvent, CommandResult, InstanceName, LostInstance } from './types.ts';
+import type { ApplyOutcome, ChangeEvent, InstanceName, LostInstance } from './types.ts';
 
 export interface TableSize {
   /** Number of records in watchable scopes. */
@@ -221,5 +221,3 @@ export interface Registry {
   /** A service's changes before a revision, newest first. Consume them before the next change. */
   latestChanges(namespace: string, service: string, before: number): Iterable<ChangeEvent>;
 }
-
-export type { ApplyOutcome, ChangeEvent, CommandResult };

@@ -97,7 +97,7 @@ export type CommandBody =
   /** All or nothing, in one revision. No two items have the same name. */
   | { readonly kind: 'change-instances'; readonly items: readonly InstanceChange[] };
 
-export interface ExpectedInstance {
+interface ExpectedInstance {
   readonly name: InstanceName;
   /** The modify revision that the proposer read; the spec must be unchanged since. 0: the instance must not exist. */
   readonly ifRevision: number;

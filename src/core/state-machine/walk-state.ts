@@ -11,7 +11,7 @@ export function* walkServices(state: () => Registry, pageMax: number): Generator
   }
 }
 
-export function* servicesIn(
+function* servicesIn(
   state: () => Registry,
   namespace: string,
   pageMax: number,

@@ -19,7 +19,7 @@ export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
-export function asIs(bytes: Uint8Array): Uint8Array {
+function asIs(bytes: Uint8Array): Uint8Array {
   return bytes;
 }
 

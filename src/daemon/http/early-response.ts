@@ -6,7 +6,7 @@ import type { Clock } from '../../base/clock.ts';
 const lingerMs = 10_000;
 
 /** Limits on reading and discarding an unneeded request body before the response. */
-export const discardLimits = { bytesMax: 64 * 1024 * 1024, msMax: 2_000 } as const;
+const discardLimits = { bytesMax: 64 * 1024 * 1024, msMax: 2_000 } as const;
 
 /**
  * Reads and drops the rest of a request, since many clients read a response only after their upload. The connection

@@ -55,7 +55,7 @@ export const nodeNamePattern = /^[A-Za-z0-9][\w.-]{0,127}$/;
 
 export const nodeLimits = { servicesMax: 1_000, checksMax: 1_000, outputBytesMax: 4_096 } as const;
 
-export interface CheckReport {
+interface CheckReport {
   readonly ID: string;
   /** Empty if the agent has not learned the service from a member. */
   readonly Service: string;

@@ -46,7 +46,7 @@ interface AnyCall extends CredentialedCall {
 }
 
 /** The caller; without a credential, only its address is known. Throws UNAUTHENTICATED. */
-export function callerOf({ callers }: CallContext, call: AnyCall): Caller {
+function callerOf({ callers }: CallContext, call: AnyCall): Caller {
   return { ...(callers?.of(call) ?? { actor: anonymous }), origin: call.getPeer() };
 }
 

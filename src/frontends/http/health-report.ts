@@ -2,7 +2,7 @@ import { unknownAgeMs } from '../../core/replica/serving/freshness.ts';
 import type { ReplicaStatus } from '../../core/replica/types.ts';
 
 /** Why a member does not serve. */
-export type NotServingReason =
+type NotServingReason =
   | 'forming'
   | 'starting'
   | 'stopping'

@@ -15,7 +15,7 @@ import { statusIn } from './grpc-status.ts';
 const { NGHTTP2_CANCEL, NGHTTP2_FLAG_END_STREAM, NGHTTP2_NO_ERROR, NGHTTP2_REFUSED_STREAM } = constants;
 
 /** Request bytes buffered for a retry until the response starts: a stopping instance rejects calls already sent. */
-export const retryBufferBytesMax: number = 64 * 1024;
+const retryBufferBytesMax: number = 64 * 1024;
 
 export interface GrpcCall {
   /** With `:path`. */

@@ -11,7 +11,7 @@ import { externalUrlOf, urlHeaders } from '../listener/proxies.ts';
 import type { Problem } from '../problem.ts';
 
 /** The metadata key that selects the service. Without it, `:authority` does. */
-export const serviceKey = 'rollcall-service';
+const serviceKey = 'rollcall-service';
 
 const { NGHTTP2_INTERNAL_ERROR } = constants;
 

@@ -6,7 +6,7 @@ import { typesIn } from '../../daemon/http/descriptors.ts';
 import { Problem } from '../problem.ts';
 
 /** Limits on the proto files of one service. */
-export const reflectionLimits = { filesMax: 1_000, bytesMax: 16 * 1024 * 1024 } as const;
+const reflectionLimits = { filesMax: 1_000, bytesMax: 16 * 1024 * 1024 } as const;
 
 /** Calls a method of the service with these messages, and resolves with the responses. Rejects with Problem. */
 export type ReflectionCall = (path: string, messages: readonly Uint8Array[]) => Promise<readonly Uint8Array[]>;

@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { GrpcCalls } from './grpc-calls.ts';
 import { type ReflectionCall, reflect } from './reflection.ts';
 
-export const typeCacheLimits = {
+const typeCacheLimits = {
   /** Cached gRPC services and types per registered service. */
   symbolsMax: 200,
   /** How long a failed lookup is cached. */

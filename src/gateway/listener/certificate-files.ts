@@ -8,7 +8,7 @@ export interface CertificateOptions extends Omit<RereadOptions<unknown>, 'read'>
   readonly key: string;
 }
 
-export interface CertificateMaterial {
+interface CertificateMaterial {
   readonly cert: string;
   readonly key: string;
 }

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { embeddedBody } from '../http/response-body.ts';
 import type { BufferedResponse, Failure, DispatchResult } from '../dispatcher.ts';
 
-export const aggregateLimits = {
+const aggregateLimits = {
   /** Conflicts above this limit are counted but not listed. */
   conflictsMax: 1_000,
   /** The maximum length of a merge key, which each conflict repeats. */

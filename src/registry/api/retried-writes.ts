@@ -25,7 +25,7 @@ export interface RetriedWrite extends Pick<CallerCommand, 'body' | 'caller' | 's
 }
 
 /** Far below the lifetime of a request id. */
-export const retryMsMax = 10_000;
+const retryMsMax = 10_000;
 const pauseMs = 200;
 const notApplied: readonly string[] = ['NO_LEADER', 'NOT_PROPOSED'];
 export const leaderLost: readonly string[] = [...notApplied, 'OUTCOME_UNKNOWN'];

@@ -6,7 +6,7 @@ import type { HealthReport } from './types.ts';
 // The `health` request: a member forwards a service's TTL report to the leader.
 
 /** Why the leader rejects a report. */
-export type ReportProblem =
+type ReportProblem =
   /** The instance is not registered. */
   | { readonly kind: 'absent' }
   /** The instance has no TTL check. */

@@ -28,7 +28,7 @@ const slowDiskCooldownTimeouts = 10;
 /** Entries that wait to be applied may take twice the log cache, and at least this much. */
 const backlogBytesMin = 256 * 1024;
 
-export interface ConsensusListener {
+interface ConsensusListener {
   onTurn(turn: ConsensusTurn): void;
   /**
    * Called after each tick. `stalled`: the event loop paused for more than half an election timeout, so earlier read

@@ -6,7 +6,7 @@ import { onlyLocks } from '../../state-machine/tables/key-steps.ts';
 import type { Command } from '../../state-machine/types.ts';
 import { memoryOf, payloadBytesOf, weightOf } from '../entry-weight.ts';
 
-export const fullReserveLimits = {
+const fullReserveLimits = {
   /** How much the state may grow in memory while the cluster is full. */
   bytesMax: 4 * 1024 * 1024,
   /** Each identity's allowance per period, until half of the reserve is used. */

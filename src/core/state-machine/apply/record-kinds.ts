@@ -14,7 +14,7 @@ import type { CommandBody, CommandResult, InstanceName } from '../types.ts';
 import { metaOf } from '../codecs/view-codec.ts';
 
 /** Applies one kind of command. */
-export type Apply<Kind extends CommandBody['kind']> = (
+type Apply<Kind extends CommandBody['kind']> = (
   turn: ApplyTurn,
   body: Extract<CommandBody, { kind: Kind }>,
   reason: string,

@@ -7,7 +7,7 @@ const chunkBytesMax = 256 * 1024;
 /** Chosen to minimize the sum of per-chunk overhead and the unused half of the last chunk. */
 const chunkCostBytes = 512;
 /** Each record in a chunk is preceded by its slot and its length, four bytes each. */
-export const slotHeadBytes: number = entryHeadBytes;
+const slotHeadBytes: number = entryHeadBytes;
 const nothing = new Uint8Array(0);
 
 interface Chunk {

@@ -165,7 +165,7 @@ export function accessRevision(table: TableReader, what: 'changed' | 'withdrawn'
   return table.get('setting', what)?.modifyRevision ?? 0;
 }
 
-export function roleIn(table: TableReader, name: string): Role | undefined {
+function roleIn(table: TableReader, name: string): Role | undefined {
   const record = table.get('role', name);
   return record === undefined ? undefined : decoded(roleShape, record.value);
 }

@@ -27,7 +27,7 @@ export const configTableLimits = {
 } as const;
 
 /** The author of a version, with origin and reason. */
-export interface ConfigAuthor {
+interface ConfigAuthor {
   readonly identity: string;
   readonly origin: string;
   readonly reason: string;

@@ -47,7 +47,7 @@ export interface RemotePolicy {
 }
 
 /** Says whether instances with failing checks may be called. */
-export interface FailOpenPolicy {
+interface FailOpenPolicy {
   readonly kind: 'fail-open';
   /** A rollcall.v1.FailOpenMode. */
   readonly mode: number;

@@ -1,7 +1,7 @@
 import type { Disk } from './disk.ts';
 import { parentOf } from './disk-path.ts';
 
-export const temporarySuffix = '.tmp';
+const temporarySuffix = '.tmp';
 
 /**
  * Replaces a small file atomically: writes and syncs a temporary file, renames it, and syncs the directory. Durable

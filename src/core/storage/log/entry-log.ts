@@ -1,7 +1,5 @@
 import type { Membership } from '../../raft/membership.ts';
 import type { Entry, LogBase } from './log-types.ts';
-
-export type { MemberRecord } from '../../raft/membership.ts';
 /** The membership as of a log index. */
 export type MembershipRecord = Membership;
 

@@ -37,7 +37,7 @@ export const pageBytes = 4_096;
 const pageHeadBytes = 24;
 const pageBodyBytes = pageBytes - pageHeadBytes;
 const frameHeadBytes = 60;
-export const entryHeadBytes = 20;
+const entryHeadBytes = 20;
 
 const magic = 0x52434c46;
 const format = 1;

@@ -110,7 +110,7 @@ export async function* readBackup(
   );
 }
 
-export function encodeBackupHeader(head: BackupHeader): Buffer {
+function encodeBackupHeader(head: BackupHeader): Buffer {
   const json = encodeCheckedJson(head);
   const fixed = Buffer.alloc(fixedBytes);
   magic.copy(fixed);

@@ -34,7 +34,7 @@ const allKeys: KeyRange = { gte: firstStateKey.toString() };
 /** Pairs in one read that fills blocks. */
 const startupCacheBatchMax = 1_000;
 /** For a smaller database, starting a thread takes more time than it saves. */
-export const threadBytesMin: number = 2 * 1_024 * 1_024;
+const threadBytesMin: number = 2 * 1_024 * 1_024;
 
 /** Opens and reads a closed state in another thread. Settles only when that thread has ended. */
 export type ThreadReader = (path: string, add: PackedRecordSink) => Promise<void>;

@@ -4,7 +4,7 @@ import { checkName } from '../../../registry/health/separate-checks.ts';
 import type { HealthReport } from '../../../registry/health/types.ts';
 import { ServerError } from '../request.ts';
 import { BadRequest } from '../parameters.ts';
-import { checkStatus, serfHealth } from './check-state.ts';
+import { serfHealth } from './check-state.ts';
 import { checkNodeCapacity, continuedCheck, outputLengthMax } from './stored-checks.ts';
 import { authorizedCheck } from './aliases.ts';
 import { Fields } from '../body.ts';
@@ -92,16 +92,6 @@ export function putAgentNode(draft: RegistrationDraft, node: StoredNode, owner: 
   putChecks(draft, name, [new Fields(agentCheck, '')]);
   draft.edit(name, ({ checks, written }) => ({ checks, written: { ...written, owner } }));
   return ttlReport(draft, name, serfHealth.id);
-}
-
-/** Undefined if the node has no agent. */
-export function agentOf(
-  draft: RegistrationDraft,
-  node: string,
-): { readonly owner: string; readonly isAlive: boolean } | undefined {
-  const { checks = [], owner } = draft.recordOf(node) ?? {};
-  const isAlive = checks.some((check) => check.id === serfHealth.id && checkStatus(check) !== 'critical');
-  return owner === undefined ? undefined : { owner, isAlive };
 }
 
 /** Moves a service to another node. Members keep running its checks. */

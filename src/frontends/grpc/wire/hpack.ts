@@ -12,7 +12,7 @@ export interface HeaderField {
 /** Per-field overhead in HPACK's size accounting. */
 const fieldOverheadBytes = 32;
 /** This server announces no other size. */
-export const tableBytesMax = 4_096;
+const tableBytesMax = 4_096;
 
 const validName = /^:?[a-z0-9!#$%&'*+.^_`|~-]+$/;
 

@@ -38,7 +38,7 @@ interface Unsent {
 }
 
 /** A gRPC message starts with a compression flag and its length. */
-export const messageHeadBytes = 5;
+const messageHeadBytes = 5;
 const empty = Buffer.alloc(0);
 
 /** An HTTP/2 stream that carries gRPC messages, with its send and receive windows. */

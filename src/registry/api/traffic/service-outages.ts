@@ -13,7 +13,7 @@ import type { FailingService } from '../../health/failing-services.ts';
 import { serviceTarget } from '../allowed-commands.ts';
 import type { ServiceView } from './service-view.ts';
 
-export const outageLimits = {
+const outageLimits = {
   /** Expiries belong together, and are reported, until none has followed for this long. */
   windowMs: 15 * 60_000,
   /** Services whose expiries are counted. Those with the oldest expiry are forgotten first. */
