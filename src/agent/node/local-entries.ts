@@ -71,7 +71,7 @@ export class LocalEntries {
     );
     if (owner.id === '') checkNodeCapacity(written);
     try {
-      validatedSpec(spec, false);
+      validatedSpec(spec);
     } catch (error) {
       throw error instanceof RollcallError ? new BadRequest(error.message) : error;
     }

@@ -120,7 +120,7 @@ function checkedView(
 ): { readonly id: string; readonly view: Uint8Array } {
   const { condition, meta, route } = given;
   const spec = rollcall.v1.InstanceSpec.encode(given.spec ?? {}).finish();
-  const { bytes, name } = checkSpec(spec, 'instance', { isPortless: true, isRegistered: true });
+  const { bytes, name } = checkSpec(spec, 'instance', { isPortless: true, hasState: true });
   if (name.namespace !== namespace || name.service !== service) throw new Error('an instance of another service');
   const [incarnation = 0, modifyRevision = 0, failure = 0, percent = 0, createTimeMs = 0, modifyTimeMs = 0] = [
     meta?.incarnation,

@@ -172,15 +172,22 @@ describe('the limit on the checks of a node', () => {
     expect(revision()).toBe(before);
   });
 
-  it.each([{}, { ServiceID: 'web' }])('still accepts a failure and maintenance at the limit: %j', async (owner) => {
-    await put(cluster, 'catalog/register', { ...external, ...node });
+  const Header = { Authorization: ['x'.repeat(1_500)] };
+  const probes = Array.from({ length: 20 }, (_, i) => ({ CheckID: `h${i}`, HTTP: 'http://10.0.0.1/', Header }));
+
+  it.each([
+    ['a node', {}, []],
+    ['a service', { ServiceID: 'web' }, []],
+    ['a whole spec', { ServiceID: 'web' }, probes.map((probe) => ({ ...probe, Interval: '1h', Status: 'passing' }))],
+  ])('still accepts a failure and maintenance at the limit of %s', async (_, owner, Checks) => {
+    await put(cluster, 'agent/service/register', { Name: 'web', Port: 80, Checks });
     const report = async (Status: string, length: number): Promise<boolean> => {
       const Check = { ...owner, Name: 'disk', Status, Notes: 'n'.repeat(length) };
       return (await cluster.call('PUT catalog/register', { ...node, Check })).status === 200;
     };
     let length = 0;
     for (let step = 2 ** 15; step >= 1; step /= 2) if (await report('passing', length + step)) length += step;
-    expect(length).toBeGreaterThan(40_000);
+    expect(length).toBeGreaterThan(20_000);
 
     expect(await report('critical', length)).toBe(true);
     await cluster.run(500);
@@ -203,6 +210,7 @@ describe('the limit on the checks of a node', () => {
       }
     };
     await expect(fill()).rejects.toThrow(/^400 .* of a node have 40 KiB together/);
+    await put(cluster, `agent/maintenance?enable=true&reason=${'r'.repeat(700)}`);
     await renew('key'.repeat(100));
   });
 });

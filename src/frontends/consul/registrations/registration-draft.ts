@@ -1,6 +1,5 @@
 import { serviceTarget } from '../../../registry/api/allowed-commands.ts';
 import { levelAllows } from '../../../domain/feature-levels.ts';
-import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { checkLimits } from '../../../domain/limits/check-limits.ts';
 import { printedName } from '../../../registry/api/rejection.ts';
 import type { Caller } from '../../../registry/api/types.ts';
@@ -25,9 +24,10 @@ import {
   type Spec,
   withChecks,
   withCutOutputs,
+  withoutState,
   withResults,
 } from './stored-checks.ts';
-import { type ConsulFields, type Instance, type StoredCheck, consulFieldsOf } from './consul-fields.ts';
+import { type ConsulFields, type Instance, consulFieldsOf } from './consul-fields.ts';
 
 export interface DraftOptions {
   readonly access: Access;
@@ -119,8 +119,7 @@ export class RegistrationDraft {
     if (kind === 'definition' && (wanted.moreChecks?.length ?? 0) > moreMax) {
       throw new BadRequest(`Invalid check: members run at most ${moreMax + 1} checks of one service or node`);
     }
-    const wantedBytes =
-      kind === 'definition' ? validatedSpec(wanted, this.#isOversizeByState(name, wanted)) : encodedSpec(wanted);
+    const wantedBytes = kind === 'definition' ? validatedSpec(wanted) : encodedSpec(wanted);
     const entry = this.#changeable(name);
     const cut = entry.stored && withCutOutputs(wanted, entry.stored.written);
     const spec = (this.options.cutsOutputs === true && cut) || wanted;
@@ -169,13 +168,6 @@ export class RegistrationDraft {
     return items;
   }
 
-  /** A registration at its size limit must still be able to fail, or to enter maintenance. */
-  #isOversizeByState(name: InstanceName, spec: Spec): boolean {
-    if (Buffer.byteLength(spec.consul ?? '') <= apiLimits.consulBytesMax) return false;
-    const { current } = this.#changeable(name);
-    return current !== undefined && this.#addsNoDefinition(current, instanceOf(name, { spec }, false));
-  }
-
   /** External monitors report a status by registering again, and the maintenance of a node needs its record. */
   #addsNoDefinition(stored: DraftInstance | undefined, current: DraftInstance): boolean {
     if (stored !== undefined) return definitionSize(current) <= definitionSize(stored);
@@ -220,23 +212,8 @@ function instanceOf({ id }: InstanceName, instance: Instance, converts: boolean)
   return { ...stored, written: withCheckStates(instance, written, mayAwaitPass(stored.spec, checksIn(stored))) };
 }
 
-const checkStateFields = new Set<keyof StoredCheck>(['failure', 'output', 'pending', 'status']);
-const stateFields = new Set<keyof ConsulFields>([
-  'checks',
-  'hostFailure',
-  'maintenance',
-  'nodeDigest',
-  'nodeMaintenance',
-  'nodeStatus',
-  'warning',
-]);
-
-/** The size of a registration without the state of its checks and its maintenance, whose size is limited. */
 function definitionSize({ spec, written }: Registration): number {
-  const without = (names: ReadonlySet<string>, fields: object): unknown =>
-    Object.entries(fields).filter(([name, value]) => value !== undefined && !names.has(name));
-  const checks = written.checks.map((check) => without(checkStateFields, check));
-  return encodedSpec({ ...spec, status: null, consul: JSON.stringify([without(stateFields, written), checks]) }).length;
+  return encodedSpec(withoutState(spec, written)).length;
 }
 
 function changeOf(

@@ -5,7 +5,8 @@ import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { rollcall } from '../../../gen/rollcall.js';
 import { checkSpec } from '../../../registry/api/registry/parse-spec.ts';
 import { BadRequest } from '../parameters.ts';
-import type { Spec } from './stored-checks.ts';
+import { consulFieldsOf } from './consul-fields.ts';
+import { type Spec, withoutState } from './stored-checks.ts';
 
 // Maps the fields of a Consul service to native fields, whose limits differ.
 
@@ -23,10 +24,24 @@ const fieldNames: readonly (readonly [native: RegExp, name: string])[] = [
   [/^service\.consul/, 'service: the sum of Tags, Meta and Checks'],
 ];
 
-/** Validates and encodes a spec. Errors name Consul's fields. */
-export function validatedSpec(spec: Spec, isRegistered: boolean): Uint8Array {
+/**
+ * Validates and encodes a spec. Errors name Consul's fields. The size limits apply to the definition, so that a
+ * registration at a limit can still fail, or enter maintenance.
+ */
+export function validatedSpec(spec: Spec): Uint8Array {
+  try {
+    return checkedBytes(spec, false);
+  } catch (error) {
+    const written = consulFieldsOf({ spec });
+    if (written === undefined) throw error;
+    checkedBytes(withoutState(spec, written), false);
+    return checkedBytes(spec, true);
+  }
+}
+
+function checkedBytes(spec: Spec, hasState: boolean): Uint8Array {
   const nodeBytes = spec.service === nodeService ? Buffer.byteLength(spec.consul ?? '') : 0;
-  if (!isRegistered && nodeBytes > apiLimits.consulBytesMax) {
+  if (!hasState && nodeBytes > apiLimits.consulBytesMax) {
     throw new RollcallError(
       'INVALID_FIELD',
       `Invalid node: the checks and the metadata of a node have ${apiLimits.consulBytesMax / 1_024} KiB together, and ` +
@@ -34,8 +49,7 @@ export function validatedSpec(spec: Spec, isRegistered: boolean): Uint8Array {
     );
   }
   try {
-    return checkSpec(rollcall.v1.InstanceSpec.encode(spec).finish(), 'service', { isPortless: true, isRegistered })
-      .bytes;
+    return checkSpec(rollcall.v1.InstanceSpec.encode(spec).finish(), 'service', { isPortless: true, hasState }).bytes;
   } catch (error) {
     if (!(error instanceof RollcallError)) throw error;
     const [native, name = ''] = fieldNames.find(([path]) => path.test(error.message)) ?? [];

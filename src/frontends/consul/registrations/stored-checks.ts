@@ -151,3 +151,24 @@ function isSameJson(a: string, b: string): boolean {
     return false;
   }
 }
+
+const checkStateFields = new Set<keyof StoredCheck>(['failure', 'output', 'pending']);
+const stateFields = new Set<keyof ConsulFields>([
+  'hostFailure',
+  'maintenance',
+  'nodeDigest',
+  'nodeMaintenance',
+  'nodeStatus',
+  'warning',
+]);
+
+/** The spec as if all checks passed without an output, and without maintenance. */
+export function withoutState(spec: Spec, written: ConsulFields): Spec {
+  const without = (names: ReadonlySet<string>, fields: object): object =>
+    Object.fromEntries(Object.entries(fields).filter(([name]) => !names.has(name)));
+  const checks = written.checks.map((check) => ({
+    ...without(checkStateFields, check),
+    status: check.status && 'passing',
+  }));
+  return { ...spec, status: null, consul: JSON.stringify({ ...without(stateFields, written), checks }) };
+}

@@ -29,8 +29,8 @@ export interface SpecRules {
    * `consul`, since otherwise a missing port is nearly always a mistake.
    */
   readonly isPortless?: boolean;
-  /** The definition was accepted before. Check results and maintenance may take `consul` beyond its own limit. */
-  readonly isRegistered?: boolean;
+  /** The size of the definition is already checked. Check results and maintenance may double the limit. */
+  readonly hasState?: boolean;
 }
 
 /**
@@ -48,8 +48,9 @@ export function checkSpec(bytes: Uint8Array, path = 'instance', rules: SpecRules
 export function checkedSpec(spec: SpecMessage | undefined, path: string, rules: SpecRules = {}): CheckedSpec {
   if (spec === undefined) throw invalidField(path, 'is required');
   const { values, bytes, unknownFields } = spec;
-  if (bytes.length > apiLimits.specBytesMax) {
-    throw invalidField(path, `has ${bytes.length} bytes, at most ${apiLimits.specBytesMax} are allowed`);
+  const bytesMax = (rules.hasState ? 2 : 1) * apiLimits.specBytesMax;
+  if (bytes.length > bytesMax) {
+    throw invalidField(path, `has ${bytes.length} bytes, at most ${bytesMax} are allowed`);
   }
   const name = checkedName(values, path);
   checkEndpoints(spec, joinPath(path, 'endpoints'), rules);
@@ -63,7 +64,7 @@ export function checkedSpec(spec: SpecMessage | undefined, path: string, rules: 
     checkBytesMax(joinPath(path, 'locality.zone'), zone, apiLimits.localityBytesMax);
   }
   checkHealthChecks(values, path);
-  if (!rules.isRegistered) checkBytesMax(joinPath(path, 'consul'), values.consul, apiLimits.consulBytesMax);
+  if (!rules.hasState) checkBytesMax(joinPath(path, 'consul'), values.consul, apiLimits.consulBytesMax);
   return { name, bytes: withSortedMetadata(bytes, values.metadata), unknownFields };
 }
 
