@@ -48,7 +48,7 @@ export async function runGateway(config: GatewayConfig, signal: AbortSignal): Pr
     clock,
     random: new SystemRandom(),
     onCall: (report) => accessLog.add(report),
-    onFault: (error) => log.logger.error({ err: error }, 'could not respond to a call'),
+    onFault: (error) => log.logger.error({ err: error }, 'a call could not be answered'),
     onWarning: (message, error) => log.logger.warn({ err: error }, message),
     onRejected: (error) =>
       log.logger.error(

@@ -58,7 +58,7 @@ export async function openLog(storage: LogStorage, opening: LogOpening, read?: R
     await opened.log.close();
     throw beyondRepair(corruption);
   }
-  const { firstSegment } = (await requireLogCheckpoint(disk)).mark;
+  const { firstSegment } = (await requireLogCheckpoint(disk)).checkpoint;
   const endRepair = async (): Promise<void> => {
     await note.clear();
     await removeSegmentsBefore(disk, firstSegment);

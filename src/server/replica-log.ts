@@ -75,7 +75,7 @@ const templates: {
     {},
   ],
   'two-clusters': ['error', 'two clusters run after a restore or recovery: stop all members of one of them'],
-  'place-refused': ({ former, problem }) => ['info', `has not taken over the vote of ${former} yet: ${problem}`, {}],
+  'place-refused': ({ former, problem }) => ['info', `does not have the vote of ${former} yet: ${problem}`, {}],
   removed: ['warn', 'this member was removed from the cluster for good; exiting'],
 
   // Log and state: corruption, divergence, repair and snapshots.

@@ -44,7 +44,7 @@ export async function runSync({ client, config, takesOver }: SyncOptions, signal
       metrics: { contentType: metrics.contentType, text: () => metrics.text(links) },
       health: () => healthOf(links),
     }),
-    onError: (error) => log.logger.error({ err: error }, 'could not respond to a request'),
+    onError: (error) => log.logger.error({ err: error }, 'a request could not be answered'),
   });
   try {
     if (config.metrics !== '') {

@@ -17,10 +17,10 @@ export interface GuardOptions {
 
 /** A part of a service config. The resolver makes it in this process, so it can hold any object. */
 export class GuardConfig implements experimental.TypedLoadBalancingConfig {
-  readonly orders: GuardOptions;
+  readonly guardOptions: GuardOptions;
 
   constructor(guardOptions: GuardOptions) {
-    this.orders = guardOptions;
+    this.guardOptions = guardOptions;
   }
 
   static createFromJson(guardOptions: GuardOptions): GuardConfig {
@@ -32,7 +32,7 @@ export class GuardConfig implements experimental.TypedLoadBalancingConfig {
   }
 
   toJsonObject(): object {
-    return { [guardName]: { problem: this.orders.problem } };
+    return { [guardName]: { problem: this.guardOptions.problem } };
   }
 }
 
@@ -59,14 +59,14 @@ export class GuardedBalancer implements experimental.LoadBalancer {
     this.#helper = helper;
     const childHelper = createChildChannelControlHelper(helper, {
       updateState: (state, picker, error) =>
-        this.#report(state, state === READY ? timeoutCheck(grpc, picker) : picker, error),
+        this.#report(state, state === READY ? reportingPicker(grpc, picker) : picker, error),
     });
     const given = [childHelper, ...rest];
     this.#child = Reflect.construct(ChildLoadBalancerHandler, given) as experimental.LoadBalancer;
   }
 
   updateAddressList(...[endpoints, config, ...rest]: Parameters<Update>): boolean {
-    const { childPolicy, isRoundRobin, problem, service } = (config as GuardConfig).orders;
+    const { childPolicy, isRoundRobin, problem, service } = (config as GuardConfig).guardOptions;
     this.#service = service;
     this.#isRoundRobin = isRoundRobin;
     const { selectLbConfigFromList, UnavailablePicker } = this.#grpc.experimental;
@@ -105,7 +105,7 @@ export class GuardedBalancer implements experimental.LoadBalancer {
   }
 }
 
-function timeoutCheck(grpc: Grpc, picker: experimental.Picker): experimental.Picker {
+function reportingPicker(grpc: Grpc, picker: experimental.Picker): experimental.Picker {
   const { status } = grpc;
   return {
     pick: (args) => {

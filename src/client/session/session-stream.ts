@@ -76,11 +76,13 @@ export class SessionStream {
     return this.opened && this.halfClosedMs === undefined;
   }
 
-  /** Returns the protocol violation in the `open` response, if any. `surveyed`: the requested session id, or 0. */
-  breachOf({ sessionId, ttlMs }: rollcall.v1.SessionOpened.$Properties, surveyed: number): string | undefined {
+  /** Returns the protocol violation in the `open` response, if any. `requestedId` may be 0. */
+  breachOf({ sessionId, ttlMs }: rollcall.v1.SessionOpened.$Properties, requestedId: number): string | undefined {
     if (this.opened) return 'opened twice';
     if (!isPositive(sessionId) || !isPositive(ttlMs)) return `session ${sessionId ?? 0} with a TTL of ${ttlMs ?? 0} ms`;
-    return surveyed === 0 || sessionId === surveyed ? undefined : `session ${sessionId} instead of ${surveyed}`;
+    return requestedId === 0 || sessionId === requestedId
+      ? undefined
+      : `session ${sessionId} instead of ${requestedId}`;
   }
 
   /** Whether the error is about the session or a write, and not a failure of this member. */

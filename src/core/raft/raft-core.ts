@@ -222,7 +222,7 @@ export class RaftCore {
    * Requests the index for a linearizable read (thesis, section 6.4), on any member. The result is in
    * `Ready.confirmedReads`. The read is aborted (`Ready.abortedReads`) if no leader is known, the leader or term
    * changes, or `pendingReadsMax` is exceeded; then retry with a new context. A duplicate context is ignored. A
-   * piggybacked (`patient`) read starts no round and waits at most for the leader's next heartbeat.
+   * piggybacked read starts no round and waits at most for the leader's next heartbeat.
    */
   readIndex(context: ReadContext): void {
     const { id, config } = this.#core;

@@ -16,7 +16,7 @@ export function contextKey(context: ReadContext): string {
 /**
  * A leader's pending reads (thesis, section 6.4). Each joins a round, and is confirmed once a quorum has answered a
  * heartbeat of that round or a later one. A read never joins a round already in flight, or it could miss another
- * leader's commits. Piggybacked (`piggybacked`) reads start no round: they join the next round or regular heartbeat.
+ * leader's commits. Piggybacked reads start no round: they join the next round or regular heartbeat.
  */
 export class ReadRounds {
   readonly #pendingMax: number;

@@ -6,10 +6,10 @@ import type { Forwarder } from './forwarding/forwarder.ts';
 
 /** This member's query handlers, by topic. */
 export class PeerQueries {
-  readonly #answerers = new Map<PeerQueryTopic, PeerQueryHandler>();
+  readonly #handlers = new Map<PeerQueryTopic, PeerQueryHandler>();
 
   set(topic: PeerQueryTopic, respond: PeerQueryHandler): void {
-    this.#answerers.set(topic, respond);
+    this.#handlers.set(topic, respond);
   }
 
   /** See Replica.ask. */
@@ -32,7 +32,7 @@ export class PeerQueries {
   /** Returns undefined if no handler responds to the query. Rejects only if an invariant is broken. */
   async respond(from: MemberId, topic: PeerQueryTopic, query: Uint8Array): Promise<Uint8Array | undefined> {
     try {
-      return await this.#answerers.get(topic)?.(from, query);
+      return await this.#handlers.get(topic)?.(from, query);
     } catch (error) {
       if (error instanceof RollcallError || error instanceof WireError) return undefined;
       throw error;

@@ -60,7 +60,7 @@ export interface ReplicaStorage {
   /** Creates an empty log, hard state and state for a new cluster. Does nothing if they exist and are empty. */
   create(membership: MembershipRecord): Promise<void>;
   openHardState(): Promise<HardStateFile>;
-  /** @param damaged Replaces a corrupt state by an empty one. Default: rejects, and changes nothing. */
+  /** @param ifCorrupt Replaces a corrupt state by an empty one. Default: rejects, and changes nothing. */
   openState(ifCorrupt?: 'start-over'): Promise<StateDirectory>;
   /** Replaces a corrupt or outdated state by the content of its startup cache: see storage/state-rebuild.ts. */
   rebuildState(stored: StoredState): Promise<boolean>;

@@ -20,7 +20,7 @@ type PingCallback = (error: Error | null, durationMs: number, payload: Buffer) =
  *
  * Call it before the first connection. It wraps a private method, and asserts that the installed version has it.
  *
- * @param refusal Returns why a call to this path is rejected; undefined: it is accepted.
+ * @param rejection Returns why a call to this path is rejected; undefined: it is accepted.
  */
 export function guardStreams(
   server: Server,

@@ -31,7 +31,7 @@ export class GrpcJson {
   /**
    * Resolves when the call ends. Rejects with Problem only before the response starts.
    *
-   * @param answer Sends a unary response.
+   * @param respond Sends a unary response.
    */
   async forward(call: HttpCall, respond: (json: Buffer) => void): Promise<void> {
     const { name, timeoutMs } = call.service;

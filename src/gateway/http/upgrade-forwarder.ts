@@ -78,10 +78,10 @@ async function bodyOf({ head, request, socket }: UpgradeCall): Promise<Buffer> {
 /** Resolves with the response status when the connection has ended. */
 function attempt(call: UpgradeCall, server: PickedEndpoint, body: Buffer): Promise<number | Miss> {
   const { clock, path, request, service, socket } = call;
-  const { method, headers: onRequest } = request;
+  const { method, headers: requestHeaders } = request;
   const hop = service.findHop?.(server, service.name);
   const own = { ...headersFor(request, server, hop ? { ...call, host: '' } : call), ...hop?.headers };
-  const headers = { ...own, connection: 'Upgrade', upgrade: onRequest.upgrade ?? '' };
+  const headers = { ...own, connection: 'Upgrade', upgrade: requestHeaders.upgrade ?? '' };
   const { address: host, port, protocol } = server;
   const send = protocol === 'https' || hop ? sendSecurely : sendPlainly;
   return new Promise((resolve) => {

@@ -3,9 +3,9 @@ import { isRemark } from './probe.ts';
 /** The leader's decision, based on the members' local statuses. */
 export interface Conclusion {
   /** To be written to the state: a failure, or 0 for a recovery. Undefined: nothing has changed. */
-  readonly verdict?: number;
+  readonly status?: number;
   /** The member that must check at once, since the other one finds the instance failing. */
-  readonly asked?: 'first' | 'second';
+  readonly doubted?: 'first' | 'second';
 }
 
 /** The local statuses from an instance's two assigned members, where they differ from the replicated state. */
@@ -26,12 +26,12 @@ export interface LocalStatuses {
 export function conclude(recorded: number, { first, members, second }: LocalStatuses): Conclusion {
   if (recorded > 0) {
     // If no member runs checks, a recovery would never be detected.
-    return first === 0 || second === 0 || members === 0 ? { verdict: 0 } : {};
+    return first === 0 || second === 0 || members === 0 ? { status: 0 } : {};
   }
   const [firstFails, secondFails] = [(first ?? 0) > 0, (second ?? 0) > 0];
-  if (firstFails && (secondFails || members === 1)) return { verdict: first ?? 0 };
-  if (firstFails) return { asked: 'second' };
-  return secondFails ? { asked: 'first' } : {};
+  if (firstFails && (secondFails || members === 1)) return { status: first ?? 0 };
+  if (firstFails) return { doubted: 'second' };
+  return secondFails ? { doubted: 'first' } : {};
 }
 
 /** Like `conclude`, for a separate check, which also records remarks and a changed reason for its failure. */
@@ -39,7 +39,7 @@ export function concludeSeparate(recorded: number, statuses: LocalStatuses): Con
   const { first = 0, members, second = 0 } = statuses;
   const remark = [first, second].find(isRemark);
   // Like a pass, a remark of one member ends a failure.
-  if (remark !== undefined && recorded > 0 && !isRemark(recorded)) return { verdict: remark };
-  if (first > 0 && (second > 0 || members === 1)) return { verdict: remark ?? first };
+  if (remark !== undefined && recorded > 0 && !isRemark(recorded)) return { status: remark };
+  if (first > 0 && (second > 0 || members === 1)) return { status: remark ?? first };
   return conclude(recorded, statuses);
 }

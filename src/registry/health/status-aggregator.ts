@@ -212,11 +212,11 @@ export class StatusAggregator implements LeaderTask {
     const { members } = leadership;
     const instance = this.#options.instances.get(key);
     const [first, second] = instance === undefined ? [] : members.assignment.firstTwo(instance.hash);
-    const { asked, verdict } = instance === undefined ? {} : this.#conclude(leadership, instance, first, second);
-    if (verdict === 0 && instance?.failure === awaitedPass && instance.checkId === undefined)
+    const { doubted, status } = instance === undefined ? {} : this.#conclude(leadership, instance, first, second);
+    if (status === 0 && instance?.failure === awaitedPass && instance.checkId === undefined)
       this.#start(leadership, instance);
-    else if (instance !== undefined && verdict !== undefined) this.#add(leadership, instance, verdict);
-    members.setDoubted(key, asked === 'first' ? first : asked === 'second' ? second : undefined);
+    else if (instance !== undefined && status !== undefined) this.#add(leadership, instance, status);
+    members.setDoubted(key, doubted === 'first' ? first : doubted === 'second' ? second : undefined);
   }
 
   #conclude(
@@ -227,7 +227,7 @@ export class StatusAggregator implements LeaderTask {
   ): Conclusion {
     const { check, checkId, failure, incarnation, key, specRevision } = instance;
     // The check was removed, and nothing else would clear its failure.
-    if (check === undefined) return { verdict: 0 };
+    if (check === undefined) return { status: 0 };
     if (awaitsTtlReport(instance)) return {};
     const localStatusOf = (member: MemberId | undefined): number | undefined => {
       const localStatus = members.localStatusOf(member, key);

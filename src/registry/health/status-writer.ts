@@ -6,7 +6,7 @@ import type { CheckResult } from './result-commands.ts';
 const separateMax = 64;
 
 interface Waiting {
-  readonly verdict: CheckResult;
+  readonly result: CheckResult;
   readonly waiters: ((error: RollcallError | undefined) => void)[];
 }
 
@@ -35,7 +35,7 @@ export class StatusWriter {
 
   /** Queues a status, replacing any queued one, without waiting for the outcome. */
   add(key: string, result: CheckResult): void {
-    this.#waiting.set(key, { verdict: result, waiters: this.#waiting.get(key)?.waiters ?? [] });
+    this.#waiting.set(key, { result, waiters: this.#waiting.get(key)?.waiters ?? [] });
   }
 
   /** Like `add`, but resolves once it was applied. Rejects with RollcallError. */
@@ -53,11 +53,11 @@ export class StatusWriter {
     let separate = 0;
     for (const [key, waiting] of this.#waiting) {
       if (this.#inFlight.size === commandLimits.itemsMax || separate === separateMax) break;
-      if (waiting.verdict.instance.checkId !== undefined) separate += 1;
+      if (waiting.result.instance.checkId !== undefined) separate += 1;
       this.#inFlight.set(key, waiting);
       this.#waiting.delete(key);
     }
-    const results = Array.from(this.#inFlight.values(), ({ verdict }) => verdict);
+    const results = Array.from(this.#inFlight.values(), ({ result }) => result);
     this.#options.commit(results).then(
       () => {
         this.#end(this.#inFlight, undefined);
@@ -75,8 +75,8 @@ export class StatusWriter {
   #end(results: Map<string, Waiting>, error: RollcallError | undefined): void {
     const ended = [...results];
     results.clear();
-    for (const [key, { verdict, waiters }] of ended) {
-      if (error !== undefined || verdict.instance.checkId !== undefined) this.#options.onLost(key);
+    for (const [key, { result, waiters }] of ended) {
+      if (error !== undefined || result.instance.checkId !== undefined) this.#options.onLost(key);
       for (const done of waiters) done(error);
     }
   }

@@ -66,11 +66,11 @@ class CallTally {
     if (unreported === undefined) this.#unreported.set(method, (unreported = { counts: new Map(), seconds: [] }));
     unreported.counts.set(code, (unreported.counts.get(code) ?? 0) + 1);
     if (seconds !== undefined) unreported.seconds.push(seconds);
-    if (++this.#unreportedCalls >= unreportedMax) this.log();
+    if (++this.#unreportedCalls >= unreportedMax) this.flush();
   }
 
   /** Call it before the metrics are read. */
-  log(): void {
+  flush(): void {
     for (const [method, { counts, seconds }] of this.#unreported) {
       for (const [code, count] of counts) this.#calls.inc({ method, code }, count);
       const histogram = this.#seconds.labels({ method });
@@ -314,13 +314,13 @@ export class MemberMetrics {
 
   /** All metrics in the text format of Prometheus. */
   text(): Promise<string> {
-    if (this.#source !== undefined) this.#request(this.#source);
-    this.calls.log();
+    if (this.#source !== undefined) this.#collect(this.#source);
+    this.calls.flush();
     return this.registry.metrics();
   }
 
-  #request(source: MetricsSource): void {
-    this.#requestStatus(source.status());
+  #collect(source: MetricsSource): void {
+    this.#collectStatus(source.status());
     const { services, instances, leases, sessions } = source.counts();
     this.stateBytes.set(source.stateBytes());
     const config = source.configSize();
@@ -356,7 +356,7 @@ export class MemberMetrics {
     }
   }
 
-  #requestStatus(status: ReplicaStatus): void {
+  #collectStatus(status: ReplicaStatus): void {
     for (const role of roles) this.role.set({ role }, status.role === role ? 1 : 0);
     this.hasLeader.set(status.leader === '' ? 0 : 1);
     this.term.set(status.term);

@@ -105,7 +105,7 @@ describe('golden files of feature level 1', () => {
     const kept = golden('snapshot-v1.hex', new Map([['snapshot', await joined(encodeSnapshot(snapshot, membership))]]));
     const taken = await emptyDirectory();
     const received = await receiveSnapshot(each(kept.values()), taken);
-    expect(received).toMatchObject({ membership, checkpoint });
+    expect(received).toMatchObject({ membership, mark: checkpoint });
     await taken.activate(received.staged);
     const loaded = new RegistryState();
     await loadState(taken.store, {
@@ -136,7 +136,7 @@ describe('golden files of feature level 1', () => {
     for await (const pairs of readBackup(each(kept.values()), (...found) => heads.push(found))) {
       for (const { key, value } of pairs) loaded.addLoaded(key, value ?? new Uint8Array(0));
     }
-    expect(heads).toEqual([[head, { checkpoint, membership }]]);
+    expect(heads).toEqual([[head, { mark: checkpoint, membership }]]);
     expect(loaded.finishLoad().stateHash).toBe(checkpoint.stateHash);
   });
 });

@@ -184,7 +184,7 @@ describe('a corrupt snapshot', () => {
   withFormat.writeUInt16BE(2, 4);
   const withLongHead = Buffer.from(head);
   withLongHead.writeUInt32BE(256 * 1_024 + 1, 6);
-  const json = Buffer.from(JSON.stringify({ checkpoint: checkpointOf(7, new Map()), membership, more: 1 }));
+  const json = Buffer.from(JSON.stringify({ mark: checkpointOf(7, new Map()), membership, more: 1 }));
   const withUnknownField = Buffer.concat([head.subarray(0, 10), json]);
   withUnknownField.writeUInt32BE(json.length, 6);
 
@@ -231,7 +231,7 @@ describe('receiving a snapshot', () => {
       const large = someContent(3_000, 400);
       const snapshot = await snapshotOf(large, sender);
       const received = await receiveSnapshot(encodeSnapshot(snapshot, membership), receiver);
-      expect(received).toMatchObject({ checkpoint: snapshot.checkpoint, membership, records: 3_000 });
+      expect(received).toMatchObject({ mark: snapshot.checkpoint, membership, records: 3_000 });
       await snapshot.close();
       const sink = new HashingSink();
       await loadState(await receiver.activate(received.staged), sink);

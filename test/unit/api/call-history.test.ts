@@ -24,7 +24,7 @@ function twoMembers() {
       memberId,
       status: () => ({ peers: [{ memberId: 'b' }] }),
       onQuery: (_topic: string, handler: PeerQueryHandler) => handlers.set(memberId, handler),
-      ask: async (to: string, _topic: string, bytes: Uint8Array) => handlers.get(to)?.(memberId, bytes),
+      request: async (to: string, _topic: string, bytes: Uint8Array) => handlers.get(to)?.(memberId, bytes),
     };
     const report = (digest: Partial<CallDigest>, intervalMs = 5_000, caller = 'default/shop'): void => {
       const whole = { target: 'default/pay', version: 'v1', calls: 1, errors: 0, totalUs: 0, slowestUs: 0, ...digest };

@@ -60,19 +60,19 @@ describe('the aggregate status', () => {
     conclude(recorded, { first, second, members });
 
   it('an instance fails if two members agree, or if the only member reports it', () => {
-    expect(of(0, 1, 2)).toEqual({ verdict: 1 });
-    expect(of(0, 1, undefined, 1)).toEqual({ verdict: 1 });
+    expect(of(0, 1, 2)).toEqual({ status: 1 });
+    expect(of(0, 1, undefined, 1)).toEqual({ status: 1 });
   });
 
   it('a failure on one member makes the other one check', () => {
-    expect(of(0, 1, undefined)).toEqual({ asked: 'second' });
-    expect(of(0, undefined, 2, 2)).toEqual({ asked: 'first' });
+    expect(of(0, 1, undefined)).toEqual({ doubted: 'second' });
+    expect(of(0, undefined, 2, 2)).toEqual({ doubted: 'first' });
   });
 
   it('a failing instance recovers if one member finds it healthy, or if none checks', () => {
-    expect(of(1, undefined, 0)).toEqual({ verdict: 0 });
-    expect(of(1, 0, undefined)).toEqual({ verdict: 0 });
-    expect(of(1, undefined, undefined, 0)).toEqual({ verdict: 0 });
+    expect(of(1, undefined, 0)).toEqual({ status: 0 });
+    expect(of(1, 0, undefined)).toEqual({ status: 0 });
+    expect(of(1, undefined, undefined, 0)).toEqual({ status: 0 });
   });
 
   it('nothing changes if all members agree with the state', () => {

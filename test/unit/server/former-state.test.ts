@@ -19,7 +19,7 @@ it('reports an entry that a stopped member cannot apply, and loads the state if 
       Promise.resolve({
         log: { close: () => Promise.resolve() },
         recovered: { entries, membership },
-        damage: undefined,
+        corruption: undefined,
       }),
   } as unknown as ReplicaStorage;
   const [first, second] = entries;

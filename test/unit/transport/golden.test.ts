@@ -95,13 +95,23 @@ const orders: readonly ForwardedOperation[] = [
   { kind: 'move', peerAddress: 'a:7411' },
 ];
 
+/** Released lines keep their labels. */
+const releasedLabels = new Map([
+  ['request-3', 'hash-verdict'],
+  ['request-4', 'order'],
+  ['answer-3', 'ordered'],
+]);
+
 /** One sample after the other, named by its kind and place. */
 function named<T extends { readonly kind: string }>(
   what: string,
   samples: readonly T[],
   encode: (sample: T) => Uint8Array,
 ): [string, Uint8Array][] {
-  return samples.map((sample, at) => [`${what}-${at}-${sample.kind}`, encode(sample)]);
+  return samples.map((sample, at) => [
+    `${what}-${at}-${releasedLabels.get(`${what}-${at}`) ?? sample.kind}`,
+    encode(sample),
+  ]);
 }
 
 const batchOf = (message: Message): Uint8Array =>

@@ -26,7 +26,7 @@ export interface ForwarderOptions {
   /** See ConsensusPort.forward. */
   readonly forward: ConsensusPort['forward'];
   readonly requestTimeoutTicks: number;
-  /** Handles a request from a peer. Call `response` at most once; some requests have no response. */
+  /** Handles a request from a peer. Call `respond` at most once; some requests have no response. */
   readonly onRequest: (from: MemberId, request: ForwardRequest, respond: (response: ForwardResponse) => void) => void;
   /** A peer has sent invalid bytes. The member continues. */
   readonly onMalformed: (from: MemberId, error: WireError) => void;
@@ -69,9 +69,9 @@ export class Forwarder {
     const id = this.#nextId++;
     const body = this.#encode(to, encodeRequest, request);
     if (body === undefined || !this.#options.forward(to, 0, [{ id, isResponse: false, body }])) return false;
-    const sendRequest: PendingRequest = { id, to, onResponse, isRepeatable, settled: false };
-    this.#requests.set(id, sendRequest);
-    this.#deadlines.add(sendRequest, this.#nowTick);
+    const pending: PendingRequest = { id, to, onResponse, isRepeatable, settled: false };
+    this.#requests.set(id, pending);
+    this.#deadlines.add(pending, this.#nowTick);
     return true;
   }
 

@@ -140,13 +140,13 @@ export class AdminOperations implements ClusterAdmin {
 
   async transferLeadership(to: MemberId): Promise<MemberId> {
     if (this.#leads) return this.#counted(() => this.#transfer(to));
-    const { leader: requested } = this.#options.soft();
+    const { leader: formerLeader } = this.#options.soft();
     try {
       return Buffer.from(await this.#handOn({ kind: 'transfer', to })).toString();
     } catch (error) {
       // This member may learn of the new leader before the response arrives. The request then counts as lost.
       const { leader: now } = this.#options.soft();
-      const isDone = now !== '' && now !== requested && (to === '' || now === to);
+      const isDone = now !== '' && now !== formerLeader && (to === '' || now === to);
       if (error instanceof RollcallError && error.reason === 'OUTCOME_UNKNOWN' && isDone) return now;
       throw error;
     }

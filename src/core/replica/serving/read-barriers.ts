@@ -24,7 +24,7 @@ export interface ReadBarriersOptions {
 
 /**
  * Linearizable reads (Raft thesis, section 6.4), and waits for a revision. All barriers of one turn share a read round,
- * and never join one that has already started. Piggybacked (`piggybacked`) barriers start no round: the leader's next
+ * and never join one that has already started. Piggybacked barriers start no round: the leader's next
  * heartbeat confirms them.
  */
 export class ReadBarriers {

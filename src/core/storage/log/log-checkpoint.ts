@@ -51,7 +51,7 @@ export async function writeLogCheckpoint(disk: Disk, checkpoint: LogCheckpoint):
 
 /** `problem`: why it was read from the copy. */
 export interface FoundCheckpoint {
-  readonly mark: LogCheckpoint;
+  readonly checkpoint: LogCheckpoint;
   readonly problem: StorageError | undefined;
 }
 
@@ -61,7 +61,7 @@ export async function findLogCheckpoint(disk: Disk): Promise<FoundCheckpoint | u
   const content = await disk.read(logCheckpointPath);
   if (content !== undefined) {
     try {
-      return { mark: decodeLogCheckpoint(content), problem: undefined };
+      return { checkpoint: decodeLogCheckpoint(content), problem: undefined };
     } catch (error) {
       if (!(error instanceof StorageError)) throw error;
       problem = error;
@@ -70,7 +70,7 @@ export async function findLogCheckpoint(disk: Disk): Promise<FoundCheckpoint | u
   const copy = await disk.read(logCheckpointCopyPath);
   if (copy !== undefined) {
     try {
-      return { mark: decodeLogCheckpoint(copy), problem };
+      return { checkpoint: decodeLogCheckpoint(copy), problem };
     } catch (error) {
       if (!(error instanceof StorageError)) throw error;
     }
@@ -80,14 +80,15 @@ export async function findLogCheckpoint(disk: Disk): Promise<FoundCheckpoint | u
 }
 
 /** Rewrites both copies if they differ. */
-export async function repairLogCheckpoint(disk: Disk, { mark, problem }: FoundCheckpoint): Promise<void> {
+export async function repairLogCheckpoint(disk: Disk, { checkpoint, problem }: FoundCheckpoint): Promise<void> {
   const copy = await disk.read(logCheckpointCopyPath);
-  if (problem !== undefined || copy?.equals(encodeLogCheckpoint(mark)) !== true) await writeLogCheckpoint(disk, mark);
+  if (problem !== undefined || copy?.equals(encodeLogCheckpoint(checkpoint)) !== true)
+    await writeLogCheckpoint(disk, checkpoint);
 }
 
 /** Undefined if there is none. */
 export async function readCheckpoint(disk: Disk): Promise<LogCheckpoint | undefined> {
-  return (await findLogCheckpoint(disk))?.mark;
+  return (await findLogCheckpoint(disk))?.checkpoint;
 }
 
 /** @throws StorageError 'damaged' if the content is not a valid checkpoint. */

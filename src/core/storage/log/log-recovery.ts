@@ -98,7 +98,7 @@ export async function recoverLog(
   known: KnownProgress,
   keepsEarlier: boolean = false,
 ): Promise<RecoveredSegments> {
-  const { mark, problem: checkpointProblem } = found;
+  const { checkpoint, problem: checkpointProblem } = found;
   const scanned = scan.finish(known);
   // Writes begin here. Sync the directories first: the checkpoint's rename must be durable before segments are removed.
   await disk.syncDirectory('');
@@ -106,7 +106,7 @@ export async function recoverLog(
   const active = must(scanned.segments.at(-1), 'active segment');
   // A crash may have interrupted the creation of a spare segment. It is empty and will be recreated.
   const leftOver = numbers.filter((number) => {
-    return number > active.number || (number < mark.firstSegment && !keepsEarlier);
+    return number > active.number || (number < checkpoint.firstSegment && !keepsEarlier);
   });
   for (const number of leftOver) await disk.remove(segmentPath(number));
   await repairLogCheckpoint(disk, found);
@@ -115,7 +115,7 @@ export async function recoverLog(
   const file = await disk.open(active.path);
   if (scanned.torn?.segment === active.number) await wipe(file, scanned.torn);
   if (scanned.lastFrame !== undefined) await confirm(file, scanned.lastFrame);
-  return { checkpoint: mark, scanned, file, checkpointProblem };
+  return { checkpoint, scanned, file, checkpointProblem };
 }
 
 /** @throws StorageError 'damaged' if there is no readable checkpoint. */
@@ -136,11 +136,11 @@ export async function requireLogCheckpoint(disk: Disk): Promise<FoundCheckpoint>
  */
 export async function readLog(disk: Disk, data?: EntryData): Promise<ReadLog> {
   const found = await requireLogCheckpoint(disk);
-  const { mark } = found;
+  const { checkpoint } = found;
   const numbers = await segmentNumbers(disk);
-  const kept = numbers.filter((number) => number >= mark.firstSegment);
+  const kept = numbers.filter((number) => number >= checkpoint.firstSegment);
   for (let position = 0; position < Math.max(1, kept.length); position++) {
-    const expected = mark.firstSegment + position;
+    const expected = checkpoint.firstSegment + position;
     if (kept[position] === expected) continue;
     throw new StorageError(
       'damaged',
@@ -148,7 +148,7 @@ export async function readLog(disk: Disk, data?: EntryData): Promise<ReadLog> {
       'the segment is missing; the checkpoint or a later segment needs it',
     );
   }
-  const scan = new LogScan(mark, data);
+  const scan = new LogScan(checkpoint, data);
   for (const number of kept) {
     const bytes = await readSegment(disk, number);
     scan.add(number, bytes);

@@ -23,14 +23,14 @@ export interface AppliedPrefix {
  * @throws StorageError 'damaged' if the start of the log is unknown.
  */
 export async function findLogRestartPoint(disk: Disk, applied: AppliedPrefix): Promise<LogCheckpoint> {
-  const { mark } = await requireLogCheckpoint(disk);
+  const { checkpoint } = await requireLogCheckpoint(disk);
   const numbers = await segmentNumbers(disk);
-  const entries = await intactEntries(disk, mark, numbers);
+  const entries = await intactEntries(disk, checkpoint, numbers);
   const next = { firstSegment: Math.max(0, ...numbers) + 1, firstSequence: 1, durableSequence: 1 };
-  const last = entries[applied.index - mark.base.index - 1];
-  if (last === undefined || last.hash !== applied.prefixHash) return { ...mark, ...next };
+  const last = entries[applied.index - checkpoint.base.index - 1];
+  if (last === undefined || last.hash !== applied.prefixHash) return { ...checkpoint, ...next };
   const { index, term, hash } = last;
-  const membership = membershipAfter(mark.membership, entries.slice(0, index - mark.base.index));
+  const membership = membershipAfter(checkpoint.membership, entries.slice(0, index - checkpoint.base.index));
   return { base: { index, term, hash }, membership, ...next };
 }
 

@@ -89,7 +89,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
   readonly #onRenewal: RegistryApiOptions['onRenewal'];
   readonly #sessions: SessionOpener;
   readonly #access: Access;
-  readonly #rooms: WatchLimiter;
+  readonly #watchLimiter: WatchLimiter;
 
   constructor(options: RegistryApiOptions) {
     this.#replica = options.replica;
@@ -99,7 +99,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
     this.#onRenewal = options.onRenewal;
     this.#sessions = options.sessions;
     this.#access = options.access;
-    this.#rooms = new WatchLimiter(options.watchesPerConnectionMax ?? watchHubLimits.watchesPerStreamMax);
+    this.#watchLimiter = new WatchLimiter(options.watchesPerConnectionMax ?? watchHubLimits.watchesPerStreamMax);
   }
 
   async register(request: RegisterRequest, caller: Caller): Promise<RegisterResponse> {
@@ -327,7 +327,7 @@ export class ReplicatedRegistryApi implements RegistryApi {
   }
 
   openWatch(sink: WatchSink, caller: Caller): WatchSession {
-    const parts = { replica: this.#replica, hub: this.#hub, rooms: this.#rooms, access: this.#access };
+    const parts = { replica: this.#replica, hub: this.#hub, watchLimiter: this.#watchLimiter, access: this.#access };
     return new HubWatchSession({ ...parts, elsewhere: this.#elsewhere, sink, caller });
   }
 

@@ -18,7 +18,7 @@ export interface WatchSessionOptions {
   readonly replica: Replica;
   readonly hub: WatchHub;
   readonly sink: WatchSink;
-  readonly rooms: WatchLimiter;
+  readonly watchLimiter: WatchLimiter;
   /** All streams of one connection share one limit. */
   readonly caller: Caller;
   readonly access: Access;
@@ -30,7 +30,7 @@ export interface WatchSessionOptions {
 export class HubWatchSession implements WatchSession, WatchHolder, WatchSink {
   readonly #replica: Replica;
   readonly #hub: WatchHub;
-  readonly #rooms: WatchLimiter;
+  readonly #watchLimiter: WatchLimiter;
   readonly #caller: Caller;
   readonly #access: Access;
   readonly #stream: WatchStream;
@@ -43,16 +43,16 @@ export class HubWatchSession implements WatchSession, WatchHolder, WatchSink {
   #isWritable = true;
   #closed = false;
 
-  constructor({ replica, hub, sink, rooms, caller, access, elsewhere }: WatchSessionOptions) {
+  constructor({ replica, hub, sink, watchLimiter, caller, access, elsewhere }: WatchSessionOptions) {
     this.#elsewhere = elsewhere;
     this.#sink = sink;
     this.#replica = replica;
     this.#hub = hub;
-    this.#rooms = rooms;
+    this.#watchLimiter = watchLimiter;
     this.#caller = caller;
     this.#access = access;
     this.#stream = hub.open(this, { identity: caller.actor, origin: caller.origin });
-    rooms.enter(caller.origin, this);
+    watchLimiter.enter(caller.origin, this);
   }
 
   get held(): number {
@@ -79,13 +79,13 @@ export class HubWatchSession implements WatchSession, WatchHolder, WatchSink {
       this.#stream.fail(watchId, invalidField('create.watch_id', problem));
       return;
     }
-    const max = this.#rooms.watchesMax;
+    const max = this.#watchLimiter.watchesMax;
     // The hub can queue twice as many end messages: for rejected watches, and for those open or being opened.
     if (this.#stream.endings >= max) {
       const message = `this stream has ${max} ended watches that you have not read; read them before you create more`;
       throw new RollcallError('OVERLOADED', message, { retryAfterMs: apiLimits.overloadedRetryAfterMs });
     }
-    if (!this.#rooms.hasCapacity(this.#caller.origin)) {
+    if (!this.#watchLimiter.hasCapacity(this.#caller.origin)) {
       const message = `this connection already has ${max} watches, the maximum; use another connection`;
       this.#stream.fail(
         watchId,
@@ -132,7 +132,7 @@ export class HubWatchSession implements WatchSession, WatchHolder, WatchSink {
     this.#opening.clear();
     this.#remote?.close();
     this.#stream.close();
-    this.#rooms.leave(this.#caller.origin, this);
+    this.#watchLimiter.leave(this.#caller.origin, this);
   }
 
   async #open(request: WatchCreateRequest): Promise<void> {

@@ -28,7 +28,7 @@ async function load(): Promise<InspectableCore> {
   try {
     // Without it the files would be loaded as CommonJS.
     writeFileSync(join(directory, 'package.json'), '{"type":"module"}\n');
-    for (const folder of ['base', 'core/raft']) openFolder(join(sourceRoot, folder), join(directory, folder));
+    for (const folder of ['base', 'domain', 'core/raft']) openFolder(join(sourceRoot, folder), join(directory, folder));
     const loaded: unknown = await import(pathToFileURL(join(directory, 'core/raft/raft-core.ts')).href);
     return { Core: (loaded as { readonly RaftCore: typeof RaftCore }).RaftCore };
   } finally {
@@ -144,7 +144,7 @@ function putFields(out: string[], fields: Record<string, unknown>, zeros: Zeros)
 function putMap(out: string[], name: string, map: ReadonlyMap<unknown, unknown>, zeros: Zeros): void {
   let pairs = [...map];
   // Response order is irrelevant. In other maps, the order may determine the send order.
-  if (name === '_answers' || name === '_boots') pairs = pairs.sort((a, b) => (String(a[0]) < String(b[0]) ? -1 : 1));
+  if (name === '_responses' || name === '_boots') pairs = pairs.sort((a, b) => (String(a[0]) < String(b[0]) ? -1 : 1));
   out.push('<');
   for (const [key, held] of pairs) {
     out.push(String(key), '=');
