@@ -213,11 +213,15 @@ export class NodeSync {
     permissions.synced(remote.PermissionsRevision, new Set([defaultToken(), ...tokens]));
     state.cluster = { datacenter: remote.Datacenter ?? state.cluster.datacenter, isScoped: remote.IsScoped === true };
     const rejections: Rejection[] = [];
+    let hasRegistered = false;
     for (const [subject, definition, run] of this.#repairs(remote)) {
       const { body, status } = await run();
+      hasRegistered ||= status === 200 && definition !== undefined;
       if (status === 200) continue;
       rejections.push({ message: `the members reject ${subject}: ${body.toString()}`, definition, status });
     }
+    // A registration carries the status of its checks, but not their output.
+    if (hasRegistered && state.checks.size > 0) await this.#report();
     this.#clusterId = clusterId;
     return rejections;
   }

@@ -38,6 +38,17 @@ it('keeps the ids of two nodes apart', async () => {
   expect(await cluster.json('agent/members')).toMatchObject(['a', 'b', 'c', 'one', 'two'].map((Name) => ({ Name })));
 });
 
+it('reports the output of a check together with its late registration', async () => {
+  const two = new MemoryAgent(cluster, 'two', '10.0.1.2');
+  two.file = { service: { name: 'web', port: 80, check: { ttl: '1s' } } };
+  two.failAll('refusing');
+  await two.start();
+  await cluster.run(2_500);
+  two.faults.clear();
+  await cluster.run(4_000);
+  expect(await cluster.json('health/checks/web')).toMatchObject([{ Output: 'TTL expired' }]);
+});
+
 it('resumes its lease after a restart without a write, and loses it after 30 s of silence', async () => {
   await one.put(register, web);
   await one.put('session/create');
