@@ -39,7 +39,7 @@ type Waiter = {
  * of a cluster that was replaced by a new one. Ending the loop closes the watch. `next()` rejects once with ClientError
  * if the watch cannot continue.
  */
-export class Watch implements AsyncIterableIterator<WatchBatch, undefined> {
+export class Watch implements AsyncIterableIterator<WatchBatch> {
   /**
    * If set, a watch that is past its `ackLimit` restarts with a reset instead of resuming, because a member counts the
    * resume point as acknowledged.

@@ -112,6 +112,22 @@ it('`npm install --global` gives the command, which reaches a member', () => {
   expect(run(join(prefix, 'bin/rollcall'), ['status', '--server', server], folder)).toMatch(/^The cluster is healthy/);
 });
 
+it('has types for TypeScript 5.0, whose default resolution ignores `exports`', () => {
+  const [path, prefix] = [join(folder, 'tarball'), join(folder, 'typescript')];
+  run('npm', ['install', '--no-audit', '--no-fund', '--prefix', prefix, 'typescript@5.0.4'], folder);
+  const exports = ['rollcall', 'rollcall/grpc', 'rollcall/testkit'].map(
+    (name, i) => `export * as m${i} from '${name}';`,
+  );
+  writeFileSync(join(path, 'old.ts'), exports.join('\n'));
+  const options = ['--noEmit', '--strict', '--module', 'commonjs', '--target', 'es2022'];
+  const types = ['--types', 'node', '--typeRoots', join(root, 'node_modules/@types')];
+  const tsc = join(prefix, 'node_modules/typescript/bin/tsc');
+  const { stdout, stderr } = spawnSync(process.execPath, [tsc, ...options, ...types, 'old.ts'], { cwd: path });
+  expect(String(stderr)).toBe('');
+  // The types of other packages may need a newer compiler.
+  expect(String(stdout)).not.toMatch(/^(?:error|old\.ts|node_modules\/rollcall\/dist)/m);
+});
+
 describe.each(['tarball', 'git'])('the package from its %s', (source) => {
   let path: string;
   beforeAll(() => {
