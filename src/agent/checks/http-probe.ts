@@ -1,5 +1,6 @@
 import http, { type IncomingMessage } from 'node:http';
 import https from 'node:https';
+import { httpCheckOptions } from '../../daemon/net/local-checks.ts';
 import { nodeLimits } from '../../frontends/consul/agent-protocol.ts';
 import type { Fields } from '../../frontends/consul/body.ts';
 import { messageOf } from '../log.ts';
@@ -26,7 +27,7 @@ export function httpProbe(fields: Fields): Probe {
   const send = ({ body, headers, method, url }: Hop, signal: AbortSignal): Promise<IncomingMessage> =>
     new Promise((resolve, reject) => {
       const length = body === '' ? {} : { 'content-length': Buffer.byteLength(body) };
-      const options = { method, headers: { ...headers, ...length }, signal, agent: false, ...tls };
+      const options = { method, headers: { ...headers, ...length }, signal, ...httpCheckOptions, ...tls };
       (url.protocol === 'https:' ? https : http).request(url, options, resolve).on('error', reject).end(body);
     });
   return async (signal) => {

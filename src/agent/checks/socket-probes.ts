@@ -3,12 +3,15 @@ import { once } from 'node:events';
 import http2, { type ClientHttp2Session, type IncomingHttpHeaders } from 'node:http2';
 import net from 'node:net';
 import tls from 'node:tls';
-import { encoded, text } from '../../base/encoding/record-shape.ts';
+import {
+  encodeHealthRequest,
+  grpcHeadBytes,
+  grpcHealthPath,
+  grpcResponseBytesMax,
+  isServing,
+} from '../../daemon/net/local-checks.ts';
 import type { Fields } from '../../frontends/consul/body.ts';
 import { type CheckResult, InvalidTarget, type Probe } from './check-result.ts';
-
-/** The frame of a grpc.health.v1.HealthCheckResponse with the status SERVING. */
-const serving = Buffer.of(0, 0, 0, 0, 2, 0x08, 1);
 
 export function tlsOptionsOf(fields: Fields): { readonly rejectUnauthorized: boolean; readonly servername?: string } {
   const servername = fields.text('TLSServerName');
@@ -48,23 +51,28 @@ export function h2pingProbe(fields: Fields): Probe {
 export function grpcProbe(fields: Fields): Probe {
   const target = fields.text('GRPC');
   const [address = '', ...service] = target.split('/');
-  const frame = Buffer.concat([Buffer.of(0, 0, 0, 0, 0, 0x0a), encoded(text, service.join('/'))]);
-  frame.writeUInt32BE(frame.length - 5, 1);
+  const frame = Buffer.concat([Buffer.alloc(grpcHeadBytes), encodeHealthRequest(service.join('/'))]);
+  frame.writeUInt32BE(frame.length - grpcHeadBytes, 1);
+  const server = addressOf('GRPC', address);
   const headers = {
     ':method': 'POST',
-    ':path': '/grpc.health.v1.Health/Check',
+    ':path': grpcHealthPath,
+    // Node.js would leave out the brackets of an IPv6 address.
+    ...(net.isIPv6(server.host) && !fields.has('TLSServerName') && { ':authority': `[${server.host}]:${server.port}` }),
     'content-type': 'application/grpc',
     te: 'trailers',
   };
-  return http2Probe(fields, addressOf('GRPC', address), fields.flag('GRPCUseTLS'), async (session) => {
+  return http2Probe(fields, server, fields.flag('GRPCUseTLS'), async (session) => {
     let code = '';
     const readCode = (received: IncomingHttpHeaders): void => void (code = String(received['grpc-status'] ?? 'none'));
     const stream = session.request(headers).on('response', readCode).on('trailers', readCode);
     let body = Buffer.alloc(0);
     for await (const chunk of stream.end(frame) as AsyncIterable<Buffer>) {
-      body = Buffer.concat([body, chunk]).subarray(0, serving.length);
+      body = Buffer.concat([body, chunk]).subarray(0, grpcResponseBytesMax);
     }
-    if (code === '0' && body.equals(serving)) return { status: 'passing', output: `gRPC check ${target}: success` };
+    if (code === '0' && isServing(body.subarray(grpcHeadBytes))) {
+      return { status: 'passing', output: `gRPC check ${target}: success` };
+    }
     throw new Error(`gRPC check ${target}: ${code === '0' ? 'not serving' : `status ${code}`}`);
   });
 }

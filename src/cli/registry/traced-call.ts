@@ -7,6 +7,7 @@ import { connect as connectTls } from 'node:tls';
 import { callFailure } from '../../domain/call-failure.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { ResolvedEndpoint } from '../../client/types.ts';
+import { grpcHeadBytes, grpcHealthPath, grpcResponseBytesMax, isServing } from '../../daemon/net/local-checks.ts';
 import { CliError, exitCodes } from '../exit-codes.ts';
 import { counted } from '../output/render.ts';
 import { hostPort } from './resolve-command.ts';
@@ -194,20 +195,19 @@ function checkHealth(socket: Socket, authority: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const session = connectHttp2(`http://${authority}`, { createConnection: () => socket }).on('error', reject);
     const type = { 'content-type': 'application/grpc', te: 'trailers' };
-    const call = session.request({ ':method': 'POST', ':path': '/grpc.health.v1.Health/Check', ...type });
+    const call = session.request({ ':method': 'POST', ':authority': authority, ':path': grpcHealthPath, ...type });
     let response = Buffer.alloc(0);
     const finish = ({ 'grpc-status': status }: IncomingHttpHeaders): void => {
-      // After the five-byte frame header: field 1 with the value 1, SERVING.
-      if (status === '0' && response.subarray(5).toString('hex') === '0801') resolve('its health service says SERVING');
+      if (status === '0' && isServing(response.subarray(grpcHeadBytes))) resolve('its health service says SERVING');
       else if (status === '12') resolve('it speaks gRPC, and has no health service');
       else if (status === undefined) return;
       const what = status === '0' ? 'does not say SERVING' : `answers with the status ${String(status).slice(0, 2)}`;
       reject(new ErrorResponse(`its health service ${what}`, nextAfter(0)));
     };
-    call.on('data', (part: Buffer) => (response = Buffer.concat([response, part]).subarray(0, 16)));
+    call.on('data', (part: Buffer) => (response = Buffer.concat([response, part]).subarray(0, grpcResponseBytesMax)));
     call.on('response', finish).on('trailers', finish);
     call.on('error', (error: Error) => reject(error.cause ?? error));
     call.on('close', () => reject(Object.assign(new Error('no gRPC'), { code: 'ERR_HTTP2_ERROR' })));
-    call.end(Buffer.alloc(5));
+    call.end(Buffer.alloc(grpcHeadBytes));
   });
 }

@@ -3,8 +3,8 @@ import { get as httpsGet } from 'node:https';
 import { connect, isIPv6 } from 'node:net';
 import { Client, credentials, status } from '@grpc/grpc-js';
 import { InvalidArgumentError } from 'commander';
-import protobuf from 'protobufjs/minimal.js';
 import { unreachable } from '../../base/assert.ts';
+import { encodeHealthRequest, grpcHealthPath, httpCheckOptions, isServing } from '../../daemon/net/local-checks.ts';
 import { runScript, type Script } from './script-check.ts';
 
 /** How to find out whether a process is healthy. */
@@ -68,13 +68,16 @@ export function runCheck(check: Check, timeoutMs: number, signal?: AbortSignal):
 function checkHttp(url: string, timeoutMs: number): Promise<string | undefined> {
   const get = url.startsWith('https:') ? httpsGet : httpGet;
   return new Promise((resolve) => {
-    // No agent: each check opens a new connection, as a new client does.
     const signal = AbortSignal.timeout(timeoutMs);
-    const request = get(url, { agent: false, signal, headers: { 'user-agent': 'rollcall-check' } }, (response) => {
-      const { statusCode = 0 } = response;
-      response.destroy();
-      resolve(statusCode >= 200 && statusCode < 400 ? undefined : `${url} answers ${statusCode}`);
-    });
+    const request = get(
+      url,
+      { ...httpCheckOptions, signal, headers: { 'user-agent': 'rollcall-check' } },
+      (response) => {
+        const { statusCode = 0 } = response;
+        response.destroy();
+        resolve(statusCode >= 200 && statusCode < 400 ? undefined : `${url} answers ${statusCode}`);
+      },
+    );
     request.on('error', (error) => {
       resolve(signal.aborted ? `${url} does not answer within ${timeoutMs} ms` : `${url}: ${messageOf(error)}`);
     });
@@ -95,10 +98,6 @@ function checkTcp({ host, port }: { readonly host: string; readonly port: number
   });
 }
 
-/** SERVING of grpc.health.v1.HealthCheckResponse. */
-const serving = 1;
-
-/** Calls grpc.health.v1.Health. Only two fields are needed, so they are encoded by hand. */
 function checkGrpc(check: Extract<Check, { kind: 'grpc' }>, timeoutMs: number): Promise<string | undefined> {
   const address = formatAddress(check);
   const client = new Client(address, credentials.createInsecure(), {
@@ -108,30 +107,18 @@ function checkGrpc(check: Extract<Check, { kind: 'grpc' }>, timeoutMs: number): 
   return new Promise((resolve) => {
     const deadline = Date.now() + timeoutMs;
     client.makeUnaryRequest(
-      '/grpc.health.v1.Health/Check',
-      (name: string) => Buffer.from(protobuf.Writer.create().uint32(0x0a).string(name).finish()),
-      healthOf,
+      grpcHealthPath,
+      encodeHealthRequest,
+      isServing,
       check.service,
       { deadline },
-      (error, response) => {
+      (error, serves) => {
         client.close();
         if (error !== null) resolve(`${address}: ${status[error.code]}: ${error.details}`);
-        else resolve(response === serving ? undefined : `${address} reports that it is not serving`);
+        else resolve(serves ? undefined : `${address} reports that it is not serving`);
       },
     );
   });
-}
-
-/** Field 1, the status. */
-function healthOf(bytes: Buffer): number {
-  const reader = protobuf.Reader.create(bytes);
-  let health = 0;
-  while (reader.pos < reader.len) {
-    const tag = reader.uint32();
-    if (tag === 0x08) health = reader.int32();
-    else reader.skipType(tag & 7);
-  }
-  return health;
 }
 
 function formatAddress({ host, port }: { readonly host: string; readonly port: number }): string {

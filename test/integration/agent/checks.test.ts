@@ -1,7 +1,7 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, createServer as createTcpServer } from 'node:net';
 import { Server, ServerCredentials, type sendUnaryData } from '@grpc/grpc-js';
 import { expect, it, onTestFinished } from 'vitest';
 import { planOf } from '../../../src/agent/checks/check-plan.ts';
@@ -9,6 +9,7 @@ import type { CheckResult } from '../../../src/agent/checks/check-result.ts';
 import { RunningCheck } from '../../../src/agent/checks/running-check.ts';
 import { must } from '../../../src/base/assert.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
+import { parseCheck, runCheck } from '../../../src/cli/run/local-check.ts';
 import { nodeLimits } from '../../../src/frontends/consul/agent-protocol.ts';
 import { Fields } from '../../../src/frontends/consul/body.ts';
 
@@ -52,14 +53,29 @@ it('runs HTTP and TCP checks', async () => {
     expect(await statusOf(closed)).toBe('critical');
 });
 
+it.each([
+  ['large headers', `HTTP/1.1 200 OK\r\nset-cookie: ${'c'.repeat(20_000)}\r\n\r\n`],
+  ['lines without a carriage return', 'HTTP/1.1 200 OK\ncontent-length: 2\n\nok'],
+])('accepts %s, as `rollcall run` does', async (_, response) => {
+  const server = createTcpServer((socket) =>
+    socket.on('error', () => undefined).once('data', () => socket.end(response)),
+  );
+  onTestFinished(() => void server.close());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const HTTP = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  expect(await statusOf({ HTTP })).toBe('passing');
+  expect(await runCheck(parseCheck(HTTP), 60_000)).toBeUndefined();
+});
+
 it('runs gRPC and H2PING checks', async () => {
   const server = new Server();
   onTestFinished(() => server.forceShutdown());
+  const unknownField = [0x12, 1, 65];
   const same = (bytes: Buffer): Buffer => bytes;
   const handle = ({ request }: { request: Buffer }, respond: sendUnaryData<Buffer>): void =>
     request.includes('unknown')
       ? respond({ code: 5 })
-      : respond(null, Buffer.of(8, request.equals(Buffer.from('\n\x04down')) ? 2 : 1));
+      : respond(null, Buffer.of(...unknownField, 8, request.equals(Buffer.from('\n\x04down')) ? 2 : 1));
   server.register('/grpc.health.v1.Health/Check', handle, same, same, 'unary');
   const at = await new Promise<string>((resolve) => {
     server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (_, port) => resolve(`127.0.0.1:${port}`));
