@@ -98,7 +98,7 @@ export const featureLevels = {
   'scoped-agent-ids': 10,
   /** A write or rollback may keep a key secret. */
   'kept-secrets': 10,
-  /** The leader limits the histories while a voter reports that it is short of memory. */
+  /** Followers report their capacity. The leader limits the histories while a voter is short of memory. */
   'history-limit': 10,
   /** Members exchange the edges of the map as protobuf. */
   'map-edges': 10,

@@ -45,6 +45,49 @@ export function readMapEdgesResponse(reader: WireReader, max: Readonly<Record<'a
   return { arrows: $arrows, truncated: $truncated };
 }
 
+export interface MemoryReport {
+  readonly shortage: MemoryShortage;
+  readonly capacityBytes: number;
+}
+
+export function writeMemoryReport(writer: WireWriter, message: MemoryReport): void {
+  writer.uint(1, numberOfMemoryShortage(message.shortage));
+  writer.uint(2, message.capacityBytes);
+}
+
+export function readMemoryReport(reader: WireReader): MemoryReport {
+  let $shortage: number = 0;
+  let $capacityBytes: MemoryReport['capacityBytes'] = 0;
+  while (reader.next()) {
+    switch (reader.field) {
+      case 1: $shortage = reader.uint(); break;
+      case 2: $capacityBytes = reader.uint(); break;
+      default: reader.skip();
+    }
+  }
+  return { shortage: nameOfMemoryShortage($shortage), capacityBytes: $capacityBytes };
+}
+
+export type MemoryShortage = 'full' | 'short' | 'none' | number;
+
+export function numberOfMemoryShortage(value: MemoryShortage): number {
+  switch (value) {
+    case 'full': return 0;
+    case 'short': return 1;
+    case 'none': return 2;
+    default: return value;
+  }
+}
+
+function nameOfMemoryShortage(value: number): MemoryShortage {
+  switch (value) {
+    case 0: return 'full';
+    case 1: return 'short';
+    case 2: return 'none';
+    default: return value;
+  }
+}
+
 export function readMapArrow(reader: WireReader, max: Readonly<Record<'versions', number>>): MapArrow {
   let $caller: MapArrow['caller'] = '';
   let $identity: MapArrow['identity'] = '';

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { memoryReport } from '../../../src/core/replica/serving/memory-guard.ts';
 import { retainedBytesMax, retentionTableName } from '../../../src/core/state-machine/tables/retention-table.ts';
 import { MemoryCluster, type MemoryClusterOptions } from '../../kit/doubles/memory-cluster.ts';
 import { othersOf, rejectionOf, started } from './cluster-helpers.ts';
@@ -70,6 +71,25 @@ describe('the memory budget', () => {
     await cluster.start(other);
     expect(await registerAt(other, 384)).toBe('OVERLOADED');
     expect(await registerAt(other, 100)).toBe('no refusal');
+  });
+
+  it('accepts no more than a voter can hold that has stopped applying', async () => {
+    const { cluster, leader, other, registerAt } = await budgeted();
+    await registerAt(other, 350);
+    cluster.freeze(other);
+    let accepted = 0;
+    for (let i = 0; i < 30; i++) {
+      if ((await rejectionOf(cluster, cluster.register(leader, `large-${i}`, 100_000))) !== 'OVERLOADED') accepted++;
+      await cluster.run(200);
+    }
+    // Each instance is stored twice, with its history, and 2 MiB are free.
+    expect(accepted).toBe(9);
+    cluster.thaw(other);
+    expect(await registerAt(other, 100)).toBe('no refusal');
+  });
+
+  it('reads the empty report of feature level 9 as full', () => {
+    expect(memoryReport.decode(new Uint8Array())).toEqual({ shortage: 'full', capacityBytes: 0 });
   });
 
   it('limits the pending writes to the free memory', async () => {

@@ -1,17 +1,25 @@
+import { type PeerMessage, peerMessage } from '../../../base/encoding/peer-message.ts';
 import { levelAllows } from '../../../domain/feature-levels.ts';
 import { memoryThresholds } from '../../../domain/limits/memory-limits.ts';
+import { type MemoryReport, readMemoryReport, writeMemoryReport } from '../../../gen/peer-queries.ts';
 import type { MemberId } from '../../raft/types.ts';
+import type { Registry } from '../../state-machine/interfaces.ts';
 import type { ConsensusPort } from '../consensus/consensus-port.ts';
 import type { ReplicaObserver } from '../events.ts';
 import type { LeaderTask } from '../leader-task.ts';
 
-/** How often an idle member measures, and one that lacks memory reports to the leader. */
+/** How often an idle member measures, and one with a budget reports to the leader. */
 const everyMs = 1_000;
 /** A report expires after this many intervals. */
 const reportLasts = 3;
 /** A silent voter's report lasts this many intervals, so that the state cannot outgrow a restarting voter. */
 const silentReportLasts = 60;
 const measureEveryBytes = 2 * 1024 * 1024;
+
+export const memoryReport: PeerMessage<MemoryReport> = peerMessage('memory report', {
+  write: writeMemoryReport,
+  read: readMemoryReport,
+});
 
 export interface MemoryGauge {
   /** Infinity if the member has no budget. */
@@ -32,8 +40,9 @@ export interface MemoryGuardOptions {
   readonly consensus: Pick<ConsensusPort, 'status'>;
   readonly observer: ReplicaObserver;
   readonly voters: () => readonly MemberId[];
+  readonly registry: () => Registry;
   /** Notifies the leader, which receives that in `reported`. */
-  readonly report: (leader: MemberId, shortage: MemoryShortage) => void;
+  readonly report: (leader: MemberId, report: MemoryReport) => void;
   /** Whether the member loads a snapshot beside its former state. */
   readonly holdsTwoStates: () => boolean;
   readonly onFatal: (error: unknown) => void;
@@ -54,6 +63,8 @@ export class MemoryGuard implements LeaderTask {
   readonly #options: MemoryGuardOptions;
   readonly #ticksBetween: number;
   readonly #reports = new Map<MemberId, { readonly shortage: MemoryShortage; readonly tick: number }>();
+  /** A slow or stalled follower reports `full` too late: it must still apply all that was accepted meanwhile. */
+  readonly #capacities = new Map<MemberId, { readonly bytes: number; readonly tick: number }>();
   #tick = 0;
   /** The size of the commands that have arrived since the last measurement. */
   #receivedBytes = 0;
@@ -97,12 +108,13 @@ export class MemoryGuard implements LeaderTask {
 
   follow(): void {
     this.#leads = false;
+    this.#capacities.clear();
     this.#isAnyShort = false;
     this.#limitedBy = undefined;
   }
 
   applied(): void {
-    this.#hasApplied = this.#options.memory?.budgetBytes !== Infinity;
+    this.#hasApplied = this.#options.memory?.budgetBytes !== Infinity || this.#capacities.size > 0;
   }
 
   /** Large commands leave garbage, also if they are rejected, and many may arrive between two ticks. */
@@ -111,11 +123,15 @@ export class MemoryGuard implements LeaderTask {
     if (this.#receivedBytes > measureEveryBytes && this.#options.memory?.budgetBytes !== Infinity) this.#update(false);
   }
 
-  reported(memberId: MemberId, shortage: MemoryShortage): void {
+  reported(memberId: MemberId, { capacityBytes, shortage }: MemoryReport): void {
+    if (capacityBytes > 0) this.#capacities.set(memberId, { bytes: capacityBytes, tick: this.#tick });
+    else this.#capacities.delete(memberId);
     const known = this.#reports.get(memberId);
     // `full` ends only by expiry, since garbage makes the measured memory fluctuate.
     const isStillFull = known?.shortage === 'full' && this.#tick - known.tick < reportLasts * this.#ticksBetween;
-    if (shortage === 'full' || !isStillFull) this.#reports.set(memberId, { shortage, tick: this.#tick });
+    if (shortage === 'full' || (shortage === 'short' && !isStillFull)) {
+      this.#reports.set(memberId, { shortage, tick: this.#tick });
+    }
     this.#decideIfLeading();
   }
 
@@ -134,9 +150,8 @@ export class MemoryGuard implements LeaderTask {
     const before = this.#own;
     this.#measure();
     if (this.#own === 'full' && this.#options.holdsTwoStates()) this.#options.onFatal(new SnapshotNeedsRestart());
-    else if (this.#own === undefined) this.#decideIfLeading();
-    else if (this.#leads) this.reported(this.#options.memberId, this.#own);
-    else this.#report(this.#own, isDue || this.#own !== before);
+    else if (this.#leads) this.reported(this.#options.memberId, { shortage: this.#own ?? 'none', capacityBytes: 0 });
+    else this.#report(isDue || this.#own !== before);
   }
 
   #measure(): void {
@@ -157,14 +172,20 @@ export class MemoryGuard implements LeaderTask {
     observer.event({ kind: isNearlyFull ? 'memory-nearly-full' : 'memory-recovered', usedBytes, budgetBytes });
   }
 
-  #report(shortage: MemoryShortage, isDue: boolean): void {
+  #report(isDue: boolean): void {
+    const shortage = this.#own ?? 'none';
+    const { budgetBytes = Infinity, usedBytes = 0 } = this.#options.memory ?? {};
+    // A member that has reported a capacity must also report that it no longer has a limit.
+    if (shortage === 'none' && (!isDue || (budgetBytes === Infinity && this.#reportedTo === undefined))) return;
     const { core, peers } = this.#options.consensus.status();
     const leader = peers.find(({ memberId }) => memberId === core?.leader);
     if (leader === undefined || (!isDue && leader.memberId === this.#reportedTo)) return;
     this.#reportedTo = leader.memberId;
     // Older versions do not understand the report, or read each one as `full`.
     if (levelAllows(leader.levels?.max ?? 0, shortage === 'full' ? 'memory-report' : 'history-limit')) {
-      this.#options.report(leader.memberId, shortage);
+      const freeBytes = shortage === 'full' ? -1 : memoryThresholds(budgetBytes).fullBytes - usedBytes;
+      const capacityBytes = budgetBytes === Infinity ? 0 : Math.max(1, Math.floor(this.#stateBytes() + freeBytes));
+      this.#options.report(leader.memberId, { shortage, capacityBytes });
     }
   }
 
@@ -175,12 +196,24 @@ export class MemoryGuard implements LeaderTask {
       const intervals = (this.#tick - tick) / this.#ticksBetween;
       if (intervals >= reportLasts && (intervals >= silentReportLasts || !this.#isSilent(id))) this.#reports.delete(id);
     }
-    const members = voters().filter((id) => this.#reports.get(id)?.shortage === 'full');
+    for (const [id, { tick }] of this.#capacities) {
+      if (this.#tick - tick >= silentReportLasts * this.#ticksBetween) this.#capacities.delete(id);
+    }
+    const stateBytes = this.#capacities.size > 0 ? this.#stateBytes() : 0;
+    const members = voters().filter(
+      (id) => this.#reports.get(id)?.shortage === 'full' || stateBytes > (this.#capacities.get(id)?.bytes ?? Infinity),
+    );
     this.#isAnyShort = voters().some((id) => this.#reports.has(id));
     const isLimited = members.length > 0;
     if (isLimited && this.#limitedBy === undefined) observer.event({ kind: 'memory-limited', members });
     if (!isLimited && this.#limitedBy !== undefined) observer.event({ kind: 'memory-unlimited' });
     this.#limitedBy = isLimited ? members : undefined;
+  }
+
+  /** Estimates the memory of the applied state. Members compare the result, so all versions need this formula. */
+  #stateBytes(): number {
+    const registry = this.#options.registry();
+    return 1.2 * registry.storedBytes + 4_096 * registry.counts().services;
   }
 
   #isSilent(memberId: MemberId): boolean {

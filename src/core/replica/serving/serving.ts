@@ -22,7 +22,7 @@ import { Freshness } from './freshness.ts';
 import { FullDisk } from './full-disk.ts';
 import { HashCheck } from './hash-check.ts';
 import { HistoryLimiter } from './history-limiter.ts';
-import { MemoryGuard } from './memory-guard.ts';
+import { MemoryGuard, memoryReport } from './memory-guard.ts';
 import { PeerRequests } from './peer-requests.ts';
 import { ReadBarriers } from './read-barriers.ts';
 import { ReplicatedState } from './replicated-state.ts';
@@ -392,16 +392,17 @@ export class Serving {
 
   #makeMemoryGuard(): MemoryGuard {
     const { memberId, queries, times } = this.#options;
-    queries.set('memory', async (from, isOnlyShort) => {
-      this.memory.reported(from, isOnlyShort.length > 0 ? 'short' : 'full');
+    queries.set('memory', async (from, report) => {
+      this.memory.reported(from, memoryReport.decode(report));
       return new Uint8Array();
     });
     return new MemoryGuard({
       ...this.#options,
       ...times,
       voters: () => this.operations.voters,
-      report: (leader, shortage) =>
-        void queries.request(memberId, this.forwarder, leader, 'memory', new Uint8Array(shortage === 'short' ? 1 : 0)),
+      registry: () => this.state.registry,
+      report: (leader, report) =>
+        void queries.request(memberId, this.forwarder, leader, 'memory', memoryReport.encode(report)),
       holdsTwoStates: () => this.state.install.isLoading,
       onFatal: (error) => this.onFatal(error),
     });
