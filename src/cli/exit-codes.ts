@@ -205,7 +205,7 @@ function hintByReason(error: ClientError, takesStale: boolean): string {
     case 'UNAUTHENTICATED':
       return credentialHint(error);
     case 'PERMISSION_DENIED':
-      return 'see who you are and what you may do: `rollcall whoami`';
+      return 'see who you are with `rollcall whoami`, and add --can to test a permission';
     case 'NOT_CALLABLE':
       return 'see why: `rollcall explain`';
     case 'RIGHTS_CHANGED':

@@ -377,6 +377,7 @@ export class Access {
       case 'owner':
         return actor === anonymous && !this.#hasAny(actor) ? '' : undefined;
       case 'some':
+        if (permission.or !== undefined && this.#hasAny(actor, ...permission.or)) return undefined;
         return this.#hasAny(actor, permission.verb, kind) ? undefined : '';
       case 'all':
       case 'always':

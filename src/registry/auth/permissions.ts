@@ -17,6 +17,8 @@ export type Permission =
       readonly verb: Verb;
       /** Default: services. */
       readonly kind?: RecordKind;
+      /** For `some`: another verb and kind that suffice. */
+      readonly or?: readonly [Verb, RecordKind];
     }
   | { readonly on: 'owner' | 'anybody' };
 

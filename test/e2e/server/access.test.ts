@@ -168,6 +168,7 @@ describe('each method', () => {
       'KeepAlive',
       'RenewLease',
       'GetLease',
+      'GrantLease',
       'Lock',
       'Unlock',
       ...methods.filter((method) => method.startsWith('Config')),

@@ -61,6 +61,19 @@ it('a stream that used a foreign lease in trial mode ends when enforcement is tu
   expect(access.endOf(caller)?.reason).toBe('RIGHTS_CHANGED');
 });
 
+it.each([
+  ['configure', ['GrantLease', 'KeepAlive', 'Lock', 'Unlock', 'RevokeLease'], ['Register', 'Session']],
+  ['read', [], ['GrantLease', 'Lock']],
+] as const)('`%s` for a lock allows %j, but not %j', (verb, allowed, denied) => {
+  const { access, change } = setUp(9);
+  const rules = [{ verbs: [verb], kind: 'lock', name: 'default/job' }] as const;
+  change({ kind: 'put-role', name: 'job', rules, identities: ['cert:job'] });
+  change({ kind: 'enforce', enforcement: 'on' });
+  const [caller, targets] = [{ actor: 'cert:job' }, () => ['default/job']];
+  for (const method of allowed) expect(() => access.check(method, caller, targets)).not.toThrow();
+  for (const method of denied) expect(() => access.check(method, caller, targets)).toThrow('cert:job');
+});
+
 it('a stream with a member certificate ends when that member is removed', () => {
   const removed = new Set<string>();
   const { access } = setUp(

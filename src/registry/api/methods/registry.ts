@@ -74,7 +74,8 @@ export const registryMethods: Methods<'Registry'> = {
     handle: ({ registry }, request, caller) => registry.deregister(parseDeregister(request), caller),
   },
   GrantLease: {
-    permission: { on: 'some', verb: 'register' },
+    // A lock needs a lease too.
+    permission: { on: 'some', verb: 'register', or: ['configure', 'lock'] },
     errors: idempotentWriteErrors,
     example: { ttlMs: 1_000 },
     handle: ({ registry }, request, caller) => registry.grantLease(parseGrantLease(request), caller),
