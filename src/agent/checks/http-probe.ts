@@ -28,7 +28,12 @@ export function httpProbe(fields: Fields): Probe {
     new Promise((resolve, reject) => {
       const length = body === '' ? {} : { 'content-length': Buffer.byteLength(body) };
       const options = { method, headers: { ...headers, ...length }, signal, ...httpCheckOptions, ...tls };
-      (url.protocol === 'https:' ? https : http).request(url, options, resolve).on('error', reject).end(body);
+      const request = (url.protocol === 'https:' ? https : http).request(url, options, resolve);
+      request.on('upgrade', (_, socket) => {
+        socket.destroy();
+        reject(new Error('101 Switching Protocols'));
+      });
+      request.on('error', reject).end(body);
     });
   return async (signal) => {
     for (let hop = first, count = 0; count < redirectsMax; count++) {

@@ -157,6 +157,6 @@ async function showRoute(
   }
   printRecentCallers(output, recent, 'cannot follow the percentages, except by SRV weights');
   if (disobeying.length === 0) return;
-  output.message(`${counted(disobeying.length, 'watcher')} may ignore the route, as older clients do:`);
+  output.message(`${counted(disobeying.length, 'watcher')} may ignore the route, as DNS caches and older clients do:`);
   for (const watcher of disobeying.slice(0, namedMax)) output.message(`  ${watcherText(watcher)}`);
 }

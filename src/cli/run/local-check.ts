@@ -78,6 +78,11 @@ function checkHttp(url: string, timeoutMs: number): Promise<string | undefined> 
         resolve(statusCode >= 200 && statusCode < 400 ? undefined : `${url} answers ${statusCode}`);
       },
     );
+    // Without this listener, Node.js drops the connection, and emits neither a response nor an error.
+    request.on('upgrade', ({ statusCode }, socket) => {
+      socket.destroy();
+      resolve(`${url} answers ${statusCode}`);
+    });
     request.on('error', (error) => {
       resolve(signal.aborted ? `${url} does not answer within ${timeoutMs} ms` : `${url}: ${messageOf(error)}`);
     });

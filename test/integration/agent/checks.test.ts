@@ -54,17 +54,18 @@ it('runs HTTP and TCP checks', async () => {
 });
 
 it.each([
-  ['large headers', `HTTP/1.1 200 OK\r\nset-cookie: ${'c'.repeat(20_000)}\r\n\r\n`],
-  ['lines without a carriage return', 'HTTP/1.1 200 OK\ncontent-length: 2\n\nok'],
-])('accepts %s, as `rollcall run` does', async (_, response) => {
+  ['large headers', `HTTP/1.1 200 OK\r\nset-cookie: ${'c'.repeat(20_000)}\r\n\r\n`, true],
+  ['lines without a carriage return', 'HTTP/1.1 200 OK\ncontent-length: 2\n\nok', true],
+  ['a change of protocol', 'HTTP/1.1 101 Switching\r\nconnection: upgrade\r\nupgrade: x\r\n\r\n', false],
+])('agrees with `rollcall run` on %s', async (_, response, passes) => {
   const server = createTcpServer((socket) =>
     socket.on('error', () => undefined).once('data', () => socket.end(response)),
   );
   onTestFinished(() => void server.close());
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const HTTP = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  expect(await statusOf({ HTTP })).toBe('passing');
-  expect(await runCheck(parseCheck(HTTP), 60_000)).toBeUndefined();
+  expect(await statusOf({ HTTP })).toBe(passes ? 'passing' : 'critical');
+  expect(await runCheck(parseCheck(HTTP), 60_000)).toBe(passes ? undefined : `${HTTP} answers 101`);
 });
 
 it('runs gRPC and H2PING checks', async () => {
