@@ -104,7 +104,8 @@ export class Consensus {
       onTick: (stalled) => this.#tick(stalled),
     });
     const backlogBytesMax = Math.max(2 * options.logCacheBytes, backlogBytesMin);
-    this.#backlog = new ApplyBacklog(backlogBytesMax, 3 * options.electionTicksMax);
+    // A slow flush also stalls apply for seconds, and must not lift the limit.
+    this.#backlog = new ApplyBacklog(backlogBytesMax, 30 * options.electionTicksMax);
     this.#slowDisk = new SlowDisk(options.electionTicksMax, slowDiskCooldownTimeouts * options.electionTicksMax);
   }
 

@@ -76,6 +76,8 @@ export class MemoryGuard implements LeaderTask {
   #reportedTo: MemberId | undefined;
   #leads = false;
   #isAnyShort = false;
+  /** How much the state may grow until it fills another voter. */
+  #othersFreeBytes = Infinity;
   #limitedBy: readonly MemberId[] | undefined;
 
   constructor(options: MemoryGuardOptions) {
@@ -98,7 +100,8 @@ export class MemoryGuard implements LeaderTask {
   get pendingBytesMax(): number {
     const { budgetBytes = Infinity, usedBytes = 0 } = this.#options.memory ?? {};
     const { fullBytes, marginBytes } = memoryThresholds(budgetBytes);
-    return Math.max(this.#isAnyShort ? 0 : (fullBytes - usedBytes) / 2, marginBytes);
+    const freeBytes = Math.min(fullBytes - usedBytes, this.#othersFreeBytes);
+    return Math.max(this.#isAnyShort ? 0 : freeBytes / 2, marginBytes);
   }
 
   lead(): void {
@@ -109,6 +112,7 @@ export class MemoryGuard implements LeaderTask {
   follow(): void {
     this.#leads = false;
     this.#capacities.clear();
+    this.#othersFreeBytes = Infinity;
     this.#isAnyShort = false;
     this.#limitedBy = undefined;
   }
@@ -124,11 +128,15 @@ export class MemoryGuard implements LeaderTask {
   }
 
   reported(memberId: MemberId, { capacityBytes, shortage }: MemoryReport): void {
-    if (capacityBytes > 0) this.#capacities.set(memberId, { bytes: capacityBytes, tick: this.#tick });
-    else this.#capacities.delete(memberId);
+    // A worse report ends only by expiry, since garbage makes the measured memory fluctuate.
+    const isRecent = (tick: number): boolean => this.#tick - tick < reportLasts * this.#ticksBetween;
+    const capacity = this.#capacities.get(memberId);
+    if (capacityBytes === 0) this.#capacities.delete(memberId);
+    else if (capacity === undefined || capacityBytes <= capacity.bytes || !isRecent(capacity.tick)) {
+      this.#capacities.set(memberId, { bytes: capacityBytes, tick: this.#tick });
+    }
     const known = this.#reports.get(memberId);
-    // `full` ends only by expiry, since garbage makes the measured memory fluctuate.
-    const isStillFull = known?.shortage === 'full' && this.#tick - known.tick < reportLasts * this.#ticksBetween;
+    const isStillFull = known?.shortage === 'full' && isRecent(known.tick);
     if (shortage === 'full' || (shortage === 'short' && !isStillFull)) {
       this.#reports.set(memberId, { shortage, tick: this.#tick });
     }
@@ -200,9 +208,9 @@ export class MemoryGuard implements LeaderTask {
       if (this.#tick - tick >= silentReportLasts * this.#ticksBetween) this.#capacities.delete(id);
     }
     const stateBytes = this.#capacities.size > 0 ? this.#stateBytes() : 0;
-    const members = voters().filter(
-      (id) => this.#reports.get(id)?.shortage === 'full' || stateBytes > (this.#capacities.get(id)?.bytes ?? Infinity),
-    );
+    const freeBytesOf = (id: MemberId): number => (this.#capacities.get(id)?.bytes ?? Infinity) - stateBytes;
+    this.#othersFreeBytes = Math.min(...voters().map(freeBytesOf));
+    const members = voters().filter((id) => this.#reports.get(id)?.shortage === 'full' || freeBytesOf(id) < 0);
     this.#isAnyShort = voters().some((id) => this.#reports.has(id));
     const isLimited = members.length > 0;
     if (isLimited && this.#limitedBy === undefined) observer.event({ kind: 'memory-limited', members });
