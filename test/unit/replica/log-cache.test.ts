@@ -58,9 +58,10 @@ it('a follower receives committed entries only as fast as it applies them, unles
     return lastIndex - (peers.find(({ memberId }) => memberId === follower)?.matchIndex ?? 0);
   };
   await cluster.until('the first entries', () => lag() < 115 || undefined);
-  await cluster.run(1_500);
+  // As long as a slow flush.
+  await cluster.run(8_000);
   expect(lag()).toBeGreaterThan(0);
-  await cluster.until('the whole log', () => lag() === 0 || undefined);
+  await cluster.until('the whole log', () => lag() === 0 || undefined, 40_000);
   cluster.thaw(follower);
   expect(new Set(await cluster.hashes()).size).toBe(1);
 });
