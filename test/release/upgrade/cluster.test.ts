@@ -1,5 +1,5 @@
 // Upgrades the members of each release to this build, one by one, while the release's own client uses them.
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -35,7 +35,8 @@ async function start(release: Release) {
   const library = createRequire(import.meta.url)(join(folder, 'dist/client/client.js')) as {
     RollcallClient: typeof RollcallClient;
   };
-  const { featureLevels = {} } = (await import(join(folder, 'src/domain/feature-levels.ts'))) as {
+  const source = join(folder, existsSync(join(folder, 'src/domain')) ? 'src/domain' : 'src/base', 'feature-levels.ts');
+  const { featureLevels = {} } = (await import(source)) as {
     featureLevels?: Record<string, number>;
   };
   const level = Math.max(...Object.values(featureLevels));
