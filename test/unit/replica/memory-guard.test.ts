@@ -144,7 +144,7 @@ describe('the memory budget', () => {
     expect(await registerAt(other, 384)).toBe('no refusal');
   });
 
-  it.each([8_192, Infinity])('reserves at most 128 MiB of a budget of %d MiB', async (budgetMib) => {
+  it.each([8_192, 2 ** 34, Infinity])('reserves at most 128 MiB of a budget of %d MiB', async (budgetMib) => {
     const { leader, registerAt } = await budgeted(budgetMib);
     expect(await registerAt(leader, 8_192 - 129)).toBe('no refusal');
   });

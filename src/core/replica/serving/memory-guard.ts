@@ -192,7 +192,8 @@ export class MemoryGuard implements LeaderTask {
     // Older versions do not understand the report, or read each one as `full`.
     if (levelAllows(leader.levels?.max ?? 0, shortage === 'full' ? 'memory-report' : 'history-limit')) {
       const freeBytes = shortage === 'full' ? -1 : memoryThresholds(budgetBytes).fullBytes - usedBytes;
-      const capacityBytes = budgetBytes === Infinity ? 0 : Math.max(1, Math.floor(this.#stateBytes() + freeBytes));
+      const bytes = Math.max(1, Math.floor(this.#stateBytes() + freeBytes));
+      const capacityBytes = Number.isSafeInteger(bytes) ? bytes : 0;
       this.#options.report(leader.memberId, { shortage, capacityBytes });
     }
   }
