@@ -12,11 +12,16 @@ const slowElections = 'raft:\n  electionTicksMin: 100\n  electionTicksMax: 110\n
 it('sends its sessions to other members as soon as it is removed', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-removed-'));
   const cluster = new ProcessCluster({ directory, members: await planMembers(3), extraConfiguration: slowElections });
-  const client = new RollcallClient({ servers: cluster.clientAddresses });
+  let client: RollcallClient | undefined;
   try {
     cluster.startAll();
     const leader = await cluster.leader(60_000);
-    const gone = cluster.members.find(({ id }) => id !== leader)?.id ?? '';
+    await cluster.whole(60_000);
+    const position = cluster.members.findIndex(({ id }) => id !== leader);
+    const gone = cluster.members[position]?.id ?? '';
+    const addresses = cluster.clientAddresses;
+    const servers = [...addresses.slice(position), ...addresses.slice(0, position)];
+    client = new RollcallClient({ servers, spread: false });
     const streams = async (): Promise<number> => Number((await cluster.statusOf(gone))?.sessionStreams ?? Number.NaN);
     for (let i = 0; i < 12; i++) {
       await client.openSession({ ttlMs: 20_000 }).register({ service: 's', id: `${i}`, endpoints });
@@ -29,7 +34,7 @@ it('sends its sessions to other members as soon as it is removed', async () => {
       return left === 0 ? true : undefined;
     });
   } finally {
-    client.close();
+    client?.close();
     await cluster.stop();
     rmSync(directory, { recursive: true, force: true });
   }
