@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { memoryReport } from '../../../src/core/replica/serving/memory-guard.ts';
+import { MemoryGuard, type MemoryGuardOptions, memoryReport } from '../../../src/core/replica/serving/memory-guard.ts';
 import { retainedBytesMax, retentionTableName } from '../../../src/core/state-machine/tables/retention-table.ts';
 import { MemoryCluster, type MemoryClusterOptions } from '../../kit/doubles/memory-cluster.ts';
 import { othersOf, rejectionOf, started } from './cluster-helpers.ts';
@@ -9,10 +9,11 @@ let next = 0;
 
 async function budgeted(budgetMib: number = 384, options: MemoryClusterOptions = {}) {
   const used = new Map<string, number>();
+  const unlimited = new Set<string>();
   const cluster = new MemoryCluster({
     ...options,
     memory: (id) => ({
-      budgetBytes: budgetMib * mib,
+      budgetBytes: unlimited.has(id) ? Infinity : budgetMib * mib,
       usedBytes: 0,
       measure(this: { usedBytes: number }) {
         this.usedBytes = (used.get(id) ?? 0) * mib;
@@ -30,7 +31,7 @@ async function budgeted(budgetMib: number = 384, options: MemoryClusterOptions =
   };
   const events = (id: string): string[] =>
     cluster.member(id).events.flatMap(({ kind }) => (kind.startsWith('memory-') ? kind : []));
-  return { cluster, leader, one, other, registerAt, events };
+  return { cluster, leader, one, other, registerAt, events, unlimited };
 }
 
 describe('the memory budget', () => {
@@ -86,6 +87,43 @@ describe('the memory budget', () => {
     expect(accepted).toBe(9);
     cluster.thaw(other);
     expect(await registerAt(other, 100)).toBe('no refusal');
+  });
+
+  it('remembers the capacity of a leader that has failed', async () => {
+    const { cluster, leader, registerAt } = await budgeted();
+    await registerAt(leader, 384);
+    cluster.crash(leader);
+    await cluster.run(10_000);
+    expect(await registerAt(leader, 384)).toBe('OVERLOADED');
+  });
+
+  it('forgets the capacity of a voter that returns without a budget', async () => {
+    const { cluster, other, registerAt, unlimited } = await budgeted();
+    expect(await registerAt(other, 384)).toBe('OVERLOADED');
+    cluster.crash(other);
+    unlimited.add(other);
+    await cluster.start(other);
+    expect(await registerAt(other, 384)).toBe('no refusal');
+  });
+
+  it.each(['holdsTwoStates', 'isRestoring'])('keeps its capacity while it loads a state (%s)', (condition) => {
+    const memory = { budgetBytes: 384 * mib, usedBytes: 100 * mib, measure: () => undefined };
+    const capacities: number[] = [];
+    const guard = new MemoryGuard({
+      memberId: 'b',
+      tickMs: 1_000,
+      memory,
+      consensus: { status: () => ({ core: { leader: 'a' }, peers: [{ memberId: 'a', levels: { max: 10 } }] }) },
+      registry: () => ({ storedBytes: 0, counts: () => ({ services: 0 }) }),
+      report: (_: string, report: { capacityBytes: number }) => capacities.push(report.capacityBytes / mib),
+      holdsTwoStates: () => false,
+      isRestoring: () => false,
+      [condition]: () => capacities.length > 0,
+    } as unknown as MemoryGuardOptions);
+    guard.tick(1);
+    memory.usedBytes = 300 * mib;
+    guard.tick(2);
+    expect(capacities).toEqual([252, 252]);
   });
 
   it('reads the empty report of feature level 9 as full', () => {

@@ -8,12 +8,14 @@ import type { ConsensusPort } from '../consensus/consensus-port.ts';
 import type { ReplicaObserver } from '../events.ts';
 import type { LeaderTask } from '../leader-task.ts';
 
-/** How often an idle member measures, and one with a budget reports to the leader. */
+/** How often an idle member measures, and one with a budget reports. */
 const everyMs = 1_000;
 /** A report expires after this many intervals. */
 const reportLasts = 3;
 /** A silent voter's report lasts this many intervals, so that the state cannot outgrow a restarting voter. */
 const silentReportLasts = 60;
+/** A member without a budget says so this often, since the others may remember its former capacity. */
+const unlimitedReportsMax = 5;
 const measureEveryBytes = 2 * 1024 * 1024;
 
 export const memoryReport: PeerMessage<MemoryReport> = peerMessage('memory report', {
@@ -41,10 +43,12 @@ export interface MemoryGuardOptions {
   readonly observer: ReplicaObserver;
   readonly voters: () => readonly MemberId[];
   readonly registry: () => Registry;
-  /** Notifies the leader, which receives that in `reported`. */
-  readonly report: (leader: MemberId, report: MemoryReport) => void;
+  /** Notifies a voter, which receives that in `reported`. */
+  readonly report: (voter: MemberId, report: MemoryReport) => void;
   /** Whether the member loads a snapshot beside its former state. */
   readonly holdsTwoStates: () => boolean;
+  /** Whether the member replaces a state that it has lost. */
+  readonly isRestoring: () => boolean;
   readonly onFatal: (error: unknown) => void;
 }
 
@@ -74,6 +78,9 @@ export class MemoryGuard implements LeaderTask {
   #own: MemoryShortage | undefined;
   /** The leader that knows `#own`. */
   #reportedTo: MemberId | undefined;
+  #unlimitedReports = 0;
+  /** As last reported; 0: unknown or unlimited. */
+  #capacityBytes = 0;
   #leads = false;
   #isAnyShort = false;
   /** How much the state may grow until it fills another voter. */
@@ -111,7 +118,6 @@ export class MemoryGuard implements LeaderTask {
 
   follow(): void {
     this.#leads = false;
-    this.#capacities.clear();
     this.#othersFreeBytes = Infinity;
     this.#isAnyShort = false;
     this.#limitedBy = undefined;
@@ -139,7 +145,7 @@ export class MemoryGuard implements LeaderTask {
     const isStillFull = known?.shortage === 'full' && isRecent(known.tick);
     if (shortage === 'full' || (shortage === 'short' && !isStillFull)) {
       this.#reports.set(memberId, { shortage, tick: this.#tick });
-    }
+    } else if (known !== undefined && !isRecent(known.tick)) this.#reports.delete(memberId);
     this.#decideIfLeading();
   }
 
@@ -158,8 +164,8 @@ export class MemoryGuard implements LeaderTask {
     const before = this.#own;
     this.#measure();
     if (this.#own === 'full' && this.#options.holdsTwoStates()) this.#options.onFatal(new SnapshotNeedsRestart());
-    else if (this.#leads) this.reported(this.#options.memberId, { shortage: this.#own ?? 'none', capacityBytes: 0 });
     else this.#report(isDue || this.#own !== before);
+    if (this.#leads) this.reported(this.#options.memberId, { shortage: this.#own ?? 'none', capacityBytes: 0 });
   }
 
   #measure(): void {
@@ -180,22 +186,33 @@ export class MemoryGuard implements LeaderTask {
     observer.event({ kind: isNearlyFull ? 'memory-nearly-full' : 'memory-recovered', usedBytes, budgetBytes });
   }
 
+  /** Reports to every voter, since the next leader must know this member's capacity even if it is silent by then. */
   #report(isDue: boolean): void {
+    const { consensus, memberId: self, memory, report, voters } = this.#options;
     const shortage = this.#own ?? 'none';
-    const { budgetBytes = Infinity, usedBytes = 0 } = this.#options.memory ?? {};
-    // A member that has reported a capacity must also report that it no longer has a limit.
-    if (shortage === 'none' && (!isDue || (budgetBytes === Infinity && this.#reportedTo === undefined))) return;
-    const { core, peers } = this.#options.consensus.status();
-    const leader = peers.find(({ memberId }) => memberId === core?.leader);
-    if (leader === undefined || (!isDue && leader.memberId === this.#reportedTo)) return;
-    this.#reportedTo = leader.memberId;
-    // Older versions do not understand the report, or read each one as `full`.
-    if (levelAllows(leader.levels?.max ?? 0, shortage === 'full' ? 'memory-report' : 'history-limit')) {
-      const freeBytes = shortage === 'full' ? -1 : memoryThresholds(budgetBytes).fullBytes - usedBytes;
-      const bytes = Math.max(1, Math.floor(this.#stateBytes() + freeBytes));
-      const capacityBytes = Number.isSafeInteger(bytes) ? bytes : 0;
-      this.#options.report(leader.memberId, { shortage, capacityBytes });
+    if (memory === undefined || (shortage === 'none' && !isDue)) return;
+    if (memory.budgetBytes !== Infinity) this.#unlimitedReports = 0;
+    else if (this.#unlimitedReports >= unlimitedReportsMax) return;
+    const { core, peers } = consensus.status();
+    if (core?.leader === undefined || (!isDue && core.leader === this.#reportedTo)) return;
+    this.#reportedTo = core.leader;
+    this.#unlimitedReports += 1;
+    const capacityBytes = this.#capacity(memory);
+    for (const { levels, memberId } of peers) {
+      const isLeader = memberId === core.leader;
+      if (memberId === self || !(isLeader || voters().includes(memberId))) continue;
+      // Older versions do not understand the report, or read each one as `full`.
+      const feature = isLeader && shortage === 'full' ? 'memory-report' : 'history-limit';
+      if (levelAllows(levels?.max ?? 0, feature)) report(memberId, { shortage, capacityBytes });
     }
+  }
+
+  #capacity({ budgetBytes, usedBytes }: MemoryGauge): number {
+    // A state that is being loaded takes memory before it counts as state.
+    if (this.#options.holdsTwoStates() || this.#options.isRestoring()) return this.#capacityBytes;
+    const freeBytes = this.#own === 'full' ? -1 : memoryThresholds(budgetBytes).fullBytes - usedBytes;
+    const bytes = Math.max(1, Math.floor(this.#stateBytes() + freeBytes));
+    return (this.#capacityBytes = Number.isSafeInteger(bytes) ? bytes : 0);
   }
 
   #decideIfLeading(): void {
@@ -206,7 +223,9 @@ export class MemoryGuard implements LeaderTask {
       if (intervals >= reportLasts && (intervals >= silentReportLasts || !this.#isSilent(id))) this.#reports.delete(id);
     }
     for (const [id, { tick }] of this.#capacities) {
-      if (this.#tick - tick >= silentReportLasts * this.#ticksBetween) this.#capacities.delete(id);
+      const intervals = (this.#tick - tick) / this.#ticksBetween;
+      if (intervals >= silentReportLasts || (intervals >= reportLasts && this.#isOlder(id)))
+        this.#capacities.delete(id);
     }
     const stateBytes = this.#capacities.size > 0 ? this.#stateBytes() : 0;
     const freeBytesOf = (id: MemberId): number => (this.#capacities.get(id)?.bytes ?? Infinity) - stateBytes;
@@ -223,6 +242,12 @@ export class MemoryGuard implements LeaderTask {
   #stateBytes(): number {
     const registry = this.#options.registry();
     return 1.2 * registry.storedBytes + 4_096 * registry.counts().services;
+  }
+
+  /** Whether the member has returned with a version that reports no capacity. */
+  #isOlder(id: MemberId): boolean {
+    const levels = this.#options.consensus.status().peers.find(({ memberId }) => memberId === id)?.levels;
+    return levels !== undefined && !levelAllows(levels.max, 'history-limit');
   }
 
   #isSilent(memberId: MemberId): boolean {

@@ -401,9 +401,10 @@ export class Serving {
       ...times,
       voters: () => this.operations.voters,
       registry: () => this.state.registry,
-      report: (leader, report) =>
-        void queries.request(memberId, this.forwarder, leader, 'memory', memoryReport.encode(report)),
+      report: (voter, report) =>
+        void queries.request(memberId, this.forwarder, voter, 'memory', memoryReport.encode(report)),
       holdsTwoStates: () => this.state.install.isLoading,
+      isRestoring: () => this.state.restore.isOpen,
       onFatal: (error) => this.onFatal(error),
     });
   }
