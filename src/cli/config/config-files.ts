@@ -28,10 +28,16 @@ export function addConfigFiles(config: Command, io: CliIo): void {
       'Sets the keys that a file declares: YAML, JSON, .env, a list for `docker run --env-file`, or what `consul kv ' +
         'export` and `etcdctl get --prefix -w json` write; - is standard input. Values are taken as they are ' +
         'written: 1.10 stays 1.10. Up to 128 changes of 1 MiB are applied atomically. Keys that the file ' +
-        'does not contain are kept.',
+        'does not contain are kept. The format spring is YAML as Spring Boot reads it: the document of a profile ' +
+        'goes to a prefix of its own, such as config/orders,dev/.',
     )
     .option('--prefix <text>', 'prepend this to each key')
-    .addOption(new Option('--format <format>', 'file format; default: inferred from the file name').choices(formats))
+    .addOption(
+      new Option('--format <format>', 'file format; default: inferred from the file name').choices([
+        ...formats,
+        'spring',
+      ]),
+    )
     .option('--dry-run', 'only show what would change')
     .option('--secret', 'show the values only with --reveal from now on')
     .option('--no-schema', noSchemaText)
@@ -51,6 +57,7 @@ A file holds keys with their values, also in groups:
 Examples:
   rollcall config import settings.yaml --dry-run
   rollcall config import .env --prefix web/
+  rollcall config import orders.yml --format spring --prefix config/orders/
   consul kv export | rollcall config import -`,
     )
     .action(async (file: string, flags: ImportFlags) => {

@@ -8,13 +8,13 @@ import { type CliContext, withRetryNotices } from '../context.ts';
 import { exactFlagsOf, keptFlagsOf } from './entry-flags.ts';
 import { CliError } from '../exit-codes.ts';
 import type { JsonFields } from '../output/json-documents.ts';
-import type { KeyFile, KeyFormat } from './key-file.ts';
+import type { ImportFormat, KeyFile } from './key-file.ts';
 import type { FileKey } from './key-parts.ts';
 import { counted } from '../output/render.ts';
 
 export interface ImportFlags {
   readonly prefix?: string;
-  readonly format?: KeyFormat;
+  readonly format?: ImportFormat;
   readonly dryRun?: true;
   readonly reason?: string;
   readonly reveal?: true;

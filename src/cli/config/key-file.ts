@@ -6,6 +6,7 @@ import { readYaml } from '../../base/text/yaml-text.ts';
 import { looksLikeEnv, parseDocker, parseEnv } from './env-text.ts';
 import { exportedKeys } from './foreign-keys.ts';
 import { bytesOf, type FileKey, flagsOf, isGroup, type PlacedKey } from './key-parts.ts';
+import { hasSpringCondition, springKeys } from './spring-keys.ts';
 
 export interface KeyFile {
   readonly keys: readonly FileKey[];
@@ -15,6 +16,8 @@ export interface KeyFile {
 
 /** `docker`: for `docker run --env-file`, which has no quoting. */
 export type KeyFormat = 'yaml' | 'json' | 'env' | 'docker';
+/** `spring`: YAML with lists, empty values and profiles, as Spring Boot reads it. */
+export type ImportFormat = KeyFormat | 'spring';
 
 /** Field names for values that are binary or have attributes. */
 export const valueFields = { value: '$value', base64: '$base64', secret: '$secret', flags: '$flags' } as const;
@@ -33,14 +36,11 @@ export function formatOf(file: string): KeyFormat {
  * @param prefix Prepended to each key.
  * @throws FileError with everything that is wrong.
  */
-export function parseKeys(text: string, file: string, format: KeyFormat, prefix: string): KeyFile {
+export function parseKeys(text: string, file: string, format: ImportFormat, prefix: string): KeyFile {
   const problems: FileProblem[] = [];
   const notes: string[] = [];
-  const parseLines = { env: parseEnv, docker: parseDocker, yaml: undefined, json: undefined }[format];
-  const placed = parseLines?.(text, file) ?? keysOfYaml(text, file, problems, notes);
   const keys = new Map<string, FileKey>();
-  for (const { key: name, problem, ...facts } of placed) {
-    const key = `${prefix}${name}`;
+  for (const { key, problem, ...facts } of placedKeys(text, { file, format, prefix }, problems, notes)) {
     if (!isKey(key)) {
       problems.push(
         problem(`"${key}" is not a valid key; write 1 to ${keyBytesMax} bytes of text without control characters`),
@@ -57,12 +57,26 @@ export function parseKeys(text: string, file: string, format: KeyFormat, prefix:
   return { keys: [...keys.values()], notes };
 }
 
-function keysOfYaml(text: string, file: string, problems: FileProblem[], notes: string[]): PlacedKey[] {
+function placedKeys(
+  text: string,
+  { file, format, prefix }: { readonly file: string; readonly format: ImportFormat; readonly prefix: string },
+  problems: FileProblem[],
+  notes: string[],
+): PlacedKey[] {
+  const prefixed = (each: PlacedKey): PlacedKey => ({ ...each, key: prefix + each.key });
+  if (format === 'env') return parseEnv(text, file).map(prefixed);
+  if (format === 'docker') return parseDocker(text, file).map(prefixed);
   if (looksLikeEnv(text)) {
     const problem = 'looks like a .env file; add --format env, or --format docker if Docker alone reads it';
     throw new FileError([{ file, line: 1, field: '', text: problem }]);
   }
-  return readYaml(text, file, true).flatMap((document) => {
+  const documents = readYaml(text, file, true);
+  if (format === 'spring' || documents.some(hasSpringCondition)) return springKeys(documents, prefix, problems, notes);
+  return keysOfYaml(documents, problems, notes).map(prefixed);
+}
+
+function keysOfYaml(documents: readonly YamlDocument[], problems: FileProblem[], notes: string[]): PlacedKey[] {
+  return documents.flatMap((document) => {
     const { value } = document;
     if (value === null) return [];
     const report = (path: Path, what: string): void => void problems.push(document.problem(path, what));
@@ -73,9 +87,6 @@ function keysOfYaml(text: string, file: string, problems: FileProblem[], notes: 
     return [];
   });
 }
-
-/** Properties that restrict a Spring document to certain profiles or platforms. */
-const springCondition = /^spring\.(?:profiles|config\.activate\.[\w-]+)$/;
 
 type Report = (path: Path, text: string) => void;
 
@@ -90,11 +101,6 @@ function keysOfGroup(
     const at = [...path, name];
     const key = `${parent}${name}`;
     const problem = (text: string): FileProblem => document.problem(at, text);
-    // A mapping is not a condition: `spring.profiles.active` applies to the whole program.
-    if (!isGroup(value) && springCondition.test(at.join('.'))) {
-      report(at, 'limits this document to some instances; put it into a file of its own, without this line');
-      return [];
-    }
     if (typeof value === 'string') return [{ key, value: Buffer.from(value), problem }];
     if (isGroup(value) && Object.keys(value).length > 0) {
       if (Object.keys(value).some((each) => each.startsWith('$'))) {
@@ -103,7 +109,8 @@ function keysOfGroup(
       }
       return keysOfGroup(value, at, key.endsWith('/') ? key : `${key}/`, document, report);
     }
-    if (Array.isArray(value)) report(at, `is a list; write it as one string, such as '["a", "b"]'`);
+    if (Array.isArray(value))
+      report(at, `is a list; write it as one string, such as '["a", "b"]', or add --format spring`);
     else report(at, 'has no value; write "" if it is to be empty');
     return [];
   });

@@ -4,12 +4,12 @@ import { describe, expect, it } from 'vitest';
 import { FileError, textOf } from '../../../src/base/text/file-text.ts';
 import { envValue } from '../../../src/cli/config/env-text.ts';
 import { exportText } from '../../../src/cli/config/export-text.ts';
-import { formatOf, type KeyFormat, parseKeys } from '../../../src/cli/config/key-file.ts';
+import { formatOf, type ImportFormat, type KeyFormat, parseKeys } from '../../../src/cli/config/key-file.ts';
 import type { ConfigEntry } from '../../../src/client/config/config-types.ts';
 import { cases } from '../../kit/project/effort.ts';
 
 /** Parses a file into keys and string values. */
-function read(content: string | Uint8Array, format: KeyFormat = 'yaml', prefix = ''): Record<string, string> {
+function read(content: string | Uint8Array, format: ImportFormat = 'yaml', prefix = ''): Record<string, string> {
   const text = textOf(Buffer.from(content), 'f');
   const { keys } = parseKeys(text, 'f', format, prefix);
   return Object.fromEntries(keys.map(({ key, value }) => [key, Buffer.from(value).toString()]));
@@ -51,6 +51,33 @@ describe('keys in YAML and JSON', () => {
     expect(read(yaml)).toEqual({ 'spring/profiles/active': 'docker', 'spring/profiles.include': 'mysql' });
   });
 
+  it('go to one prefix for each Spring profile', () => {
+    const documents = [
+      'server: { port: 1 }\nhosts: [a, b]',
+      'spring.config.activate.on-profile: dev | test\nserver.port: 2\nlate: 1',
+      'spring: { profiles: [dev] }\nserver: { port: 3 }',
+      'late: 2\nhosts: [c]',
+      '',
+    ];
+    expect(read(documents.join('\n---\n'), 'yaml', 'config/shop/')).toEqual({
+      'config/shop/server/port': '1',
+      'config/shop/hosts[0]': 'c',
+      'config/shop/late': '2',
+      'config/shop,dev/server/port': '3',
+      'config/shop,test/server.port': '2',
+    });
+  });
+
+  it('have lists, brackets and empty values in the format spring', () => {
+    const yaml = 'routes:\n- id: a\n  filters: [x]\ncors:\n  "[/**]": { origins: [] }\npassword:\nnone: {}\n';
+    expect(read(yaml, 'spring')).toEqual({
+      'routes[0]/id': 'a',
+      'routes[0]/filters[0]': 'x',
+      'cors[/**]/origins': '',
+      password: '',
+    });
+  });
+
   it('can be secret, have flags, or be binary', () => {
     const { keys } = parseKeys('a: { $value: x, $secret: true, $flags: 7 }\nb: { $base64: AAE= }', 'f', 'yaml', '');
     expect(keys).toEqual([
@@ -64,11 +91,13 @@ describe('keys in YAML and JSON', () => {
       'port: 1\n---\nspring.config.activate.on-profile: docker\nurl: x\n',
       '3: spring.config.activate.on-profile: limits this document .+',
     ],
-    ['a: 1\nspring:\n  profiles: [a, b]\n', '3: spring.profiles: limits this document .+'],
+    ['a: 1\nspring:\n  profiles: a, b\n', '3: spring.profiles: limits this document .+'],
+    ['spring.config.activate.on-profile: "!dev"\n', '1: .+: is a condition that no prefix can express; .+'],
+    ['spring.config.activate.on-cloud-platform: kubernetes\n', '1: .+: is a condition that no prefix .+'],
     ['a:\n', '1: a: has no value; write "" if it is to be empty'],
     ['a: ~\n', '1: a: has no value; write "" if it is to be empty'],
     ['a: {}\n', '1: a: has no value; write "" if it is to be empty'],
-    ['x: 1\na: [1, 2]\n', `2: a: is a list; write it as one string, such as '["a", "b"]'`],
+    ['x: 1\na: [1, 2]\n', `2: a: is a list; write it as one string, such as '["a", "b"]', or add --format spring`],
     ['a: 1\na: 2\n', '2: a: is a duplicate key; write it once'],
     ['a/b: 1\na:\n  b: 2\n', '3: a.b: a/b appears twice; write it once'],
     ['"a\\tb": 1\n', '1: a\tb: "a\tb" is not a valid key; write 1 to 2048 bytes of text without control characters'],
