@@ -82,8 +82,11 @@ services:
     timeoutMs: 30000
     # The rate limit of this service, over all callers. 0: no limit. Default: 0
     callsPerSecond: 0
-    # What instances get as `Host`. With https, their certificate must name it. Empty: their address. Default: ""
+    # What instances get as `Host`. Empty: their address. Default: ""
     host: ""
+    # With https: the name that is sent in the handshake, and that certificates must have. Empty: `host`, or else either
+    # the instance's address or the service's name. Default: ""
+    serverName: ""
     # For JSON to a gRPC service without server reflection: its proto files. Imports are looked for beside them, and in
     # the folders above. Default: []
     protoFiles: []

@@ -71,6 +71,10 @@ export const gatewaySchema = z.strictObject({
       timeoutMs: wholeNumber(1, 3_600_000, 'ms').default(30_000),
       callsPerSecond: rate(),
       host: z.string().default(''),
+      serverName: z
+        .string()
+        .regex(/^[\w.-]*$/, 'write a host name without a port, such as "pay.example.com"')
+        .default(''),
       protoFiles: z.array(file(), 'write a list of files, such as ["shop.proto"]').default([]),
     }),
     'name each service with its settings, such as `web: {}`',

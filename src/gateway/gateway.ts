@@ -207,14 +207,14 @@ export class Gateway {
     const { clock, config } = this.#options;
     return new Map(
       Object.entries(config.services).map(([name, settings]) => {
-        const { callsPerSecond, host, timeoutMs } = settings;
+        const { callsPerSecond, host, serverName, timeoutMs } = settings;
         const resolver = this.#client.resolver(name, {
           ...resolverOptions(settings),
           viaGateways: true,
           withInstances: true,
         });
         const gate = new RateLimit(callsPerSecond || Infinity, clock);
-        const service = { name, resolver, budget: new RetryBudget(), timeoutMs, gate, host, findHop };
+        const service = { name, resolver, budget: new RetryBudget(), timeoutMs, gate, host, serverName, findHop };
         // An instance may serve both HTTP and gRPC, on different ports.
         const onChange = (): void => calls.update();
         const grpcOptions = { ...resolverOptions(settings), prefer: ['grpc'], viaGateways: true, onChange };

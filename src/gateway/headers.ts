@@ -68,6 +68,8 @@ export interface Forwarded {
   readonly isSecure: boolean;
   /** The `Host` header sent to instances; '': their address. */
   readonly host: string;
+  /** The name in the certificates of instances; see `instanceTls`. */
+  readonly serverName?: string | undefined;
   readonly trustedProxies: readonly Network[];
 }
 

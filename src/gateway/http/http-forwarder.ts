@@ -9,11 +9,12 @@ import type { PickedEndpoint } from '../../client/resolve/resolver-types.ts';
 import { formatHostPort } from '../../daemon/config/config-fields.ts';
 import { headersFor, reachOf } from '../headers.ts';
 import { Attempt, hasBody, type Outcome } from './http-attempt.ts';
+import { type InstanceTls, instanceTls } from './instance-tls.ts';
 
 /** Proxies HTTP requests to instances, streaming bodies in both directions. */
 export class HttpForwarder {
   readonly #clock: Clock;
-  /** Agents by trusted CA; '': Node's default CAs. */
+  /** Agents by what they verify, so that no call reuses a connection that it would reject. */
   readonly #agents = new Map<string, Agent>();
   /** The call that begins next has a new connection. */
   #isNew = false;
@@ -39,17 +40,17 @@ export class HttpForwarder {
     for (const agent of this.#agents.values()) void agent.destroy();
   }
 
-  #agentFor(ca = ''): Agent {
-    const known = this.#agents.get(ca);
+  #agentFor(key: string, tls: InstanceTls & { readonly ca?: string }): Agent {
+    const known = this.#agents.get(key);
     if (known !== undefined) return known;
-    const connector: typeof buildConnector = (options) => buildConnector(ca === '' ? options : { ...options, ca });
+    const connector: typeof buildConnector = (options) => buildConnector({ ...options, ...tls } as typeof options);
     // `node:http` would use far more CPU. Attempts have their own timeout, and bodies have none.
     const agent = forgivingAgent({ Agent, buildConnector: connector }, this.#clock, {
       headersTimeout: 0,
       bodyTimeout: 0,
     });
     this.#agents.set(
-      ca,
+      key,
       agent.on('connect', () => (this.#isNew = true)),
     );
     return agent;
@@ -64,6 +65,11 @@ export class HttpForwarder {
       ? { ...headersFor(request, server, { ...call, host: '' }), ...hop.headers }
       : headersFor(request, server, call);
     const origin = `${protocol === 'https' || hop ? 'https' : 'http'}://${formatHostPort({ host, port })}`;
+    const { name } = call.service;
+    const tls = protocol === 'https' && !hop ? instanceTls(name, call) : undefined;
+    const agent = tls
+      ? this.#agentFor(`service ${name}`, tls)
+      : this.#agentFor(hop?.ca ?? '', hop?.ca ? { ca: hop.ca } : {});
     return new Promise((resolve, reject) => {
       const attempt = new Attempt({
         call,
@@ -76,8 +82,9 @@ export class HttpForwarder {
         reject,
       });
       const body = hasBody(request) ? bodyOf(request, attempt) : null;
-      // Undici also accepts iterables, although its types do not.
-      this.#agentFor(hop?.ca).dispatch({ origin, path, method, headers, body: body as Readable | null }, attempt);
+      // Undici also accepts iterables and a server name, although its types do not.
+      const options = { origin, path, method, headers, body: body as Readable | null, servername: tls?.servername };
+      agent.dispatch(options, attempt);
     });
   }
 

@@ -5,6 +5,7 @@ import type { ResolvedEndpoint } from '../../client/types.ts';
 import { answerHeadBytesMax } from '../../client/resolve/forgiving-socket.ts';
 import { whenConnected } from '../connected.ts';
 import { type Forwarded, type Headers, headersFor } from '../headers.ts';
+import { instanceTls } from './instance-tls.ts';
 
 /** An instance's response, whose body may still be streaming. */
 export interface StreamingResponse {
@@ -25,7 +26,7 @@ export interface SharedCall extends Forwarded {
   readonly path: string;
 }
 
-export function overHttp(call: SharedCall, clock: Clock): Prepare {
+export function overHttp(service: string, call: SharedCall, clock: Clock): Prepare {
   const { path, request } = call;
   const { method = 'GET' } = request;
   const send = (endpoint: ResolvedEndpoint, body: Buffer, signal: AbortSignal): Promise<StreamingResponse> => {
@@ -35,7 +36,8 @@ export function overHttp(call: SharedCall, clock: Clock): Prepare {
     const own = { setHost: false, agent: false, maxHeaderSize: answerHeadBytesMax } as const;
     const options = { ...own, host, port, method, path, headers, signal };
     return new Promise((resolve, reject) => {
-      const upstream = protocol === 'https' ? sendSecurely(options) : sendPlainly(options);
+      const upstream =
+        protocol === 'https' ? sendSecurely({ ...options, ...instanceTls(service, call) }) : sendPlainly(options);
       whenConnected(upstream, clock, () => upstream.end(body));
       upstream.on('error', reject);
       upstream.once('response', (response) => {

@@ -11,6 +11,7 @@ import type { PickedEndpoint } from '../../client/resolve/resolver-types.ts';
 import { whenConnected } from '../connected.ts';
 import { endToEnd, type Forwarded, headersFor, reachOf } from '../headers.ts';
 import { InstanceProblem, timeoutError, Problem } from '../problem.ts';
+import { instanceTls } from './instance-tls.ts';
 import { bodyLimits } from './request-body.ts';
 
 /** A request to switch protocols, for example to WebSocket. */
@@ -86,7 +87,8 @@ function attempt(call: UpgradeCall, server: PickedEndpoint, body: Buffer): Promi
   const send = protocol === 'https' || hop ? sendSecurely : sendPlainly;
   return new Promise((resolve) => {
     const options = { host, port, method, path, headers, setHost: false, agent: false } as const;
-    const upstream = send({ ...options, ...(hop?.ca && { ca: hop.ca }), maxHeaderSize: answerHeadBytesMax });
+    const tls = hop ? hop.ca && { ca: hop.ca } : instanceTls(service.name, call);
+    const upstream = send({ ...options, ...tls, maxHeaderSize: answerHeadBytesMax });
     let [wasSent, isLate] = [false, false];
     whenConnected(upstream, clock, () => {
       wasSent = true;

@@ -28,6 +28,7 @@ export interface ServedService extends CalledService {
   readonly gate: RateLimit;
   /** The `Host` header sent to its instances; '': their address. */
   readonly host: string;
+  readonly serverName?: string;
 }
 
 export interface PlainCall {
@@ -240,8 +241,17 @@ export class GatewayServer {
 
   #forwarded({ path, prefix, service }: ServiceTarget): Forwarded & Pick<HttpCall, 'isServed' | 'path'> {
     const { isSecure, pseudonym, services, trustedProxies } = this.#options;
-    const { host = '' } = services.get(service) ?? {};
-    return { path, prefix, isSecure, pseudonym, host, trustedProxies, isServed: (name) => services.has(name) };
+    const { host = '', serverName } = services.get(service) ?? {};
+    return {
+      path,
+      prefix,
+      isSecure,
+      pseudonym,
+      host,
+      serverName,
+      trustedProxies,
+      isServed: (name) => services.has(name),
+    };
   }
 
   recordOf(call: ConstructorParameters<typeof CallRecord>[1]): CallRecord {

@@ -113,7 +113,7 @@ export class PlainRoutes {
     const shared = { ...call.forwarded(name), request, path };
     const prepare = isGrpcOnly(resolver)
       ? (await grpcJson()).toEach({ ...shared, service: { name, resolver } })
-      : overHttp(shared, clock);
+      : overHttp(name, shared, clock);
     // Fallbacks apply only to single calls. A dispatch stays in the local cluster.
     const endpoints = resolver.endpoints.filter(({ cluster }) => cluster === undefined).toSorted(byId);
     return this.#dispatcher.call({ request, response, endpoints, prepare, timeoutMs, describeFailure });
