@@ -16,16 +16,13 @@ const server = createServer((_request, response) => {
   respond().catch((error) => response.writeHead(502).end(`${String(error)}\n`));
 });
 
-// Listen before you register, and retire before you stop listening.
-const endpoint = { name: 'main', protocol: 'http', address: '127.0.0.1', port: Number(PORT) };
-await once(server.listen(endpoint.port, endpoint.address), 'listening');
+server.listen(Number(PORT), '127.0.0.1');
 const id = process.env['ROLLCALL_ID'] ?? `${service}-${PORT}`;
-const session = client.openSession();
-await session.register({ service, id, version, endpoints: [endpoint] });
+const registration = await client.registerServer(server, { service, id, version });
 process.stdout.write(`registered ${service}/${id}\n`);
 
+// Retire before you stop listening.
 await Promise.race([once(process, 'SIGINT'), once(process, 'SIGTERM')]);
-await session.retire({ service, id }, { timeoutMs: 10_000 });
+await registration.retire();
 await once(server.close(), 'close');
-await session.close();
 client.close();

@@ -7,3 +7,8 @@ export function environmentValue(name: string): string | undefined {
 export function emitWarning(message: string): void {
   process.emitWarning(message, 'RollcallWarning');
 }
+
+/** The name of this runtime, unless it is Node.js. */
+export function otherRuntime(): 'Bun' | 'Deno' | undefined {
+  return (['Bun', 'Deno'] as const).find((name) => name in globalThis);
+}

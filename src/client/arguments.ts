@@ -178,6 +178,9 @@ const instanceFields = {
   moreChecks: listOf(healthCheck),
   consul: text,
 };
+const absentEndpoints: Check = (field) => {
+  throw ClientError.invalidField(field, 'a server has one endpoint; set address, port and protocol, or use a session');
+};
 const registration = objectOf(instanceFields, 'service', 'endpoints');
 const instance = objectOf(instanceFields, 'service', 'id', 'endpoints');
 const conditions = { ifAbsent: flag, ifIncarnation: whole, keepEqual: flag };
@@ -382,6 +385,19 @@ export const checkArguments = {
     'service',
     'id',
     'endpoints',
+  ),
+  server: objectOf(
+    {
+      ...instanceFields,
+      endpoints: absentEndpoints,
+      address: text,
+      port: whole,
+      protocol: text,
+      ttlMs: whole,
+      drainTimeoutMs: whole,
+      onLost: callback,
+    },
+    'service',
   ),
   sessionKey: objectOf(key, 'service', 'id'),
   sessionRetire: objectOf({ timeoutMs: whole, drainTimeoutMs: whole, reason: text, signal }),

@@ -1,4 +1,4 @@
-import { emitWarning, environmentValue } from '../base/system-environment.ts';
+import { emitWarning, environmentValue, otherRuntime } from '../base/system-environment.ts';
 import { misspelt } from '../base/text/nearest-name.ts';
 import { checkArguments } from './arguments.ts';
 import type { ClientOptions } from './client-options.ts';
@@ -55,6 +55,9 @@ export class ClientDefaults {
     this.serviceName = isBare ? `${namespace}/${serviceName}` : serviceName;
     this.startTimeoutMs = startTimeoutMs;
     this.warn = onWarning ?? emitWarning;
+    const runtime = otherRuntime();
+    if (runtime)
+      this.warn(`${runtime} is not supported: fetch neither retries nor avoids unreachable instances; use Node.js`);
     const expected = environmentValue('ROLLCALL_NAMESPACE') ?? defaultNamespace;
     if (namespace !== undefined || expected === defaultNamespace) return;
     this.warn(

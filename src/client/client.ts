@@ -50,6 +50,8 @@ import {
 import { RepeatableWrites } from './calls/repeatable-writes.ts';
 import type { ClientFetchOptions, ResolverOptions } from './resolve/resolver-types.ts';
 import { type ResolverParts, ServiceResolver } from './resolve/service-resolver.ts';
+import type { ListeningServer, ServerOptions, ServerRegistration } from './serve/server-types.ts';
+import { registerServer } from './serve/register-server.ts';
 import type { Session, SessionOptions } from './session/session-types.ts';
 import { Sessions } from './session/sessions.ts';
 import { StreamLanes } from './connection/stream-lanes.ts';
@@ -99,7 +101,8 @@ export class RollcallClient {
   readonly #reporter: CallReporter | undefined;
   readonly #defaults: ClientDefaults;
   readonly #send: SendOrder = (...call) => this.#call(...call);
-  #closed = false;
+  readonly #servers: readonly string[];
+  readonly #closing = new AbortController();
 
   /**
    * Creates a client configured by its environment: ROLLCALL_NAMESPACE, ROLLCALL_ZONE, ROLLCALL_ID and ROLLCALL_CACHE
@@ -122,6 +125,7 @@ export class RollcallClient {
     const clock = (this.#clock = options.clock ?? new SystemClock());
     const random = options.random ?? new SystemRandom();
     const { addresses, given, preferred, spread } = memberOrderOf(options, random);
+    this.#servers = given;
     this.access = new AccessOrders(this.#send, random);
     const connect = (this.#connect = options.connect ?? grpcChannels(options, addresses));
     this.#callTimeoutMs = callTimeoutMs;
@@ -436,6 +440,20 @@ export class RollcallClient {
   }
 
   /**
+   * Registers a server once it listens. Workers that share its port keep one instance while any of them serves. If no
+   * member responds within 3 s, this resolves with a warning and keeps trying. Under `rollcall run`, it does nothing.
+   */
+  async registerServer(server: ListeningServer, options: ServerOptions): Promise<ServerRegistration> {
+    this.#assertOpen();
+    const parts = { clock: this.#clock, closed: this.#closing.signal, defaults: this.#defaults };
+    return registerServer(
+      { ...parts, servers: this.#servers, openSession: this.openSession.bind(this) },
+      server,
+      options,
+    );
+  }
+
+  /**
    * Acquires a lock and holds it until `unlock`, or until this process cannot renew it. Waiters are served in order.
    * Pass `fence` to the protected resource, and stop when `lost` is aborted.
    */
@@ -454,8 +472,8 @@ export class RollcallClient {
    * were not closed before expire with their time to live.
    */
   close(): void {
-    if (this.#closed) return;
-    this.#closed = true;
+    if (this.#closing.signal.aborted) return;
+    this.#closing.abort();
     this.#reporter?.close();
     this.#keepers.close();
     this.#locks.close();
@@ -470,7 +488,7 @@ export class RollcallClient {
   }
 
   #assertOpen(): void {
-    if (this.#closed) throw ClientError.closed('the client');
+    if (this.#closing.signal.aborted) throw ClientError.closed('the client');
   }
 
   async #call<M extends MethodName>(method: M, request: RequestOf<M>, kind: CallKind): Promise<AnswerOf<M>> {

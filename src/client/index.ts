@@ -15,6 +15,7 @@ export type { ConfigView } from './config/config-view.ts';
 export type * from './locks/lock-types.ts';
 export type * from './resolve/resolver-types.ts';
 export type { ServiceResolver } from './resolve/service-resolver.ts';
+export type * from './serve/server-types.ts';
 export type * from './session/session-types.ts';
 export type { OpenTelemetryModule } from './tracing/client-spans.ts';
 export type * from './types.ts';

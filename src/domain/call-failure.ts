@@ -20,7 +20,11 @@ const failures: readonly (readonly [RegExp, string, string])[] = [
   ],
   [/TIMEOUT$/, 'it does not answer in time', 'look at the load and the log of the instance'],
   [/^CERT_(?:HAS_EXPIRED|NOT_YET_VALID)/, 'its certificate is not valid now', 'renew it, or set the clock'],
-  [/ALTNAME_INVALID/, 'its certificate is for another name', 'register a name that the certificate has'],
+  [
+    /ALTNAME_INVALID/,
+    'its certificate is for another name',
+    'register a name that the certificate has, or set serverName',
+  ],
   [/SELF_SIGNED|^UNABLE_TO_/, 'its certificate is of an unknown authority', 'name that in NODE_EXTRA_CA_CERTS'],
   [
     /ALERT_(?:CERTIFICATE_REQUIRED|BAD_CERT)/,

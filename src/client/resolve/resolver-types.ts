@@ -39,10 +39,17 @@ export interface ResolverOptions
 
 export type PickOptions = Wish;
 
-/** The options of Node's `fetch`, plus a hash key. */
+/** The options of Node's `fetch`, plus some for the choice and the names of the instance. */
 export interface FetchOptions extends RequestInit {
   /** With the policy `consistent-hash`: equal keys go to the same instance. */
   readonly key?: string | undefined;
+  /** The `Host` header, for virtual hosts. Default: the instance's address and port. */
+  readonly hostHeader?: string | undefined;
+  /**
+   * With HTTPS: the name that is sent in the handshake, and that the certificate must have. Default: `hostHeader`, or
+   * else either the instance's address or the service's name.
+   */
+  readonly serverName?: string | undefined;
 }
 
 export interface ClientFetchOptions extends FetchOptions {

@@ -435,9 +435,11 @@ export class RegistrySession implements session.Session {
 }
 
 /** Undefined if the operation was not rejected. */
-function rejectionOf({ repeated, kind, key }: Operation, result: OperationResult): ClientError | undefined {
+function rejectionOf({ drainMs, repeated, kind, key }: Operation, result: OperationResult): ClientError | undefined {
   if (result.status !== 'refused') return undefined;
   const { errorReason, errorMessage } = result;
+  // The instance has a new owner, so this process has nothing to retire.
+  if (drainMs !== undefined && errorReason === 'SUPERSEDED') return undefined;
   const message = errorMessage === '' ? `${kind} of ${key} was refused` : errorMessage;
   return withOutcome(ClientError.ofReason(undefined, errorReason, message), repeated);
 }

@@ -122,7 +122,8 @@ export interface Session {
   deregister(key: InstanceKey, options?: SessionDeregisterOptions): Promise<SessionDeregistered>;
   /**
    * Removes one of its instances without losing calls: sets it to `draining`, waits for at least 1 s and until its
-   * watchers have acknowledged that, and deregisters it. Keep serving until this resolves.
+   * watchers have acknowledged that, and deregisters it. Keep serving until this resolves. If another process has taken
+   * the id, it resolves with `existed: false`.
    *
    * Up to 100 calls of one turn wait together, and later calls of the session may wait behind them. Once the wait has
    * begun, `signal` and `timeoutMs` end it: the call rejects, and the instance is deregistered. With older members,

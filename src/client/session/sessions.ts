@@ -6,6 +6,7 @@ import { clientLimits } from '../limits.ts';
 import { OpenSlots } from './open-slots.ts';
 import { RegistrySession, type RegistrySessionOptions } from './registry-session.ts';
 import type { Session, SessionOptions } from './session-types.ts';
+import { withWarnings } from './session-warnings.ts';
 
 /** @internal */
 export interface SessionsOptions
@@ -35,7 +36,7 @@ export class Sessions {
   /** As RollcallClient.openSession. */
   open(options: SessionOptions): Session {
     checkArguments.openSession('', options);
-    const { callTimeoutMs, preferred, random, routes, spread } = this.#options;
+    const { callTimeoutMs, defaults, preferred, random, routes, spread } = this.#options;
     const { ttlMs = clientLimits.sessionTtlMs, signal } = options;
     const { sessionsMax: max, sessionTtlMsMin, sessionTtlMsMax } = clientLimits;
     checkWithin('ttlMs', ttlMs, sessionTtlMsMin, sessionTtlMsMax);
@@ -44,7 +45,7 @@ export class Sessions {
     }
     const session = new RegistrySession({
       ...this.#options,
-      session: options,
+      session: defaults ? withWarnings(options, defaults.warn) : options,
       openSlots: this.#openSlots,
       homeSlots: this.#homeSlots,
       start: spread ? random.below('first-member', preferred || routes.length) : 0,

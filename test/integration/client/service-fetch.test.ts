@@ -1,7 +1,11 @@
 import { once } from 'node:events';
 import { createServer, type RequestListener, type Server } from 'node:http';
+import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
+import { Readable } from 'node:stream';
+import { Agent } from 'undici';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
+import { createCa, issue } from '../../../src/cli/serve/certificate-authority.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { ServiceFetch } from '../../../src/client/resolve/service-fetch.ts';
 import { startRegistry } from '../../../src/testkit/index.ts';
@@ -13,8 +17,8 @@ afterEach(() => {
   for (const server of servers.splice(0)) server.close().closeAllConnections();
 });
 
-async function serve(listener: RequestListener): Promise<number> {
-  const server = createServer(listener).listen(0, '127.0.0.1');
+async function serve(listener: RequestListener, tls?: { cert: string; key: string }): Promise<number> {
+  const server = (tls ? createTlsServer(tls, listener) : createServer(listener)).listen(0, '127.0.0.1');
   servers.push(server);
   await once(server, 'listening');
   return (server.address() as AddressInfo).port;
@@ -136,12 +140,27 @@ describe('an HTTP request to a service', () => {
     expect(failed).toEqual([]);
   });
 
-  it('is not retried if its body is a stream', async () => {
-    const dead = await closedPort();
-    const works = await serve((_, response) => response.end());
-    const body = new Blob(['pay']).stream();
-    const options = { method: 'PUT', body, duplex: 'half' } as const;
-    await expect(serviceAt(dead, works).fetch.call('/', options)).rejects.toThrow('fetch failed');
+  it('is retried with a streamed body only if nothing was sent', async () => {
+    const echo = await serve((request, response) => request.pipe(response));
+    const breaks = await serve((request) => request.socket.destroy());
+    const parts = Array.from({ length: 100 }, (_, i) => Buffer.from(`${i},`));
+    const put = () => ({ method: 'PUT', body: Readable.from(parts), duplex: 'half' }) as const;
+    const response = await serviceAt(await closedPort(), echo).fetch.call('/', put());
+    expect(await response.text()).toBe(parts.join(''));
+    await expect(serviceAt(breaks, echo).fetch.call('/', put())).rejects.toThrow('fetch failed');
+  });
+
+  it('keeps its Host and credentials in a redirect to that host', async () => {
+    const port = await serve(({ headers, url }, response) => {
+      if (url === '/items') response.writeHead(307, { location: `http://${headers.host}/items/` });
+      response.end(`${headers.host} ${headers.authorization}`);
+    });
+    const response = await serviceAt(port).fetch.call('/items', {
+      hostHeader: 'localhost:81',
+      headers: { authorization: 'x' },
+    });
+    expect([response.status, await response.text()]).toEqual([200, 'localhost:81 x']);
+    await expect(serviceAt(port).fetch.call('/', { hostHeader: 'a/b' })).rejects.toMatchObject({ field: 'hostHeader' });
   });
 
   it('is not retried once the retry budget is exhausted', async () => {
@@ -197,5 +216,43 @@ describe('an HTTP request to a service', () => {
     const { fetch } = serviceAt(echo);
     expect(await (await fetch.call('//other.test/a?b=c', {})).text()).toBe('//other.test/a?b=c');
     await expect(fetch.call('http://other.test/', {})).rejects.toThrow('path: must begin with /');
+  });
+});
+
+describe('an HTTPS request to a service', () => {
+  /** Instances with a certificate for one name each, which they respond with. */
+  async function instancesFor(...names: readonly string[]) {
+    const nowMs = Date.now();
+    const ca = await createCa('Test', nowMs);
+    const ports = [];
+    for (const name of names) {
+      const { certificate: cert, key } = await issue(ca, { name, uri: 'rollcall://client/x', hosts: [name], nowMs });
+      ports.push(await serve((_, response) => response.end(name), { cert, key }));
+    }
+    const picked = new PickedService(...ports);
+    picked.endpoints = picked.endpoints.map((each) => ({ ...each, protocol: 'https' }));
+    const dispatcher = new Agent({ connect: { ca: ca.certificate } }) as never;
+    const post = async (service: string, serverName?: string) => {
+      const options = { method: 'POST', body: 'pay', dispatcher, serverName };
+      return (await new ServiceFetch(picked, () => service).call('/', options)).text();
+    };
+    return { post, failed: picked.failed };
+  }
+  const wrongName = { cause: { code: 'ERR_TLS_CERT_ALTNAME_INVALID' } };
+
+  it.each(['127.0.0.1', 'pay'])('accepts a certificate for %s', async (name) => {
+    const { failed, post } = await instancesFor(name);
+    expect([await post('pay'), failed]).toEqual([name, []]);
+  });
+
+  it("does not reuse a connection that was verified for another service's name", async () => {
+    const { post } = await instancesFor('pay');
+    await post('pay');
+    await expect(post('stock')).rejects.toMatchObject(wrongName);
+  });
+
+  it('accepts only the given name, and is retried after a failed handshake', async () => {
+    const { failed, post } = await instancesFor('127.0.0.1', 'pay', 'pay.test');
+    expect([await post('pay', 'pay.test'), failed.length]).toEqual(['pay.test', 2]);
   });
 });

@@ -58,6 +58,13 @@ describe('retire', () => {
     expect(await statuses()).toEqual([]);
   });
 
+  it('succeeds after a takeover, and leaves the instance to its new owner', async () => {
+    const { cluster, session, statuses } = await setUp();
+    await h.open(h.client(cluster.addresses)).register(web('x'));
+    expect(await session.retire(web('x'))).toMatchObject({ existed: false });
+    expect(await statuses()).toEqual(['up']);
+  });
+
   it('splits many calls into valid writes', async () => {
     const { session, statuses } = await setUp();
     const many = Array.from({ length: 101 }, (_, i) => web(`i${i}`));

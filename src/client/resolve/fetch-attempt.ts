@@ -1,0 +1,148 @@
+import { subscribe } from 'node:diagnostics_channel';
+import type { Agent } from 'undici';
+import { isUnavailable } from '../../domain/balance/retries.ts';
+import { callFailure } from '../../domain/call-failure.ts';
+import type { FetchOptions, PickedEndpoint } from './resolver-types.ts';
+import type { StreamedBody } from './streamed-body.ts';
+
+export interface FetchCall extends Pick<FetchOptions, 'hostHeader' | 'serverName'> {
+  readonly path: string;
+  readonly request: RequestInit;
+  /** Replaces the request's body. */
+  readonly body: StreamedBody | undefined;
+}
+
+/** Errors up to the end of the TLS handshake. Every copy of undici reports them, also the program's own. */
+const connectErrors = new WeakSet<object>();
+subscribe('undici:client:connectError', (message) => connectErrors.add(Object((message as Attempt).error) as object));
+
+export interface Attempt {
+  readonly response?: Response;
+  readonly error?: unknown;
+  /** The instance was unreachable or unavailable. */
+  readonly failed: boolean;
+  /** The origin that failed after the instance had responded with a redirect. */
+  readonly redirect?: string | undefined;
+}
+
+/**
+ * Records the origin of each request of one `fetch`, which follows redirects without reporting them in its errors.
+ * Requests for the instance get the call's names, also after a redirect.
+ */
+function dispatcherFor(call: FetchCall, origin: string, shownOrigin: string, origins: string[]): unknown {
+  const { hostHeader: host, request, serverName: servername } = call;
+  const inner = request.dispatcher as unknown as Agent & { readonly isMockActive?: boolean };
+  const renamed = (host ?? servername) === undefined ? undefined : new URL(shownOrigin).origin;
+  const dispatch: Agent['dispatch'] = (options, handler) => {
+    origins.push(String(options.origin));
+    if (origins.at(-1) !== renamed) return inner.dispatch(options, handler);
+    const headers = { ...(options.headers as Record<string, string>), ...(host && { host }) };
+    return inner.dispatch({ ...options, origin, headers, servername } as typeof options, handler);
+  };
+  return { dispatch, isMockActive: inner.isMockActive };
+}
+
+/** Sends the call to one instance. */
+export async function attemptAt(server: PickedEndpoint, call: FetchCall): Promise<Attempt> {
+  const { address, port, protocol } = server;
+  const { body, hostHeader, path, request } = call;
+  const scheme = protocol === 'https' ? 'https' : 'http';
+  const origin = `${scheme}://${address.includes(':') ? `[${address}]` : address}:${port}`;
+  const shownOrigin = hostHeader === undefined ? origin : `${scheme}://${hostHeader}`;
+  // Listen only until the response starts: `cut` is long-lived and must not retain every request.
+  const line = server.cut && new AbortController();
+  const onCut = (): void => line?.abort(server.cut?.reason);
+  server.cut?.addEventListener('abort', onCut);
+  const origins: string[] = [];
+  let attempt: Attempt;
+  try {
+    const sent = { ...request, dispatcher: dispatcherFor(call, origin, shownOrigin, origins) } as RequestInit;
+    if (line) sent.signal = AbortSignal.any([line.signal, request.signal ?? []].flat());
+    if (body) sent.body = body.open();
+    const response = await fetch(shownOrigin + path, sent);
+    attempt = { response, failed: isUnavailable(response.status) };
+  } catch (error) {
+    const isBlocked = isPortBlocked(error);
+    const redirect = isBlocked ? 'a port that fetch never calls' : origins.slice(1).at(-1);
+    attempt =
+      isBlocked && origins.length === 0
+        ? { error: new TypeError(blockedText(server), { cause: error }), failed: true }
+        : { error, redirect, failed: isBlocked || line?.signal.aborted === true || isOfInstance(error, call) };
+  }
+  server.cut?.removeEventListener('abort', onCut);
+  return attempt;
+}
+
+/** Gives the outcome to the resolver. */
+export function report({ done }: PickedEndpoint, { request }: FetchCall, { failed, response }: Attempt): void {
+  done({ failed, erred: (response?.status ?? 0) >= 500, abandoned: !response && request.signal?.aborted === true });
+}
+
+/** Adds an explanation to the cause. Programs compare the message, and the class and fields of the cause, so these stay. */
+export function named({ error, redirect }: Attempt, { address, id, port }: PickedEndpoint, service: string): unknown {
+  if (!(error instanceof TypeError) || error.message !== 'fetch failed') return error;
+  const original = error.cause;
+  if (!(original instanceof Error) || original instanceof DOMException) return error;
+  const { next, what } = callFailure(original);
+  const problem =
+    redirect === undefined
+      ? `${what}; ${next}`
+      : `it redirects to ${redirect}, which fails: ${what}; correct its Location header`;
+  // A copy, because requests on one connection may fail with the same error object.
+  const cause = new Error(`instance ${id} of ${service} at ${address}:${port}: ${problem}`, { cause: original });
+  for (const key of Reflect.ownKeys(original)) {
+    if (!Object.hasOwn(cause, key)) Reflect.set(cause, key, Reflect.get(original, key));
+  }
+  Reflect.setPrototypeOf(cause, Reflect.getPrototypeOf(original));
+  return new TypeError(error.message, { cause });
+}
+
+/** Codes of undici for a request that it does not send. */
+const callerCodes = new Set(['UND_ERR_INVALID_ARG', 'UND_ERR_NOT_SUPPORTED', 'UND_ERR_REQ_CONTENT_LENGTH_MISMATCH']);
+
+/** Whether the failure is the instance's fault, rather than a cancellation or an invalid request. */
+function isOfInstance(error: unknown, { body, request: { signal } }: FetchCall): boolean {
+  // A timeout means that the instance was too slow.
+  if (signal?.aborted === true) return signal.reason instanceof DOMException && signal.reason.name === 'TimeoutError';
+  // Connection failures have a code. Validation errors from fetch, such as an invalid header, have none.
+  const { code, name } = causeOf(error);
+  if (name === 'HTTPParserError') return true;
+  return code !== undefined && !callerCodes.has(code) && body?.hasFailed !== true;
+}
+
+/** The Fetch standard blocks some ports, such as 6000, to keep web pages away from non-HTTP servers. */
+function isPortBlocked(error: unknown): boolean {
+  return causeOf(error).message === 'bad port';
+}
+
+function blockedText({ id, port }: PickedEndpoint): string {
+  return `${id} has port ${port}, which fetch never calls; use another port, or a resolver with node:http`;
+}
+
+interface Cause {
+  readonly code?: string;
+  readonly errors?: readonly unknown[];
+  readonly message?: string;
+  readonly name?: string;
+  readonly syscall?: string;
+}
+
+function causeOf(error: unknown): Cause {
+  return Object((Object(error) as { readonly cause?: unknown }).cause) as Cause;
+}
+
+/** Whether no byte of the request has reached the instance. */
+export function wasNotSent({ error, redirect }: Attempt): boolean {
+  return redirect === undefined && (connectErrors.has(causeOf(error)) || isConnectError(error));
+}
+
+function isConnectError(error: unknown): boolean {
+  const { code, errors, syscall } = causeOf(error);
+  if (errors !== undefined) return errors.every((each) => isConnectError({ cause: each }));
+  return (
+    isPortBlocked(causeOf(error)) ||
+    code === 'UND_ERR_CONNECT_TIMEOUT' ||
+    syscall === 'connect' ||
+    syscall === 'getaddrinfo'
+  );
+}
