@@ -2,7 +2,7 @@
 //
 //   - [Client.Register] and [Client.ListenAndServe] keep an instance registered.
 //   - [Client.Transport] calls other services over HTTP, and the package rollcallgrpc does so over gRPC.
-//   - [Client.Pick] chooses an instance for any other protocol.
+//   - [Client.Pick] chooses an instance for any other protocol, and [Client.Instances] lists them.
 //   - [Settings] follows settings.
 //   - [Client.Lock] acquires a lock.
 //
@@ -31,6 +31,7 @@ type Client struct {
 	cache    *cache.Directory
 	follower *follower
 	http     *http.Transport
+	named    namedTransports
 	name     atomic.Pointer[string] // On the map; nil while unknown.
 	streams  chan struct{}          // A semaphore.
 
@@ -76,6 +77,7 @@ func (c *Client) Close() error {
 	c.cache.Close()
 	c.members.close()
 	c.http.CloseIdleConnections()
+	c.named.closeIdleConnections()
 	return nil
 }
 

@@ -2,7 +2,6 @@ package rollcall
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -56,7 +55,7 @@ func errorOf[T any](_ T, err error) error { return err }
 func isInvalid(t *testing.T, err error, field string) {
 	t.Helper()
 	Is(t, err, ErrInvalidField)
-	typed, _ := errors.AsType[*Error](err)
+	typed, _ := asType[*Error](err)
 	Equal(t, typed.Field, field)
 }
 

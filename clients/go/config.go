@@ -120,12 +120,14 @@ func (c Config) checkAddresses(field string, addresses []string) error {
 		if err != nil || number == 0 || host == "" || strings.ContainsAny(host, " /,") {
 			return invalidField(field, "%q is not an address; write host:port, such as 127.0.0.1:7400", address)
 		}
-		if (c.Token != "" || c.TokenFile != "") && !c.TLS && host != "localhost" && !net.ParseIP(host).IsLoopback() {
+		if (c.Token != "" || c.TokenFile != "") && !c.TLS && !isLoopback(host) {
 			return invalidField(field, "%s would get the token in plaintext; set CA or ROLLCALL_CA", address)
 		}
 	}
 	return nil
 }
+
+func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
 
 func splitAddresses(text string) (addresses []string) {
 	if text != "" {

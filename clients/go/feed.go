@@ -32,7 +32,7 @@ type feed struct {
 	starting context.Context // Ends once the service has an answer or a problem.
 	settle   context.CancelFunc
 	lastUse  atomic.Uint64 // By follower.uses.
-	channels atomic.Int32  // The gRPC channels that prevent its eviction.
+	channels atomic.Int32  // The gRPC channels and watches that prevent its eviction.
 	stale    atomic.Bool   // The follow may start without a leader.
 
 	mu      sync.Mutex
@@ -43,7 +43,8 @@ type feed struct {
 func (f *feed) request(stale bool) *pb.FollowOpen {
 	c, q := f.client, f.query
 	open := &pb.FollowOpen{
-		Prefer: strings.Fields(q.Protocols),
+		WithMetadata: q.WithMetadata,
+		Prefer:       strings.Fields(q.Protocols),
 		Query: &pb.ResolveRequest{
 			Namespace: q.Namespace,
 			Service:   q.Service,
@@ -53,8 +54,8 @@ func (f *feed) request(stale bool) *pb.FollowOpen {
 			Caller:    c.follower.caller,
 		},
 	}
-	if q.Tags != "" || q.Version != "" {
-		open.Query.Filter = &pb.InstanceFilter{Tags: q.TagList(), VersionRange: q.Version}
+	if q.Tags != "" || q.Version != "" || q.Metadata != "" {
+		open.Query.Filter = &pb.InstanceFilter{Tags: q.TagList(), VersionRange: q.Version, Metadata: q.Conditions()}
 	}
 	if name := c.name.Load(); name != nil {
 		open.CallerService = c.config.Namespace + "/" + *name
@@ -66,7 +67,14 @@ func (f *feed) request(stale bool) *pb.FollowOpen {
 }
 
 func (f *feed) cacheKey() string {
-	return fmt.Sprintf("instances %q %q", f.query, f.client.config.Zone)
+	q := f.query
+	// Queries that released versions have keep their key.
+	key := fmt.Sprintf("instances {%q %q %q %q %q %q %q} %q",
+		q.Namespace, q.Service, q.Endpoint, q.Version, q.Cluster, q.Tags, q.Protocols, f.client.config.Zone)
+	if q.Metadata != "" || q.WithMetadata {
+		key += fmt.Sprintf(" %q %t", q.Metadata, q.WithMetadata)
+	}
+	return key
 }
 
 // start limits the wait for the first answer.

@@ -163,7 +163,8 @@ func (l *Lock) acquire(ctx context.Context, o lockOptions) error {
 		var timeout time.Duration
 		if !o.waitEnd.IsZero() {
 			wait := max(0, time.Until(o.waitEnd))
-			request.WaitMs, timeout = new(milliseconds(wait)), wait+attemptTimeout
+			waitMs := milliseconds(wait)
+			request.WaitMs, timeout = &waitMs, wait+attemptTimeout
 		}
 		return m.invoke(ctx, timeout, pb.MethodLock, request, response)
 	})

@@ -12,7 +12,7 @@ import (
 	"rollcall.example/rollcall/internal/routing"
 )
 
-// QueryOption selects the instances for [Client.Pick] and [Client.Transport].
+// QueryOption selects the instances for [Client.Pick], [Client.Instances] and [Client.Transport].
 type QueryOption func(*routing.Query)
 
 // WithNamespace looks for services in another namespace than the client's.
@@ -30,11 +30,37 @@ func WithEndpoint(name string) QueryOption { return func(q *routing.Query) { q.E
 // WithCluster selects the instances of a remote cluster.
 func WithCluster(name string) QueryOption { return func(q *routing.Query) { q.Cluster = name } }
 
+// WithMetadata selects instances that have this pair. Repeat it to require several keys, or to allow several values.
+func WithMetadata(key, value string) QueryOption {
+	return func(q *routing.Query) { q.AddMetadata(key, value) }
+}
+
+// WithServerName makes a transport send this name in the TLS handshake, and require it of certificates.
+func WithServerName(name string) QueryOption { return func(q *routing.Query) { q.Server = name } }
+
+// WithHostHeader makes a transport send this Host header instead of the instance's address and port.
+func WithHostHeader(host string) QueryOption { return func(q *routing.Query) { q.Host = host } }
+
 func queryOf(options []QueryOption) (query routing.Query) {
 	for _, option := range options {
 		option(&query)
 	}
 	return query
+}
+
+func queryFor(service string, options []QueryOption) (routing.Query, error) {
+	query := queryOf(options)
+	query.Service = service
+	if namespace, name, found := strings.Cut(service, "/"); found {
+		if query.Namespace != "" && query.Namespace != namespace {
+			return query, invalidField("Namespace", "%q contradicts %q; name it once", query.Namespace, service)
+		}
+		query.Namespace, query.Service = namespace, name
+	}
+	if query.Names != (routing.Names{}) {
+		return query, invalidField("options", "WithServerName and WithHostHeader apply only to Transport; remove them")
+	}
+	return query, nil
 }
 
 // Target is the endpoint of an instance that was picked for a call.
@@ -59,13 +85,9 @@ func (t Target) HostPort() string { return net.JoinHostPort(t.Address, strconv.I
 func (c *Client) Pick(
 	ctx context.Context, service string, options ...QueryOption,
 ) (target Target, done func(error), err error) {
-	query := queryOf(options)
-	query.Service = service
-	if namespace, name, found := strings.Cut(service, "/"); found {
-		if query.Namespace != "" && query.Namespace != namespace {
-			return Target{}, nil, invalidField("Namespace", "%q contradicts %q; name it once", query.Namespace, service)
-		}
-		query.Namespace, query.Service = namespace, name
+	query, err := queryFor(service, options)
+	if err != nil {
+		return Target{}, nil, err
 	}
 	a, err := c.firstAttempt(ctx, query)
 	if err != nil {
@@ -81,8 +103,12 @@ func (c *Client) Pick(
 		}
 		once.Do(func() { a.service.Done(a.target, a.start, outcome) })
 	}
-	e := a.target.Endpoint
-	return Target{e.Id, e.Address, int(e.Port), e.Protocol, e.Version, e.Zone, e.Cluster}, done, nil
+	return targetOf(a.target), done, nil
+}
+
+func targetOf(t *routing.Target) Target {
+	e := t.Endpoint
+	return Target{e.Id, e.Address, int(e.Port), e.Protocol, e.Version, e.Zone, e.Cluster}
 }
 
 type attempt struct {

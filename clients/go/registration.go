@@ -11,6 +11,8 @@ import (
 	"rollcall.example/rollcall/internal/pb"
 )
 
+const defaultDrainTimeout = 5 * time.Second
+
 // Instance describes one running copy of a service. It needs a service and a port.
 type Instance struct {
 	// Service defaults to Config.Service.
@@ -30,11 +32,30 @@ type Instance struct {
 	Metadata map[string]string
 	// Weight is relative to the other instances, up to 1,000,000. Default: 100.
 	Weight uint32
+	// Down keeps calls away until [Registration.SetUp].
+	Down bool
+	// Check lets the members check the instance. Default: they do not.
+	Check *HealthCheck
 
 	// TTL is how long the instance stays registered after the process dies. Default: 10 s.
 	TTL time.Duration
 	// DrainTimeout limits how long [Registration.Shutdown] waits for callers. Default: 5 s.
 	DrainTimeout time.Duration
+
+	// StopTimeout limits the drain and the wait for open requests together. Default: 20 s more than DrainTimeout.
+	// Only for [Client.ListenAndServe].
+	StopTimeout time.Duration
+	// OnRegistered runs on its own goroutine after the first registration. Only for [Client.ListenAndServe].
+	OnRegistered func(*Registration)
+}
+
+// HealthCheck is an HTTP GET if it has a path. Otherwise it uses the health service of a "grpc" endpoint, or only
+// connects.
+type HealthCheck struct {
+	Path     string
+	Endpoint string        // Default: "main".
+	Interval time.Duration // Default: 10 s.
+	Timeout  time.Duration // Default: 2 s.
 }
 
 // Endpoint is a further port at the address of an [Instance].
@@ -46,19 +67,24 @@ type Endpoint struct {
 
 // Registration keeps an instance registered, and registers it again after an outage.
 type Registration struct {
-	id           string
-	drainTimeout time.Duration
-	incarnation  atomic.Uint64
-	failure      atomic.Pointer[Error] // Why the session is interrupted.
-	retire, end  context.CancelFunc
-	registered   chan struct{}
-	done         chan struct{}
-	err          error // Valid after done.
+	id            string
+	drainTimeout  time.Duration
+	changeTimeout time.Duration
+	changes       changeQueue
+	incarnation   atomic.Uint64
+	failure       atomic.Pointer[Error] // Why the session is interrupted.
+	retire, end   context.CancelFunc
+	registered    chan struct{}
+	done          chan struct{}
+	err           error // Valid after done.
 }
 
 // Register registers an instance whose port already accepts calls, and takes over its id if necessary. The context
 // and Config.StartTimeout limit only this call: the instance stays until [Registration.Shutdown] or [Client.Close].
 func (c *Client) Register(ctx context.Context, instance Instance) (*Registration, error) {
+	if instance.StopTimeout != 0 || instance.OnRegistered != nil {
+		return nil, invalidField("Instance", "StopTimeout and OnRegistered apply only to ListenAndServe; remove them")
+	}
 	ctx, cancel := context.WithTimeout(ctx, c.config.StartTimeout)
 	defer cancel()
 	if ctx.Err() != nil {
@@ -84,9 +110,11 @@ func (c *Client) Register(ctx context.Context, instance Instance) (*Registration
 
 func (c *Client) startRegistration(instance Instance) (*Registration, error) {
 	r := &Registration{
-		drainTimeout: cmp.Or(instance.DrainTimeout, 5*time.Second),
-		registered:   make(chan struct{}),
-		done:         make(chan struct{}),
+		drainTimeout:  cmp.Or(instance.DrainTimeout, defaultDrainTimeout),
+		changeTimeout: c.config.StartTimeout,
+		changes:       changeQueue{added: make(chan struct{}, 1)},
+		registered:    make(chan struct{}),
+		done:          make(chan struct{}),
 	}
 	ttl := cmp.Or(instance.TTL, 10*time.Second)
 	spec, err := c.specOf(instance)
@@ -130,7 +158,35 @@ func (c *Client) specOf(instance Instance) (*pb.InstanceSpec, error) {
 			Name: e.Name, Protocol: cmp.Or(e.Protocol, "http"), Address: instance.Address, Port: uint32(e.Port),
 		})
 	}
-	return spec, cmp.Or(checkService(spec.Service), checkEncoding("Instance", spec))
+	if instance.Down {
+		spec.Status = pb.InstanceStatus_INSTANCE_STATUS_DOWN
+	}
+	return spec, cmp.Or(checkService(spec.Service), instance.Check.addTo(spec), checkEncoding("Instance", spec))
+}
+
+func (h *HealthCheck) addTo(spec *pb.InstanceSpec) error {
+	if h == nil {
+		return nil
+	}
+	for _, d := range []time.Duration{h.Interval, h.Timeout} {
+		if d != 0 && (d < time.Millisecond || d > time.Hour) {
+			return invalidField("Check", "%v is out of range; use a duration such as 5*time.Second", d)
+		}
+	}
+	i := slices.IndexFunc(spec.Endpoints, func(e *pb.Endpoint) bool { return e.Name == cmp.Or(h.Endpoint, "main") })
+	if i < 0 {
+		return invalidField("Check", "there is no endpoint %q; add it to MoreEndpoints", h.Endpoint)
+	}
+	spec.Check = &pb.HealthCheck{
+		Kind: pb.CheckKind_CHECK_KIND_TCP, Endpoint: h.Endpoint, Path: h.Path,
+		IntervalMs: uint32(milliseconds(h.Interval)), TimeoutMs: uint32(milliseconds(h.Timeout)),
+	}
+	if protocol := spec.Endpoints[i].Protocol; h.Path != "" {
+		spec.Check.Kind, spec.Check.Tls = pb.CheckKind_CHECK_KIND_HTTP, protocol == "https"
+	} else if protocol == "grpc" {
+		spec.Check.Kind = pb.CheckKind_CHECK_KIND_GRPC
+	}
+	return nil
 }
 
 // ID returns the id of the instance, which the member may have filled in.
@@ -156,10 +212,10 @@ func (r *Registration) Err() error {
 // Shutdown drains the instance, waits until its callers have acknowledged that, and deregisters it. Keep serving
 // until it returns, and then shut the server down. It returns nil if the instance was already lost.
 //
-// If ctx ends first, or after DrainTimeout and another 10 s, it returns [ErrOutcomeUnknown]. The instance is then
+// If ctx ends first, or after DrainTimeout and another second, it returns [ErrOutcomeUnknown]. The instance is then
 // removed without a wait, or expires.
 func (r *Registration) Shutdown(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, r.drainTimeout+10*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, r.drainTimeout+time.Second)
 	defer cancel()
 	r.retire()
 	select {

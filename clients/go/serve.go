@@ -7,17 +7,23 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"time"
 )
 
-const serverShutdownTimeout = 30 * time.Second
+// With the drain and Close, this fits into the 30 s that Kubernetes allows by default.
+const requestsTimeout = 20 * time.Second
 
 // ListenAndServe listens on server.Addr, registers the instance, and serves until ctx ends. It then retires the
-// instance, and gives open requests 30 s to finish. It serves HTTPS if server.TLSConfig is set.
+// instance, and waits for open requests until StopTimeout. It serves HTTPS if server.TLSConfig is set.
 //
 // The instance's port and address default to the listener's. The server keeps running while the registry is down, and
 // if the instance is lost; only a rejected registration is an error. Under `rollcall run`, it registers nothing.
 func (c *Client) ListenAndServe(ctx context.Context, server *http.Server, instance Instance) error {
+	stopTimeout := cmp.Or(instance.StopTimeout, cmp.Or(instance.DrainTimeout, defaultDrainTimeout)+requestsTimeout)
+	if err := checkDuration("StopTimeout", stopTimeout); err != nil && instance.StopTimeout != 0 {
+		return err
+	}
 	scheme, serve := "http", server.Serve
 	if server.TLSConfig != nil {
 		scheme, serve = "https", func(l net.Listener) error { return server.ServeTLS(l, "", "") }
@@ -37,15 +43,22 @@ func (c *Client) ListenAndServe(ctx context.Context, server *http.Server, instan
 	defer stop()
 	served := make(chan error, 1)
 	go func() { served <- serve(listener); stop() }()
+	// Ends StopTimeout after ctx.
+	stopping, expire := context.WithCancel(context.Background())
+	defer expire()
+	context.AfterFunc(ctx, func() { sleep(stopping, stopTimeout); expire() })
 	if os.Getenv("ROLLCALL_RUN") == "" {
-		err = c.stayRegistered(ctx, instance)
+		c.warnIfUnreachable(instance, address)
+		err = c.stayRegistered(ctx, stopping, instance)
 	} else {
 		<-ctx.Done()
 	}
 
-	ctx, cancel := context.WithTimeout(context.Background(), serverShutdownTimeout)
-	defer cancel()
-	if failure := server.Shutdown(ctx); failure != nil {
+	stop()
+	if failure := server.Shutdown(stopping); errors.Is(failure, context.Canceled) {
+		c.log.Warn("ending open requests; raise StopTimeout, or end streams with http.Server.RegisterOnShutdown")
+		err = errors.Join(err, server.Close())
+	} else if failure != nil {
 		err = errors.Join(err, failure, server.Close())
 	}
 	if failure := <-served; failure != http.ErrServerClosed {
@@ -54,20 +67,40 @@ func (c *Client) ListenAndServe(ctx context.Context, server *http.Server, instan
 	return err
 }
 
+// warnIfUnreachable reports a listener on loopback that is meant for other machines.
+func (c *Client) warnIfUnreachable(instance Instance, bound *net.TCPAddr) {
+	hasRemoteMember := slices.ContainsFunc(c.config.Servers, func(server string) bool {
+		host, _, _ := net.SplitHostPort(server)
+		return !isLoopback(host)
+	})
+	if bound.IP.IsLoopback() && instance.Port == bound.Port && (hasRemoteMember || !isLoopback(instance.Address)) {
+		c.log.Warn("other machines cannot call a server on loopback; remove the host from its Addr",
+			"listens", bound, "registered", instance.Address)
+	}
+}
+
 // stayRegistered retires the instance when ctx ends.
-func (c *Client) stayRegistered(ctx context.Context, instance Instance) error {
+func (c *Client) stayRegistered(ctx, stopping context.Context, instance Instance) error {
 	r, err := c.startRegistration(instance)
 	if err != nil {
 		return err
 	}
 	select {
+	case <-r.registered:
+		if instance.OnRegistered != nil {
+			go instance.OnRegistered(r)
+		}
 	case <-r.done:
-		if !isLoss(r.err) {
+	case <-ctx.Done():
+	}
+	select {
+	case <-r.done:
+		if r.err != nil && !isLoss(r.err) {
 			return r.err
 		}
 		<-ctx.Done()
 	case <-ctx.Done():
-		if err := r.Shutdown(context.Background()); err != nil {
+		if err := r.Shutdown(stopping); err != nil {
 			c.log.Warn("cannot retire the instance; it will expire", "error", err)
 		}
 	}

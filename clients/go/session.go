@@ -6,6 +6,8 @@ import (
 	"errors"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"rollcall.example/rollcall/internal/pb"
 )
 
@@ -25,6 +27,7 @@ type session struct {
 	ending   context.Context // Ends when the session should end at once.
 	drainEnd time.Time
 	retired  bool
+	change   *change // Being written. It outlasts an expiry.
 	sessionState
 }
 
@@ -35,6 +38,7 @@ type sessionState struct {
 	pending                         *pb.SessionOperation // The write of sequence, until its response.
 	held                            bool                 // The instance is registered in this session.
 	notice                          *pb.SessionLost      // A loss that has overtaken the response to the registration.
+	dropped                         bool                 // A write was given up, so only the member knows the last sequence.
 }
 
 func (s *session) run() {
@@ -58,6 +62,9 @@ func (s *session) run() {
 			return
 		case err.Reason == errUnknownSession:
 			s.sessionState = sessionState{}
+		case s.pending.GetUpdate() != nil && (err.Reason == ErrInvalidField || err.Reason == "OVERLOADED" && s.change.mayGrow):
+			s.pending, s.dropped = nil, true
+			s.endChange(err)
 		case !err.Retryable && (s.Incarnation() == 0 || s.retiring.Err() != nil):
 			s.finish(err)
 		}
@@ -123,6 +130,9 @@ func (s *session) attach(ctx context.Context) *Error {
 		case response := <-stream.responses:
 			if opened := response.GetOpened(); opened != nil {
 				s.sessionID, s.clusterID = opened.SessionId, opened.Header.GetClusterId()
+				if s.dropped {
+					s.sequence, s.dropped = opened.LastSequence, false
+				}
 				return s.serve(stream)
 			} else if response.GetGoing() != nil {
 				return stream.member.unreachable("stopping, or without a leader")
@@ -150,6 +160,7 @@ func (s *session) serve(stream *stream[pb.SessionResponse]) *Error {
 		case <-writeTimeout:
 			return stream.member.unreachable("no response to a write")
 		case <-s.ending.Done():
+		case <-s.changes.added:
 		case <-retiring:
 			retiring = nil
 		case <-ping:
@@ -214,21 +225,44 @@ func (s *session) nextOperation() *pb.SessionOperation {
 		return &pb.SessionOperation{Operation: &pb.SessionOperation_Register{Register: register}}
 	}
 	if s.retiring.Err() == nil {
-		return nil
+		return s.nextUpdate()
 	}
 	s.drainEnd = time.Now().Add(s.drainTimeout)
 	retire := &pb.SessionRetire{Key: s.key(), Incarnation: s.Incarnation()}
 	return &pb.SessionOperation{Operation: &pb.SessionOperation_Retire{Retire: retire}}
 }
 
+func (s *session) nextUpdate() *pb.SessionOperation {
+	if s.change == nil {
+		if s.change = s.changes.take(); s.change == nil {
+			return nil
+		}
+	}
+	update := &pb.SessionUpdate{Instance: proto.CloneOf(s.spec)}
+	s.change.apply(update.Instance)
+	return &pb.SessionOperation{Operation: &pb.SessionOperation_Update{Update: update}}
+}
+
+func (s *session) endChange(err error) {
+	s.change.err = err
+	close(s.change.done)
+	s.change = nil
+}
+
 func (s *session) written(m *member, written *pb.SessionWritten) *Error {
 	if len(written.Results) != 1 {
 		return m.unreachable("corrupt response to a write")
 	}
-	result, isRetire := written.Results[0], s.pending.GetRetire() != nil
+	result, isRetire, update := written.Results[0], s.pending.GetRetire() != nil, s.pending.GetUpdate()
+	isRejected := result.Status == pb.SessionResultStatus_SESSION_RESULT_STATUS_REFUSED
 	s.pending = nil
 	switch {
-	case result.Status == pb.SessionResultStatus_SESSION_RESULT_STATUS_REFUSED:
+	case update != nil && isRejected:
+		s.endChange(m.statusError(result.ErrorStatus))
+	case update != nil:
+		s.spec = update.Instance
+		s.endChange(nil)
+	case isRejected:
 		err := m.statusError(result.ErrorStatus)
 		// An older incarnation comes from a restored backup. The id is free again when that expires.
 		isOlder := result.Incarnation != 0 && result.Incarnation < s.Incarnation()

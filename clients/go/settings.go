@@ -2,8 +2,10 @@ package rollcall
 
 import (
 	"context"
+	"crypto/rand"
 	"maps"
 	"sync"
+	"unicode/utf8"
 
 	"rollcall.example/rollcall/internal/pb"
 )
@@ -73,6 +75,18 @@ func Settings[T any](
 		return nil, err
 	}
 	return v, nil
+}
+
+// PutSetting writes a setting, within Config.StartTimeout. A secret stays secret. It checks no schema.
+func (c *Client) PutSetting(ctx context.Context, key, value string) error {
+	if !utf8.ValidString(key) || len(key) > 2048 {
+		return invalidField("key", "use at most 2,048 bytes of UTF-8")
+	}
+	if len(value) > 512<<10 {
+		return invalidField("value", "use at most 512 KiB")
+	}
+	request := &pb.PutConfigRequest{Namespace: c.config.Namespace, Key: key, Value: []byte(value), RequestId: rand.Text()}
+	return c.write(ctx, c.config.StartTimeout, "the write of "+key, pb.MethodPutConfig, request, &pb.PutConfigResponse{})
 }
 
 // Get returns the last valid value, without contacting the registry.

@@ -1,7 +1,7 @@
 package rollcall
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"net"
 	"net/http"
@@ -15,14 +15,19 @@ import (
 // Transport returns a round tripper that sends a request for http://orders/list to an instance of the service orders.
 //
 // If the instance is unreachable, or responds with 502, 503 or 504, up to two others are tried. That requires an
-// idempotent method, an Idempotency-Key header, or a request that was never sent; a body also needs GetBody.
+// idempotent method, an Idempotency-Key header, or a request that was never sent; a sent body also needs GetBody.
+//
+// With HTTPS, a certificate may be for the instance's address or, unless base wraps its [http.Transport], for the
+// service's name.
 //
 // The requests are sent by base. If it is nil, they use no proxy, and a connection may take 1 s.
 func (c *Client) Transport(base http.RoundTripper, options ...QueryOption) http.RoundTripper {
 	if base == nil {
 		base = c.http
 	}
-	return &transport{client: c, base: base, query: queryOf(options)}
+	t := &transport{client: c, base: base, namable: namable(base), query: queryOf(options)}
+	t.names, t.query.Names = t.query.Names, routing.Names{}
+	return t
 }
 
 func newBaseTransport() *http.Transport {
@@ -35,16 +40,23 @@ func newBaseTransport() *http.Transport {
 		IdleConnTimeout:       90 * time.Second,
 		TLSHandshakeTimeout:   10 * time.Second,
 		ExpectContinueTimeout: time.Second,
+		// A NAT may forget a connection, and HTTP/2 would keep using it.
+		HTTP2: &http.HTTP2Config{SendPingTimeout: 3 * time.Second, PingTimeout: 10 * time.Second},
 	}
 }
 
 type transport struct {
-	client *Client
-	base   http.RoundTripper
-	query  routing.Query
+	client  *Client
+	base    http.RoundTripper
+	namable *http.Transport
+	query   routing.Query
+	names   routing.Names
 }
 
-func (t *transport) CloseIdleConnections() { (&http.Client{Transport: t.base}).CloseIdleConnections() }
+func (t *transport) CloseIdleConnections() {
+	(&http.Client{Transport: t.base}).CloseIdleConnections()
+	t.client.named.closeIdleConnections()
+}
 
 func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	if leavesService(request) {
@@ -57,20 +69,19 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 		}
 		return nil, err
 	}
+	s := sender{request: request, host: t.names.Host}
+	defer s.finish()
 	var tried []*routing.Target
 	for {
-		outgoing := addressed(request, a.target)
-		if len(tried) > 0 && request.GetBody != nil {
-			if outgoing.Body, err = request.GetBody(); err != nil {
-				return nil, err
-			}
+		response, err := t.send(&s, a.target)
+		if failure, ok := err.(bodyError); ok {
+			return nil, failure.error
 		}
-		response, err := t.base.RoundTrip(outgoing)
-		outcome := outcomeOf(request, response, err)
+		outcome := outcomeOf(&s, response, err)
 		a.service.Done(a.target, a.start, outcome)
-		if (outcome == routing.Unavailable || outcome == routing.NoResponse) && mayRetry(request, err) {
+		if (outcome == routing.Unavailable || outcome == routing.NoResponse) && mayRetry(&s) {
 			tried, a.start = append(tried, a.target), time.Now()
-			if next := a.service.Retry(a.start, tried); next != nil {
+			if next := a.next(tried, err); next != nil {
 				if a.target = next; err == nil {
 					response.Body.Close()
 				}
@@ -81,11 +92,65 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 			return nil, instanceError{a.target, err}
 		}
 		response.Request = request
+		if response.StatusCode/100 == 3 {
+			keepInService(response, s.scheme(a.target), cmp.Or(s.host, a.target.HostPort))
+		}
 		return response, nil
 	}
 }
 
+// send accepts a certificate for the instance's address or the service's name, unless an option has a name.
+func (t *transport) send(s *sender, target *routing.Target) (*http.Response, error) {
+	if t.namable == nil || s.scheme(target) != "https" {
+		return s.send(t.base, target)
+	}
+	as := func(named bool) (*http.Response, error) {
+		if !named {
+			return s.send(t.base, target)
+		}
+		return s.send(t.client.named.get(t.namable, cmp.Or(t.names.Server, s.request.URL.Host)), target)
+	}
+	named := t.names.Server != "" || target.Named().Load()
+	response, first := as(named)
+	if !s.unsent || t.names.Server != "" || isDialError(first) || isTimeout(first) || !mayRetry(s) {
+		return response, first
+	}
+	response, err := as(!named)
+	if s.unsent {
+		return nil, fmt.Errorf("%w; with the other name: %w", first, err)
+	}
+	target.Named().Store(!named)
+	return response, err
+}
+
+// next gives an only instance a second connection, since a lost SYN is repeated just after the dial timeout.
+func (a attempt) next(tried []*routing.Target, err error) *routing.Target {
+	if targets, _ := a.service.Targets(); len(targets) == 1 && len(tried) == 1 && isDialError(err) && isTimeout(err) {
+		return targets[0]
+	}
+	return a.service.Retry(a.start, tried)
+}
+
+// keepInService makes a redirect to the called instance relative. net/http drops credentials for another host.
+func keepInService(response *http.Response, scheme, host string) {
+	port := ":80"
+	if scheme == "https" {
+		port = ":443"
+	}
+	to, err := url.Parse(response.Header.Get("Location"))
+	if err != nil || to.Scheme != scheme || strings.TrimSuffix(to.Host, port) != strings.TrimSuffix(host, port) {
+		return
+	}
+	if to.Scheme, to.Host, to.Path = "", "", cmp.Or(to.Path, "/"); strings.HasPrefix(to.Path, "//") || to.User != nil {
+		to.Host = response.Request.URL.Host
+	}
+	response.Header.Set("Location", to.String())
+}
+
 func (t *transport) firstAttempt(request *http.Request) (attempt, error) {
+	if t.names.Server != "" && t.namable == nil {
+		return attempt{}, invalidField("base", "WithServerName needs nil, or an *http.Transport without a name or TLS dialer")
+	}
 	query := t.query
 	query.Service, query.Protocols = request.URL.Host, "http https"
 	if request.URL.Scheme == "https" {
@@ -108,23 +173,8 @@ func leavesService(request *http.Request) bool {
 	return first.URL.Host != request.URL.Host
 }
 
-// addressed returns a shallow copy of the request for one target, in a single allocation.
-func addressed(request *http.Request, target *routing.Target) *http.Request {
-	c := &struct {
-		request http.Request
-		url     url.URL
-	}{*request, *request.URL}
-	c.request.URL, c.url.Host = &c.url, target.HostPort
-	if request.Host == request.URL.Host {
-		c.request.Host = ""
-	}
-	if target.Endpoint.Protocol == "https" {
-		c.url.Scheme = "https"
-	}
-	return &c.request
-}
-
-func outcomeOf(request *http.Request, response *http.Response, err error) routing.Outcome {
+func outcomeOf(s *sender, response *http.Response, err error) routing.Outcome {
+	request := s.request
 	switch {
 	case err == nil && response.StatusCode < http.StatusInternalServerError:
 		return routing.Succeeded
@@ -134,17 +184,17 @@ func outcomeOf(request *http.Request, response *http.Response, err error) routin
 		return routing.Erred
 	case isLate(request):
 		return routing.NoResponse
-	case request.Context().Err() != nil || mayBeCallersFault(request, err):
+	case request.Context().Err() != nil || mayBeCallersFault(s, err):
 		return routing.Erred
 	}
 	return routing.NoResponse
 }
 
 // mayBeCallersFault covers invalid requests, for which net/http has no error types, and failures of streamed bodies.
-func mayBeCallersFault(request *http.Request, err error) bool {
+func mayBeCallersFault(s *sender, err error) bool {
 	text := err.Error()
 	return strings.HasPrefix(text, "net/http: invalid ") || strings.Contains(text, "http: ContentLength=") ||
-		hasStreamedBody(request) && !wasNotSent(err)
+		hasStreamedBody(s.request) && !s.unsent && !isDialError(err)
 }
 
 // isLate reads the clock, because http.Client.Timeout may end a request just before its context.
@@ -157,20 +207,24 @@ func hasStreamedBody(request *http.Request) bool {
 	return request.Body != nil && request.Body != http.NoBody && request.GetBody == nil
 }
 
-func wasNotSent(err error) bool {
-	failure, ok := errors.AsType[*net.OpError](err)
-	return ok && failure.Op == "dial"
+func isTimeout(err error) bool {
+	failure, ok := asType[net.Error](err)
+	return ok && failure.Timeout()
 }
 
-func mayRetry(request *http.Request, err error) bool {
-	if request.Context().Err() != nil || isLate(request) || hasStreamedBody(request) {
+func mayRetry(s *sender) bool {
+	request := s.request
+	if request.Context().Err() != nil || isLate(request) {
 		return false
+	}
+	if s.unsent || hasStreamedBody(request) {
+		return s.unsent
 	}
 	switch request.Method {
 	case "", http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace, http.MethodPut, http.MethodDelete:
 		return true
 	}
-	return request.Header.Get("Idempotency-Key") != "" || wasNotSent(err)
+	return request.Header.Get("Idempotency-Key") != ""
 }
 
 // instanceError names the instance in an error of the base transport.
@@ -186,7 +240,4 @@ func (e instanceError) Error() string {
 func (e instanceError) Unwrap() error { return e.cause }
 
 // Timeout serves url.Error, which does not unwrap.
-func (e instanceError) Timeout() bool {
-	failure, ok := errors.AsType[net.Error](e.cause)
-	return ok && failure.Timeout()
-}
+func (e instanceError) Timeout() bool { return isTimeout(e.cause) }

@@ -99,3 +99,47 @@ func TestRedirectsAndHTTPS(t *testing.T) {
 		Equal(t, fmt.Sprint(seen), "[https://[::1]:80/1 https://[::1]:80/2 https://files.invalid/3 https://files.invalid/4]")
 	})
 }
+
+func TestUnreadStreamMovesToAnotherInstance(t *testing.T) {
+	scripted(t, Config{}, func(t *testing.T, n *Network, c *Client) {
+		attempts := 0
+		web := httpClient(n, c, func(r *http.Request) (*http.Response, error) {
+			defer r.Body.Close()
+			if attempts++; attempts == 1 {
+				return nil, &net.OpError{Op: "dial", Err: io.EOF}
+			}
+			return &http.Response{StatusCode: 200, Body: http.NoBody}, errorOf(r.Body.Read(make([]byte, 1)))
+		}, Answer("one", 5, "a", "b"), "http https")
+		body, writer := io.Pipe()
+		written := Async(func() (int, error) { return writer.Write([]byte("ab")) })
+		Check(t, errorOf(web.Post("http://web/", "text/plain", body)))
+		Is(t, errorOf(written()), io.ErrClosedPipe)
+	})
+}
+
+func TestOnlyInstanceGetsASecondConnection(t *testing.T) {
+	scripted(t, Config{}, func(t *testing.T, n *Network, c *Client) {
+		attempts := 0
+		web := httpClient(n, c, func(*http.Request) (*http.Response, error) {
+			attempts++
+			return nil, &net.OpError{Op: "dial", Err: os.ErrDeadlineExceeded}
+		}, Answer("one", 5, "a"), "http https")
+		Is(t, errorOf(web.Get("http://web/")), os.ErrDeadlineExceeded)
+		Equal(t, attempts, 2)
+	})
+}
+
+func TestRedirectToTheInstanceKeepsCredentials(t *testing.T) {
+	scripted(t, Config{}, func(t *testing.T, n *Network, c *Client) {
+		var seen []string
+		web := httpClient(n, c, func(r *http.Request) (*http.Response, error) {
+			seen = append(seen, r.URL.String()+" "+r.Header.Get("Authorization"))
+			location := map[string]string{"/1": "http://a/2?x", "/2": "http://a:80//3", "//3": "http://a:81/4"}[r.URL.Path]
+			return &http.Response{StatusCode: 307, Header: http.Header{"Location": {location}}, Body: http.NoBody, Request: r}, nil
+		}, Answer("one", 5, "a"), "http https")
+		request, _ := http.NewRequest("GET", "http://web/1", nil)
+		request.Header.Set("Authorization", "t")
+		Check(t, errorOf(web.Do(request)))
+		Equal(t, fmt.Sprint(seen), "[http://a:80/1 t http://a:80/2?x t http://a:80//3 t http://a:81/4 ]")
+	})
+}

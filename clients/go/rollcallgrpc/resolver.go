@@ -12,6 +12,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"strings"
 	"sync"
 
 	"google.golang.org/grpc"
@@ -110,10 +111,14 @@ func parseTarget(target resolver.Target) (routing.Query, error) {
 			for _, tag := range values {
 				query.AddTag(tag)
 			}
+		case strings.HasPrefix(key, "metadata."):
+			for _, value := range values {
+				query.AddMetadata(strings.TrimPrefix(key, "metadata."), value)
+			}
 		case fields[key] != nil && len(values) == 1:
 			*fields[key] = values[0]
 		default:
-			return query, invalid("target", "%q is unknown or repeated; use tag, version, endpoint or cluster", key)
+			return query, invalid("target", "%q is unknown or repeated; use tag, metadata.KEY, version, endpoint or cluster", key)
 		}
 	}
 	return query, nil

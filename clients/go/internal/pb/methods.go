@@ -12,5 +12,6 @@ const (
 	MethodReportCalls = "/rollcall.v1.Traffic/ReportCalls"
 	MethodWatchConfig = "/rollcall.v1.Config/Watch"
 	MethodListConfig  = "/rollcall.v1.Config/List"
+	MethodPutConfig   = "/rollcall.v1.Config/Put"
 	MethodLock        = "/rollcall.v1.Locks/Lock"
 )

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"rollcall.example/rollcall/internal/pb"
@@ -28,6 +30,25 @@ type Query struct {
 	Namespace, Service, Endpoint, Version, Cluster string
 	Tags                                           string // Each preceded by a zero byte.
 	Protocols                                      string // The preferred ones, separated by spaces.
+	Metadata                                       string // Required pairs, as an encoded URL query.
+	WithMetadata                                   bool   // Targets carry their metadata.
+	Names                                                 // Options of a transport, which it removes before it follows the query.
+}
+
+// Names are what an HTTP call presents to an instance.
+type Names struct{ Server, Host string }
+
+// AddMetadata requires one more pair.
+func (q *Query) AddMetadata(key, value string) { q.Metadata += "&" + url.Values{key: {value}}.Encode() }
+
+// Conditions returns the required metadata.
+func (q *Query) Conditions() (conditions []*pb.MetadataCondition) {
+	pairs, _ := url.ParseQuery(q.Metadata)
+	for key, values := range pairs {
+		operator := pb.MetadataOperator_METADATA_OPERATOR_IN
+		conditions = append(conditions, &pb.MetadataCondition{Key: key, Operator: operator, Values: values})
+	}
+	return conditions
 }
 
 // AddTag requires one more tag.
@@ -46,6 +67,7 @@ type Target struct {
 	HostPort string
 	Key      string // The same across answers, until the instance registers again.
 	Priority uint32
+	Metadata map[string]string
 
 	share   float64
 	groupID uint32
@@ -53,6 +75,12 @@ type Target struct {
 	group   *group
 	health  *health
 }
+
+// IsLastResort reports whether the target gets calls only if all others fail.
+func (t *Target) IsLastResort() bool { return t.Priority >= lastResort }
+
+// Named remembers across answers whether the target's certificate is for the service's name.
+func (t *Target) Named() *atomic.Bool { return &t.health.named }
 
 // Service holds the targets of one query.
 type Service struct {
@@ -79,7 +107,7 @@ type Service struct {
 // NewService returns a service without an answer.
 func NewService(query Query) *Service {
 	return &Service{
-		selectsRole: query.Tags != "",
+		selectsRole: query.Tags != "" || query.Metadata != "",
 		changed:     make(chan struct{}),
 		retryCredit: initialRetries * callsPerRetry,
 		figures:     map[string]Figures{},
@@ -203,6 +231,7 @@ func targetsOf(answer *pb.FollowResponse) (targets []*Target) {
 			HostPort: hostPort,
 			Key:      fmt.Sprintf("%s/%d", hostPort, t.Incarnation),
 			Priority: t.Priority,
+			Metadata: t.Metadata,
 			share:    float64(max(1, t.Share)),
 			groupID:  t.Group,
 		})

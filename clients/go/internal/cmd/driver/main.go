@@ -74,7 +74,8 @@ func respond(id int, op string, args arguments) {
 		return
 	}
 	failure := object{"message": err.Error()}
-	if typed, ok := errors.AsType[*rollcall.Error](err); ok {
+	var typed *rollcall.Error
+	if errors.As(err, &typed) {
 		failure["reason"] = typed.Reason
 	}
 	emit(object{"id": id, "error": failure})

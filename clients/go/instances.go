@@ -1,0 +1,91 @@
+package rollcall
+
+import (
+	"context"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"rollcall.example/rollcall/internal/routing"
+)
+
+// Listed is a callable instance, at one of its endpoints.
+type Listed struct {
+	Target
+	Weight   uint32
+	Metadata map[string]string
+}
+
+// Instances returns the callable instances of a service in all zones, ordered by id. Only the first call waits for
+// the registry. To obey the shares of routes and zones, use [Client.Pick] instead.
+func (c *Client) Instances(ctx context.Context, service string, options ...QueryOption) ([]Listed, error) {
+	f, err := c.listFeed(ctx, service, options)
+	if err != nil {
+		return nil, err
+	}
+	targets, _ := f.service.Targets()
+	return listed(targets), nil
+}
+
+// WatchInstances calls onChange with the result of [Client.Instances], and again after it has changed. It continues
+// through outages, and returns nil when ctx ends after the first list.
+func (c *Client) WatchInstances(
+	ctx context.Context, service string, onChange func([]Listed), options ...QueryOption,
+) error {
+	f, err := c.listFeed(ctx, service, options)
+	if err != nil {
+		return err
+	}
+	f.channels.Add(1)
+	defer f.channels.Add(-1)
+	var last []Listed
+	for {
+		targets, changed := f.service.Targets()
+		if c.ctx.Err() != nil {
+			return errClosed
+		}
+		if list := listed(targets); !reflect.DeepEqual(list, last) {
+			last = list
+			onChange(listed(targets)) // A copy, which the program may change.
+		}
+		select {
+		case <-changed:
+		case <-c.ctx.Done():
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (c *Client) listFeed(ctx context.Context, service string, options []QueryOption) (*feed, error) {
+	query, err := queryFor(service, options)
+	if err != nil {
+		return nil, err
+	}
+	query.WithMetadata = true
+	f, err := c.follower.feed(query)
+	if err == nil {
+		err = f.wait(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if problem := f.service.Problem(); !f.hasAnswer() {
+		return nil, problem
+	}
+	return f, nil
+}
+
+// listed never returns nil. It has last resorts only if there is nothing else.
+func listed(targets []*routing.Target) []Listed {
+	hasOthers := slices.ContainsFunc(targets, func(t *routing.Target) bool { return !t.IsLastResort() })
+	list := []Listed{}
+	for _, t := range targets {
+		if !hasOthers || !t.IsLastResort() {
+			list = append(list, Listed{targetOf(t), t.Endpoint.Weight, maps.Clone(t.Metadata)})
+		}
+	}
+	slices.SortFunc(list, func(a, b Listed) int { return strings.Compare(a.ID, b.ID) })
+	return list
+}
