@@ -1,14 +1,23 @@
 """An HTTP server that records its requests. The path selects the response."""
 
+import socket
+import ssl
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 
 class Backend(ThreadingHTTPServer):
-    def __init__(self) -> None:
+    def __init__(self, tls: ssl.SSLContext | None = None) -> None:
+        self._tls = tls
+        self.connections = 0
         super().__init__(("127.0.0.1", 0), _Handler)
         self.arrivals: list[tuple[str, str, bytes]] = []
         threading.Thread(target=self.serve_forever, args=(0.01,)).start()
+
+    def get_request(self) -> tuple[socket.socket, object]:
+        connection, peer = super().get_request()
+        self.connections += 1
+        return self._tls.wrap_socket(connection, server_side=True) if self._tls else connection, peer
 
 
 class _Handler(BaseHTTPRequestHandler):
@@ -27,7 +36,7 @@ class _Handler(BaseHTTPRequestHandler):
             self.close_connection = True
             return
         self.send_response(int(self.path[1:]) if self.path[1:].isdigit() else 200)
-        self.send_header("Location", "/moved")
+        self.send_header("Location", f"http://{self.headers['host']}/moved" if self.path == "/308" else "/moved")
         self.send_header("Client-Port", str(self.client_address[1]))
         self.send_header("Content-Length", "0")
         self.end_headers()

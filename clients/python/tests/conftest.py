@@ -2,10 +2,13 @@ import os
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from functools import partial
 
 import pytest
 from backend import Backend
 from scripted import TIMEOUT, Cluster
+from senders import KINDS, Connect, sender
 
 from rollcall_client import Client
 from rollcall_client import _limits as limits
@@ -20,7 +23,7 @@ def _isolated(monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture)
     usual = {name: value for name, value in vars(limits).items() if name.isupper()}
     limits.RESPONSE_TIMEOUT = limits.FOLLOW_SILENCE = limits.SETTINGS_SILENCE = limits.CONNECT_TIMEOUT = 600
     limits.STALE_AFTER = limits.CACHE_AFTER = limits.FIRST_REPORT = 600
-    limits.CLOSE_TIMEOUT = 20
+    limits.CLOSE_TIMEOUT = limits.STOP_GRACE = 20
     limits.BACKOFF_MIN = 0.005
     yield
     vars(limits).update(usual)
@@ -54,3 +57,9 @@ def backend() -> Iterator[Backend]:
     with Backend() as backend:
         yield backend
         backend.shutdown()
+
+
+@pytest.fixture(params=KINDS)
+def connect(request: pytest.FixtureRequest, client: Client) -> Iterator[Connect]:
+    with ExitStack() as stack:
+        yield partial(sender, request.param, client, stack)

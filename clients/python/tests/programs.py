@@ -1,10 +1,10 @@
 """Programs that need a process of their own, for forks and signals."""
 
+import asyncio
 import gc
 import os
 import socket
 import sys
-import time
 
 from rollcall_client import Client
 from rollcall_client import _limits as limits
@@ -25,10 +25,7 @@ def fork(client: Client) -> None:
 
     of_parent = connections()
     if os.fork() == 0:
-        deadline = time.monotonic() + 60
-        while settings.get() != {"reader": "child"}:
-            assert time.monotonic() < deadline
-            time.sleep(0.01)
+        assert settings.get() == {"reader": "child"}
         assert not connections() & of_parent
         assert not lock.held
         lock.release()
@@ -39,6 +36,26 @@ def fork(client: Client) -> None:
     assert connections() == of_parent
     assert lock.held
     registration.retire()
+
+
+def fork_in_outage(client: Client) -> None:
+    limits.RESUME_WAIT = 0
+    settings = client.settings("shop/")
+    client.pick("web")
+    if os.fork() == 0:
+        assert (client.pick("web").target.id, settings.get()) == ("a", {"reader": "parent"})
+    else:
+        assert os.wait()[1] == 0
+
+
+def greenlets(client: Client) -> None:
+    import gevent
+
+    # The member responds only when it has both requests, so neither wait may block the other.
+    hub = gevent.spawn(client.settings, "shop/", parse=lambda _: gevent.get_hub())
+    assert client.pick("web").target.id == "a"
+    assert hub.get().get() is gevent.get_hub()
+    asyncio.run(asyncio.sleep(0))  # Fails if it sees a running loop, like Django's queries.
 
 
 def serve(client: Client) -> None:
@@ -57,5 +74,6 @@ def serve(client: Client) -> None:
 
 if __name__ == "__main__":
     limits.RESPONSE_TIMEOUT = limits.FOLLOW_SILENCE = limits.SETTINGS_SILENCE = limits.STALE_AFTER = 600
+    limits.RESUME_WAIT = limits.STOP_GRACE = limits.CONNECT_TIMEOUT = 60
     with Client(sys.argv[2:], timeout=60) as client:
-        {"fork": fork, "serve": serve}[sys.argv[1]](client)
+        globals()[sys.argv[1]](client)

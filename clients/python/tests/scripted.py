@@ -5,7 +5,7 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from queue import Queue
+from queue import Empty, Queue
 from typing import Any
 
 import grpc
@@ -137,6 +137,19 @@ class Cluster:
         for server in self._servers:
             server.stop(None).wait()
         self._pool.shutdown(wait=False)
+
+
+def serve(cluster: Cluster, *ports: int) -> None:
+    """Calls of any service try the ports in this order."""
+    targets = [target(f"web-{index}", port, priority=index) for index, port in enumerate(ports)]
+
+    def answer(call: Call) -> None:
+        while not call.input_ended:
+            with suppress(Empty):
+                if (request := call.requests.get(timeout=0.1)).HasField("open"):
+                    call.send(follow_id=request.follow_id, targets=targets)
+
+    cluster.automatic["Follow"] = lambda call: threading.Thread(target=answer, args=(call,), daemon=True).start()
 
 
 def written(call: Call, **result: Any) -> Any:

@@ -2,6 +2,7 @@ import asyncio
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import Executor
+from contextvars import ContextVar
 from pathlib import Path
 from queue import Queue
 from typing import Any
@@ -10,7 +11,7 @@ import grpc
 import pytest
 import trustme
 from cryptography import x509
-from scripted import TIMEOUT, Call, Cluster, header, until
+from scripted import TIMEOUT, Call, Cluster, batch, header, until
 
 from rollcall_client import (
     Client,
@@ -225,3 +226,33 @@ def test_a_certificate_must_name_a_member_or_the_host(
         pool.submit(client.pick, "web")
         until(lambda: "CERTIFICATE_VERIFY_FAILED" in caplog.text or not cluster.calls["Follow"].empty())
     assert cluster.calls["Follow"].empty() != accepted
+
+
+def test_the_debug_log_has_no_token(cluster: Cluster, pool: Executor, caplog: pytest.LogCaptureFixture) -> None:
+    caplog.set_level("DEBUG")
+    with Client(cluster.addresses, token="hunter2") as client:
+        pool.submit(client.pick, "web")
+        cluster.take("Follow")
+    assert "hunter2" not in caplog.text
+    assert "hpack" not in caplog.text
+    caplog.clear()
+
+
+def test_an_outage_and_its_end_are_logged_once(
+    client: Client, cluster: Cluster, pool: Executor, caplog: pytest.LogCaptureFixture
+) -> None:
+    pool.submit(client.pick, "web")
+    for _ in range(6):
+        cluster.take("Follow").fail()
+    cluster.answer()
+    assert [each.partition(" (")[0] for each in caplog.messages] == [
+        "no member is available",
+        "a member is available again",
+    ]
+
+
+def test_background_work_is_outside_the_callers_trace(client: Client, cluster: Cluster) -> None:
+    trace = ContextVar("trace", default="none")
+    trace.set("request")
+    cluster.automatic["Watch"] = lambda call: batch(call, "SNAPSHOT", 1)
+    assert client.settings("shop/", parse=lambda _: trace.get()).get() == "none"

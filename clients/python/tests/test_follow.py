@@ -154,3 +154,9 @@ def test_a_corrupt_cache_is_ignored(
         call = cluster.take("Follow")
         call.send(follow_id=stale_follow(call), sequence=1, header=header(4), targets=[target("stale")])
         assert pending.result().target.id == "stale"
+
+
+def test_a_call_with_a_short_timeout_uses_the_cache(cluster: Cluster, cached: Path) -> None:
+    limits.STALE_AFTER = 600
+    with Client(cluster.addresses, cache=cached.parent, timeout=0.05) as client:
+        assert client.pick("web").target.id == "cached"

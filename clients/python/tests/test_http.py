@@ -1,15 +1,13 @@
-import asyncio
 import socket
-import ssl
-from collections.abc import AsyncIterator, Callable, Iterator
 from concurrent.futures import Executor
 from typing import Any
 
 import httpx
+import httpx2
 import pytest
-import requests
 from backend import Backend
-from scripted import TIMEOUT, Cluster, target
+from scripted import TIMEOUT, Cluster, serve
+from senders import FAILURES, TIMEOUTS, Connect, Send
 
 from rollcall_client import (
     Client,
@@ -18,45 +16,10 @@ from rollcall_client import (
 from rollcall_client import _limits as limits
 from rollcall_client import _wire as wire
 
-Send = Callable[..., Any]
-FAILURES = (httpx.TransportError, requests.ConnectionError)
-CONTEXT = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 
-
-@pytest.fixture(params=["httpx", "async", "requests"])
-def send(request: pytest.FixtureRequest, client: Client) -> Iterator[Send]:
-    """Takes the arguments of `httpx.request`. One transport has the default base, and one has its own."""
-    options: dict[str, Any] = {"follow_redirects": True, "timeout": TIMEOUT}
-    if request.param == "requests":
-        with requests.Session() as session:
-            session.mount("http://", client.adapter(services=["web.v2"]))
-            yield lambda *args, content=None, **more: session.request(*args, **{"data": content, **more})
-    elif request.param == "httpx":
-        with httpx.Client(transport=client.transport(services=["web.v2"]), **options) as http:
-            yield http.request
-    else:
-        ahttp = httpx.AsyncClient(
-            transport=client.async_transport(httpx.AsyncHTTPTransport(CONTEXT), services=["web.v2"]), **options
-        )
-        with asyncio.Runner() as runner:
-            yield lambda *args, content=None, **more: runner.run(
-                ahttp.request(*args, content=asynchronous(content), **more)
-            )
-            runner.run(ahttp.aclose())
-
-
-def asynchronous(content: Any) -> Any:
-    async def chunks() -> AsyncIterator[bytes]:
-        for chunk in content:
-            yield chunk
-
-    return chunks() if isinstance(content, Iterator) else content
-
-
-def serve(cluster: Cluster, *ports: int) -> None:
-    """Calls try the ports in this order."""
-    targets = [target(f"web-{index}", port, priority=index) for index, port in enumerate(ports)]
-    cluster.automatic["Follow"] = lambda call: call.send(follow_id=call.take().follow_id, targets=targets)
+@pytest.fixture
+def send(connect: Connect) -> Send:
+    return connect(services=["web.v2"])
 
 
 def test_an_unsent_post_goes_to_another_instance(cluster: Cluster, backend: Backend, send: Send) -> None:
@@ -90,7 +53,7 @@ def test_only_repeatable_requests_are_retried(cluster: Cluster, backend: Backend
 
 def test_a_timeout_is_not_retried(cluster: Cluster, backend: Backend, send: Send) -> None:
     serve(cluster, backend.server_port, backend.server_port)
-    with pytest.raises((httpx.ReadTimeout, requests.ReadTimeout), match="instance web-0"):
+    with pytest.raises(TIMEOUTS, match="instance web-0"):
         send("GET", "http://web/hang", timeout=(TIMEOUT, 0.05))
 
 
@@ -133,3 +96,29 @@ def test_the_url_and_host_follow_the_endpoint(
     pending = pool.submit(httpx.Client(transport=client.transport(echo), timeout=TIMEOUT).get, f"{scheme}://web/")
     cluster.answer(wire.Target(endpoint={"port": 81, **endpoint}))
     assert pending.result().json() == [url, host]
+
+
+def test_host_header_applies_and_its_redirects_stay_in_the_service(
+    cluster: Cluster, backend: Backend, connect: Connect
+) -> None:
+    serve(cluster, backend.server_port)
+    assert str(connect(host_header="users")("GET", "http://user_service/308").url) == "http://user_service/moved"
+    assert [host for host, *_ in backend.arrivals] == ["users", "users"]
+
+
+def test_httpx2_gets_its_own_exception(client: Client, cluster: Cluster) -> None:
+    serve(cluster)
+    with pytest.raises(httpx2.ConnectError, match="cannot call web"):
+        httpx2.Client(transport=client.transport(), timeout=TIMEOUT).get("http://web/")
+
+
+def test_the_default_base_gets_the_whole_url_and_a_large_pool(
+    client: Client, cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def instrumented(base: httpx.HTTPTransport, request: httpx.Request) -> httpx.Response:
+        return httpx.Response(200, json=[str(request.url), base._pool._max_keepalive_connections])
+
+    monkeypatch.setattr(httpx.HTTPTransport, "handle_request", instrumented)
+    serve(cluster, 81)
+    response = httpx.Client(transport=client.transport(), timeout=TIMEOUT).get("http://web/items/7?a=b")
+    assert response.json() == ["http://127.0.0.1:81/items/7?a=b", limits.POOL_SIZE]

@@ -18,11 +18,15 @@ from rollcall_client import (
 from rollcall_client import _limits as limits
 from rollcall_client import _wire as wire
 
+GEVENT = "from gevent import monkey; monkey.patch_all()"
+WITHOUT_FORK_HOOKS = "import asyncio, os, random; os.register_at_fork = lambda **_: None"
+
 
 @contextmanager
-def running(name: str, cluster: Cluster) -> Iterator[subprocess.Popen[str]]:
+def running(name: str, cluster: Cluster, prelude: str = "") -> Iterator[subprocess.Popen[str]]:
     program = str(Path(__file__).with_name("programs.py"))
-    command = [sys.executable, "-Wignore::DeprecationWarning", program, name, *cluster.addresses]
+    code = f"{prelude}\nimport runpy; runpy.run_path({program!r}, run_name='__main__')"
+    command = [sys.executable, "-Wignore::DeprecationWarning", "-c", code, name, *cluster.addresses]
     with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as process:
         try:
             yield process
@@ -30,8 +34,9 @@ def running(name: str, cluster: Cluster) -> Iterator[subprocess.Popen[str]]:
             process.kill()
 
 
-def test_a_forked_child_works_and_leaves_the_parent_alone(cluster: Cluster, backend: Backend) -> None:
-    with running("fork", cluster) as process:
+@pytest.mark.parametrize("prelude", ["", GEVENT, WITHOUT_FORK_HOOKS], ids=["threads", "gevent", "uwsgi"])
+def test_a_forked_child_works_and_leaves_the_parent_alone(cluster: Cluster, backend: Backend, prelude: str) -> None:
+    with running("fork", cluster, prelude) as process:
         session, _ = cluster.open_session()
         written(session, incarnation=1)
         cluster.take("GrantLease").respond(lease_id=3)
@@ -46,6 +51,24 @@ def test_a_forked_child_works_and_leaves_the_parent_alone(cluster: Cluster, back
         assert process.returncode == 0
     assert cluster.calls["Session"].empty()
     assert cluster.calls["RenewLease"].empty()
+
+
+def test_a_child_starts_from_its_parents_data_in_an_outage(cluster: Cluster) -> None:
+    with running("fork_in_outage", cluster) as process:
+        batch(cluster.take("Watch"), "SNAPSHOT", 1, reader="parent")
+        call = cluster.take("Follow")
+        call.send(follow_id=call.take().follow_id, targets=[target("a")])
+        assert "Traceback" not in process.communicate(timeout=TIMEOUT)[1]
+        assert process.returncode == 0
+
+
+def test_greenlets_wait_together_and_see_no_event_loop(cluster: Cluster) -> None:
+    with running("greenlets", cluster, GEVENT) as process:
+        watch, call = cluster.take("Watch"), cluster.take("Follow")
+        batch(watch, "SNAPSHOT", 1)
+        call.send(follow_id=call.take().follow_id, targets=[target("a")])
+        assert process.communicate(timeout=TIMEOUT)[1] == ""
+        assert process.returncode == 0
 
 
 def test_uvicorn_serves_until_the_instance_has_retired(cluster: Cluster) -> None:

@@ -10,6 +10,7 @@ from rollcall_client import (
     Client,
     InvalidArgumentError,
     LostError,
+    OutcomeUnknownError,
     Registration,
 )
 from rollcall_client import _limits as limits
@@ -194,3 +195,14 @@ def test_a_cancelled_registration_ends_its_session(client: Client, cluster: Clus
 
     call = asyncio.run(main())
     until(lambda: call.input_ended)
+
+
+def test_close_does_not_wait_again_after_an_unconfirmed_retirement(
+    client: Client, cluster: Cluster, pool: Executor
+) -> None:
+    registration, call = register(client, cluster, pool)
+    call.fail()
+    cluster.take("Session")
+    limits.STOP_GRACE, limits.CLOSE_TIMEOUT = 0, 600
+    assert isinstance(pool.submit(registration.retire, 0).exception(TIMEOUT / 2), OutcomeUnknownError)
+    pool.submit(client.close).result(TIMEOUT)

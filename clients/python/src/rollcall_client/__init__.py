@@ -2,7 +2,7 @@
 
 from ._balancer import Target
 from ._client import Client
-from ._config import InstanceOptions, QueryOptions
+from ._config import HttpOptions, InstanceOptions, QueryOptions
 from ._errors import (
     AccessError,
     ClosedError,
@@ -25,6 +25,7 @@ __all__ = [
     "AccessError",
     "Client",
     "ClosedError",
+    "HttpOptions",
     "InstanceOptions",
     "InvalidArgumentError",
     "Lifespan",

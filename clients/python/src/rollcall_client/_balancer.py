@@ -52,6 +52,7 @@ class Server:
     share: float = 0
     group: tuple[str, int] = ("", 0)
     kept: bool = False
+    certified_by_name: bool = False
     errors: int = 0
     errors_since: float = 0
     failures: int = 0

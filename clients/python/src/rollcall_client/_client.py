@@ -6,10 +6,22 @@ import asyncio
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, overload
+from typing import TYPE_CHECKING, Any, TypeVar, overload
+
+from typing_extensions import Self, Unpack
 
 from . import _limits as limits
-from ._config import LOCAL_SERVERS, Address, Config, InstanceOptions, QueryOptions, addresses, seconds, text
+from ._config import (
+    LOCAL_SERVERS,
+    Address,
+    Config,
+    HttpOptions,
+    InstanceOptions,
+    QueryOptions,
+    addresses,
+    seconds,
+    text,
+)
 from ._credentials import StrPath, Tls, Token, option
 from ._engine import Core
 from ._errors import LostError
@@ -23,10 +35,10 @@ from ._session import Session
 from ._settings import Settings
 
 if TYPE_CHECKING:
-    from httpx import AsyncBaseTransport, BaseTransport
     from requests.adapters import BaseAdapter
 
-    from .httpx import AsyncTransport, Transport
+    from .aiohttp import Middleware
+    from .httpx import AsyncBase, AsyncTransport, Base, Transport
     from .requests import Adapter
 
 T = TypeVar("T")
@@ -147,19 +159,19 @@ class Client:
         )
 
     def transport(
-        self, base: BaseTransport | None = None, *, services: Sequence[str] = (), **options: Unpack[QueryOptions]
+        self, base: Base | None = None, *, services: Sequence[str] = (), **options: Unpack[HttpOptions]
     ) -> Transport:
-        """Returns a transport for `httpx.Client`, with which `http://orders/` calls an instance of `orders`.
+        """Returns a transport for httpx or httpx2, with which `http://orders/` calls an instance of `orders`.
 
         A host is a service if it has neither a dot nor a port; list services with a dot in `services`. `base` sends
-        the requests, and has the options for TLS and pooling.
+        the requests, and has the options for TLS and pooling. It is a transport, or a function that creates one.
         """
         from .httpx import Transport
 
         return Transport(Services(self._core, services, options), base)
 
     def async_transport(
-        self, base: AsyncBaseTransport | None = None, *, services: Sequence[str] = (), **options: Unpack[QueryOptions]
+        self, base: AsyncBase | None = None, *, services: Sequence[str] = (), **options: Unpack[HttpOptions]
     ) -> AsyncTransport:
         """Like `transport`, for `httpx.AsyncClient`."""
         from .httpx import AsyncTransport
@@ -167,12 +179,18 @@ class Client:
         return AsyncTransport(Services(self._core, services, options), base)
 
     def adapter(
-        self, base: BaseAdapter | None = None, *, services: Sequence[str] = (), **options: Unpack[QueryOptions]
+        self, base: BaseAdapter | None = None, *, services: Sequence[str] = (), **options: Unpack[HttpOptions]
     ) -> Adapter:
-        """Like `transport`, for requests: `session.mount("http://", client.adapter())`."""
+        """Like `transport`, for requests. Mount it for both `http://` and `https://`."""
         from .requests import Adapter
 
         return Adapter(Services(self._core, services, options), base)
+
+    def middleware(self, *, services: Sequence[str] = (), **options: Unpack[HttpOptions]) -> Middleware:
+        """Like `transport`, for aiohttp: `ClientSession(middlewares=[client.middleware()])`."""
+        from .aiohttp import Middleware
+
+        return Middleware(Services(self._core, services, options))
 
     def pick(self, service: str, **options: Unpack[QueryOptions]) -> Pick:
         """Picks the instance for one call of any protocol. Only the first pick of a service waits for a member.

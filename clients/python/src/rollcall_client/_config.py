@@ -17,6 +17,8 @@ _FORMATS = {
     "service": (re.compile(r"[a-z0-9._-]{1,128}"), "1 to 128 of a-z, 0-9, '-', '.' and '_'"),
     "namespace": (re.compile(r"[a-z0-9.-]{1,128}"), "1 to 128 of a-z, 0-9, '-' and '.'"),
     "id": (re.compile(r"[!#-.0-~]{0,256}"), "at most 256 printable ASCII characters, without spaces, '/' and '\"'"),
+    "host_header": (re.compile(r"[A-Za-z0-9._:\[\]-]{0,260}"), "a host with an optional port, such as pay.example.com"),
+    "server_name": (re.compile(r"(?:[A-Za-z0-9_-]{1,63}(?:\.|$)){0,127}"), "a host name, such as pay.example.com"),
     "name": (re.compile(r"[!-~]{1,512}"), "1 to 512 printable ASCII characters, without spaces"),
 }
 _TEXT = (re.compile(r"[^\ud800-\udfff]{0,8192}"), "a string of at most 8,192 characters")
@@ -49,6 +51,15 @@ class QueryOptions(TypedDict, total=False):
     """Only instances with all of these tags."""
     endpoint: str
     """Only endpoints with this name."""
+
+
+class HttpOptions(QueryOptions, total=False):
+    """The keyword arguments for HTTP calls."""
+
+    host_header: str
+    """Default: the service's name, or the host name with which the instance is registered."""
+    server_name: str
+    """The name that certificates must have. Default: the instance's address or the service's name."""
 
 
 class Query(NamedTuple):
@@ -140,7 +151,7 @@ class Config:
         return usual * min(1, self.timeout / limits.SHORT_TIMEOUT)
 
     def query(self, options: QueryOptions, prefer: tuple[str, ...] = ()) -> Query:
-        _reject_unknown(options, QueryOptions.__optional_keys__)
+        _reject_unknown(options, (HttpOptions if prefer else QueryOptions).__optional_keys__)
         return Query(
             text("namespace", options.get("namespace") or self.namespace),
             texts("tags", options.get("tags", ()), 16),

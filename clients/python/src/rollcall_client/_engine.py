@@ -2,23 +2,24 @@
 
 import asyncio
 import os
-import threading
+import sys
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 
 from ._cache import Cache
 from ._config import Config
 from ._errors import ClosedError
 from ._follow import Follower
 from ._members import Members
-from ._runtime import Runtime
+from ._runtime import Runtime, log
+from ._threads import mutex
 
 # By process id, because a lock that another thread holds during a fork stays locked in the child.
-_mutexes: dict[int, threading.RLock] = {}
+_mutexes: dict[int, AbstractContextManager[object]] = {}
 
 
-def process_mutex() -> threading.RLock:
-    return _mutexes.setdefault(os.getpid(), threading.RLock())
+def process_mutex() -> AbstractContextManager[object]:
+    return _mutexes.setdefault(os.getpid(), mutex())
 
 
 class Engine(Runtime):
@@ -61,8 +62,17 @@ class Core:
         with process_mutex():
             if self.closed:
                 raise ClosedError
-            if self._engine is None or self._engine.inherited:
+            if self._engine is None:
+                _warn_if_untested()
                 self._engine = Engine(self.config)
+            elif self._engine.inherited:
+                if self._engine.disown():
+                    log.warning(
+                        "this process was forked without Python's hooks, which is unsafe; under uWSGI, set lazy-apps"
+                    )
+                engine = Engine(self.config)
+                engine.follower.inherit(self._engine.follower)
+                self._engine = engine
                 for resume in list(self.on_fork):
                     resume(self._engine)
             return self._engine
@@ -72,3 +82,10 @@ class Core:
             self.closed = True
         if self._engine and not self._engine.inherited:
             self._engine.close()
+
+
+def _warn_if_untested() -> None:
+    if sys.implementation.name != "cpython":
+        log.warning("this library is not tested on %s; use CPython", sys.implementation.name)
+    if (patcher := sys.modules.get("eventlet.patcher")) and patcher.is_monkey_patched("thread"):
+        log.warning("this library is not tested under eventlet; use gevent or threads")

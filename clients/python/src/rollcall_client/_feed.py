@@ -1,6 +1,5 @@
 """The state of one followed service, which the program's threads share with the background thread."""
 
-import threading
 from collections.abc import Sequence
 from dataclasses import dataclass
 from time import monotonic
@@ -10,6 +9,7 @@ from . import _wire as wire
 from ._balancer import Balancer, Outcome, Server, Target
 from ._config import Query
 from ._errors import NoInstanceError
+from ._threads import mutex
 
 
 @dataclass(slots=True)
@@ -26,7 +26,7 @@ class Feed:
         self.query = query
         self.answer: wire.FollowResponse | None = None
         self.used = monotonic()
-        self._mutex = threading.Lock()
+        self._mutex = mutex()
         self._balancer = Balancer(selects_role=bool(query.tags))
         self._budget = limits.RETRIES_AT_START * limits.CALLS_PER_RETRY
         self._counts: dict[str, Counts] = {}

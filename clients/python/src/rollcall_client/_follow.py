@@ -29,6 +29,7 @@ class _Follow(Feed):
     def __init__(self, service: str, query: Query, path: Path | None) -> None:
         super().__init__(service, query)
         self.path = path
+        self.inherited: wire.FollowResponse | None = None
         self.id = 0
         self.accepts_stale = False
         self.unsaved = False
@@ -53,6 +54,16 @@ class Follower:
         self._leaving: tuple[float, RollcallError] | None = None
         self._hurry = asyncio.Event()
 
+    def inherit(self, parent: "Follower") -> None:
+        """Follows the services of the parent process. It takes none of their locks, which a fork may leave locked."""
+        self.reporter.service = parent.reporter.service
+
+        def resume() -> None:
+            for key, former in parent.feeds.items():
+                self._add(*key).inherited = former.answer or former.inherited
+
+        self._runtime.soon(resume)
+
     def known(self, service: str, query: Query) -> Feed | None:
         """Returns the feed if it has an answer. Any thread may call this."""
         feed = self.feeds.get((service, query))
@@ -61,7 +72,8 @@ class Follower:
     async def first(self, service: str, query: Query, timeout: float | None = None) -> Feed:
         """Starts to follow a service, and waits for its first answer."""
         follow = self.feeds.get((service, query)) or self._add(text("service", service), query)
-        await wait(follow.settled, min(timeout or math.inf, self._config.timeout))
+        if not await wait(follow.settled, min(timeout or math.inf, self._config.timeout)):
+            await self._use_last_known(follow)
         if follow.answer is not None:
             return follow
         if follow.settled.is_set() and follow.error:
@@ -82,13 +94,18 @@ class Follower:
         return follow
 
     async def _fall_back(self, follow: _Follow) -> None:
+        if follow.inherited is not None and not await wait(follow.settled, limits.RESUME_WAIT):
+            await self._use_last_known(follow)
         if await wait(follow.settled, self._config.start_delay(limits.STALE_AFTER)):
             return
         follow.accepts_stale = True
         self._reopen(follow)
         if await wait(follow.settled, self._config.start_delay(limits.CACHE_AFTER - limits.STALE_AFTER)):
             return
-        cached = await self._cache.read(follow.path, wire.FollowResponse)
+        await self._use_last_known(follow)
+
+    async def _use_last_known(self, follow: _Follow) -> None:
+        cached = follow.inherited or await self._cache.read(follow.path, wire.FollowResponse)
         if cached is not None and not follow.settled.is_set():
             log.warning("no member responds; using the cached instances of %s", follow.service)
             follow.update(cached)
@@ -181,6 +198,8 @@ class Follower:
             self._leaving = self._leaving or (monotonic() + limits.FOLLOW_MOVE_AFTER, error)
 
     def _reject(self, follow: _Follow, error: RollcallError) -> None:
+        if follow.answer is None and follow.inherited is not None:
+            follow.update(follow.inherited)
         if follow.answer is not None and (follow.error is None or follow.error.reason != error.reason):
             log.warning("keeping the last instances of %s: %s", follow.service, error)
         follow.error = error

@@ -1,12 +1,14 @@
-"""The rules for HTTP calls, which httpx and requests share."""
+"""The rules for HTTP calls, which all HTTP clients share."""
 
 import os
+import ssl
 from collections.abc import Callable, Container, Sequence
 from time import monotonic
+from urllib.parse import urlsplit
 
 from . import _limits as limits
 from ._balancer import Outcome, Server
-from ._config import QueryOptions, texts
+from ._config import HttpOptions, Query, text, texts
 from ._engine import Core, process_mutex
 from ._feed import Feed
 
@@ -17,10 +19,13 @@ _UNAVAILABLE = frozenset((502, 503, 504))
 class Services:
     """Finds the feed for the host of a URL."""
 
-    def __init__(self, core: Core, dotted: Sequence[str], options: QueryOptions) -> None:
+    def __init__(self, core: Core, dotted: Sequence[str], options: HttpOptions) -> None:
         self._core = core
         self._dotted = frozenset(texts("services", dotted, limits.FOLLOWS_MAX))
-        self._query = core.config.query(options, prefer=("http", "https"))
+        self._plain = core.config.query(options, prefer=("http", "https"))
+        self._secure = core.config.query(options, prefer=("https", "http"))
+        self.host_header = text("host_header", options.get("host_header", ""))
+        self.server_name = text("server_name", options.get("server_name", ""))
         self._pid = os.getpid()
 
     def drop_inherited(self, empty_pool: Callable[[], None]) -> None:
@@ -35,42 +40,80 @@ class Services:
         is_label = "." not in host and ":" not in host and host not in ("", "localhost")
         return port is None and (is_label or host in self._dotted)
 
-    def known(self, service: str) -> Feed | None:
-        return self._core.engine().follower.known(service, self._query)
+    def known(self, scheme: str, service: str) -> Feed | None:
+        return self._core.engine().follower.known(service, self._query(scheme))
 
-    def first(self, service: str, connect: float | None, read: float | None) -> Feed:
+    def first(self, scheme: str, service: str, connect: float | None, read: float | None) -> Feed:
         engine = self._core.engine()
-        return engine.run(engine.follower.first(service, self._query, connect and read and max(connect, read)))
+        return engine.run(engine.follower.first(service, self._query(scheme), connect and read and max(connect, read)))
 
-    async def afirst(self, service: str, connect: float | None, read: float | None) -> Feed:
+    async def afirst(self, scheme: str, service: str, connect: float | None, read: float | None) -> Feed:
         engine = self._core.engine()
-        return await engine.arun(engine.follower.first(service, self._query, connect and read and max(connect, read)))
+        return await engine.arun(
+            engine.follower.first(service, self._query(scheme), connect and read and max(connect, read))
+        )
+
+    def _query(self, scheme: str) -> Query:
+        return self._secure if scheme == "https" else self._plain
 
 
 class Call:
     """The attempts of one request. `responded` and `failed` return whether to try again, at the new `server`."""
 
-    __slots__ = ("_feed", "_headers", "_method", "_replayable", "_started", "_tried", "server")
-
-    def __init__(self, feed: Feed, method: str, headers: Container[str], replayable: bool) -> None:
+    def __init__(
+        self,
+        services: Services,
+        feed: Feed,
+        scheme: str,
+        method: str,
+        headers: Container[str],
+        *,
+        replayable: bool,
+        can_name: bool,
+    ) -> None:
+        """`can_name`: the HTTP client can verify the service's name, and the program has not set a name there."""
+        self._services = services
+        self._scheme = scheme
+        self._can_name = can_name
         self._feed = feed
         self._method = method
         self._headers = headers
         self._replayable = replayable
         self._tried: list[Server] = []
         self._started = monotonic()
-        self.server = feed.pick(self._started)
+        self._aim(feed.pick(self._started))
 
-    def origin(self, scheme: str) -> str:
-        """A request for `https` is never downgraded."""
-        target = self.server.target
-        return f"{'https' if target.protocol == 'https' else scheme}://{target.authority}"
+    def _aim(self, server: Server) -> None:
+        self.server = server
+        # A request for `https` is never downgraded.
+        self._is_tls = "https" in (server.target.protocol, self._scheme)
+        self.origin = f"{'https' if self._is_tls else self._scheme}://{server.target.authority}"
+        self._has_other_name = self._is_tls and self._can_name and not self._services.server_name
+        self._by_name = self._has_other_name and server.certified_by_name
 
     @property
-    def has_host_name(self) -> bool:
-        """Such an instance may be a virtual host, and gets its own name as `Host`."""
-        address = self.server.target.address
-        return ":" not in address and not address.rpartition(".")[2].isdigit()
+    def server_name(self) -> str:
+        """The name to verify in TLS. Empty: the address. Connections must not be shared between names."""
+        if self._by_name:
+            return self._feed.service
+        return self._services.server_name if self._is_tls else ""
+
+    @property
+    def host(self) -> str:
+        """The header `Host`. An instance with a host name may be a virtual host, and gets its own name."""
+        if self._services.host_header:
+            return self._services.host_header
+        target = self.server.target
+        if ":" in target.address or target.address.rpartition(".")[2].isdigit():
+            return self._feed.service
+        return target.authority.removesuffix(":443" if self._is_tls else ":80")
+
+    def redirect(self, location: str) -> str:
+        """A redirect to the called instance stays within the service, and so keeps its credentials and retries."""
+        for origin in (self.origin, f"{urlsplit(self.origin).scheme}://{self.host}"):
+            if location.startswith(f"{origin}/") and not origin.endswith(f"//{self._feed.service}"):
+                return f"{self._scheme}://{self._feed.service}{location.removeprefix(origin)}"
+        return location
 
     def connect_timeout(self, given: float | None) -> float | None:
         """A dead machine does not respond at all, so the wait is short while another instance is left."""
@@ -79,6 +122,7 @@ class Call:
         return limits.CONNECT_TIMEOUT if given is None else min(given, limits.CONNECT_TIMEOUT)
 
     def responded(self, status: int) -> bool:
+        self.server.certified_by_name = self._by_name
         if status in _UNAVAILABLE:
             self._feed.record(self.server, Outcome.UNAVAILABLE, self._started)
             return self._is_repeatable() and self._retry()
@@ -87,9 +131,14 @@ class Call:
 
     def failed(self, error: BaseException, *, sent: bool, timed_out: bool) -> bool:
         """A request that timed out after it was sent is not repeated: the caller's time is used up."""
+        if self._has_other_name and not sent and any(isinstance(each, ssl.SSLError) for each in causes(error)):
+            # A handshake verifies only one name, so the other one needs a second connection.
+            self._has_other_name, self._by_name = False, not self._by_name
+            return True
         self._feed.record(self.server, Outcome.NO_RESPONSE, self._started)
         target = self.server.target
-        error.add_note(f"instance {target.id} at {target.authority}; see `rollcall explain {self._feed.service}`")
+        note = f"instance {target.id} at {target.authority}; see `rollcall explain {self._feed.service}`"
+        vars(error).setdefault("__notes__", []).append(note)  # Python 3.10 has no `add_note`.
         return (not sent or (not timed_out and self._is_repeatable())) and self._retry()
 
     def abandoned(self) -> None:
@@ -101,5 +150,16 @@ class Call:
     def _retry(self) -> bool:
         self._tried.append(self.server)
         if server := self._feed.retry(self._tried):
-            self.server, self._started = server, monotonic()
+            self._started = monotonic()
+            self._aim(server)
         return server is not None
+
+
+def causes(error: BaseException) -> list[BaseException]:
+    """The error and those that it wraps. `__context__` is left out, since it may belong to an earlier request."""
+    found = [error]
+    for outer in found:
+        for inner in (outer.__cause__, getattr(outer, "reason", None), *outer.args):
+            if isinstance(inner, BaseException) and inner not in found:
+                found.append(inner)
+    return found

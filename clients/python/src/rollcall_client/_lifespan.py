@@ -82,9 +82,8 @@ class Lifespan:
 
     async def _is_listening(self) -> bool:
         for address in self._listen:
-            with suppress(OSError, UnicodeError):
-                async with asyncio.timeout(limits.CONNECT_TIMEOUT):
-                    _, writer = await asyncio.open_connection(*address)
+            with suppress(OSError, UnicodeError, asyncio.TimeoutError):
+                _, writer = await asyncio.wait_for(asyncio.open_connection(*address), limits.CONNECT_TIMEOUT)
                 writer.close()
                 return True
         return False

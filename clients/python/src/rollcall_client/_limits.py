@@ -13,7 +13,14 @@ TTL_MIN = 1.0
 TTL_MAX = 86_400.0
 RENEW_RETRY = 0.25
 LOCK_WAIT_MAX = 604_800.0
+
+# Processes and servers
+THREAD_CHECK = 1.0
+GREENLET_POLL = 0.005
+RESUME_WAIT = 0.5  # A forked child waits this long for current data, and then uses its parent's.
 LISTEN_WARNING = 30.0
+WORKER_POLL = 0.2
+STOP_GRACE = 1.0  # For the confirmation of a retirement, after its wait for callers.
 
 # Routing answers and settings
 FOLLOW_SILENCE = 6.0
@@ -29,6 +36,7 @@ KEEP_TARGETS = 600.0
 
 # Calls
 ATTEMPTS_MAX = 3
+POOL_SIZE = 100
 CONNECT_TIMEOUT = 1.0
 CALLS_PER_RETRY = 5
 RETRIES_AT_START = 10

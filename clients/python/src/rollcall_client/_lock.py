@@ -3,7 +3,8 @@
 import asyncio
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from typing import Self
+
+from typing_extensions import Self
 
 from . import _limits as limits
 from ._config import seconds, text

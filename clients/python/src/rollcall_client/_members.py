@@ -26,6 +26,7 @@ class Members:
         self.turn = 0
         self._index = 0
         self._returned = 0
+        self._in_outage = False
         self._connection: Connection | None = None
         if config.preferred and others:
             runtime.soon(lambda: runtime.spawn(self._return_to_preferred()))
@@ -45,6 +46,16 @@ class Members:
     def should_return(self, connection: Connection) -> bool:
         """Whether a preferred member has become available since this connection to another one was made."""
         return connection.turn < self._returned and connection.address not in self._config.preferred
+
+    def report_outage(self, cause: RollcallError) -> None:
+        if not self._in_outage:
+            self._in_outage = True
+            log.warning("no member is available (%s); the client keeps trying, see `rollcall status`", cause)
+
+    def report_success(self) -> None:
+        if self._in_outage:
+            self._in_outage = False
+            log.warning("a member is available again")
 
     def disconnect(self) -> None:
         if self._connection:
@@ -67,7 +78,9 @@ class Members:
             stream = self.open(method, request)
             try:
                 with stream:
-                    return await stream.receive(min(left, retries.timeout(limits.RESPONSE_TIMEOUT)))
+                    response = await stream.receive(min(left, retries.timeout(limits.RESPONSE_TIMEOUT)))
+                self.report_success()
+                return response
             except AccessError:
                 self.disconnect()  # The next connection may find a renewed certificate.
                 raise
@@ -124,6 +137,7 @@ class Retries:
     def reset(self) -> None:
         self._failures = self._timeouts = 0
         self.cause = None
+        self._members.report_success()
 
     def timeout(self, usual: float) -> float:
         return usual * 2.0 ** min(2, self._timeouts // len(self._members.addresses))
@@ -135,6 +149,9 @@ class Retries:
         if self.cause is None or _relevance(error) >= _relevance(self.cause):
             self.cause = error
         self._failures += 1
+        # Each member has failed, and the first one twice: a single broken connection is no outage.
+        if self._failures == len(self._members.addresses) + 1 and isinstance(self.cause, UnavailableError):
+            self._members.report_outage(self.cause)
         self._timeouts += error.reason == "TIMEOUT"
         longest = min(limits.BACKOFF_MAX, limits.BACKOFF_MIN * 2.0 ** min(self.rounds + 1, 16))
         # The long pause comes once in a round, so that dead members do not delay the way to a live one.

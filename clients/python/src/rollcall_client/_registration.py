@@ -1,7 +1,8 @@
 """The program's handle to a registered instance."""
 
 from contextlib import suppress
-from typing import Self
+
+from typing_extensions import Self
 
 from . import _limits as limits
 from ._config import seconds

@@ -5,76 +5,53 @@ import concurrent.futures
 import inspect
 import logging
 import os
-import selectors
-import threading
-import weakref
 from collections.abc import Callable, Coroutine
-from contextlib import suppress
 from contextvars import Context
 from time import monotonic
-from typing import Any, TypeVar, TypeVarTuple
+from typing import Any, TypeVar
 
 from . import _limits as limits
 from ._errors import ClosedError, invalid
+from ._loop import Loop
+from ._threads import Latch, Thread, mutex
 
 T = TypeVar("T")
-Arguments = TypeVarTuple("Arguments")
 log = logging.getLogger("rollcall_client")
-
-
-class _Loop(asyncio.SelectorEventLoop):
-    """Knows its threads and sockets, for close and fork."""
-
-    def __init__(self) -> None:
-        # Unlike epoll, poll has no kernel state that a forked child would share.
-        self.selector: selectors.BaseSelector = getattr(selectors, "PollSelector", selectors.SelectSelector)()
-        self.workers: list[threading.Thread] = []
-        self.connections: weakref.WeakSet[asyncio.Transport] = weakref.WeakSet()
-        super().__init__(self.selector)
-
-    async def create_connection(self, *args: Any, **kwargs: Any) -> Any:
-        transport, protocol = await super().create_connection(*args, **kwargs)
-        self.connections.add(transport)
-        return transport, protocol
-
-    def run_in_executor(
-        self, executor: object, func: Callable[[*Arguments], T], *args: *Arguments
-    ) -> asyncio.Future[T]:
-        """A ThreadPoolExecutor would reject work once the main thread has ended, while other threads still serve."""
-        future: concurrent.futures.Future[T] = concurrent.futures.Future()
-        future.set_running_or_notify_cancel()
-
-        def work() -> None:
-            try:
-                future.set_result(func(*args))
-            except (StopIteration, SystemExit) as error:  # Neither can pass through an asyncio future.
-                wrapped = RuntimeError(f"a callback raised {type(error).__name__}")
-                wrapped.__cause__ = error
-                future.set_exception(wrapped)
-            except Exception as error:
-                future.set_exception(error)
-
-        worker = threading.Thread(target=work, name="rollcall-worker", daemon=True)
-        worker.start()
-        self.workers = [*(each for each in self.workers if each.is_alive()), worker]
-        return asyncio.wrap_future(future, loop=self)
 
 
 class Runtime:
     def __init__(self) -> None:
-        self.inherited = False
+        self._pid = os.getpid()
+        self._disowned = False
         self.stopped = False
-        self.loop = _Loop()
-        self._mutex = threading.RLock()
+        self.loop = Loop()
+        self._mutex = mutex()
         self._tasks: set[asyncio.Task[None]] = set()
         self._stop = asyncio.Event()
-        self._thread = threading.Thread(target=self._main, name="rollcall", daemon=True)
         _running.add(self)
-        self._thread.start()
+        self._thread = Thread("rollcall", self._main)
+
+    @property
+    def inherited(self) -> bool:
+        """Whether it belongs to a parent process. uWSGI forks without Python's hooks, so the process id decides."""
+        return self._disowned or self._pid != os.getpid()
+
+    def disown(self) -> bool:
+        """Call it in a forked child. Returns False if that has happened before."""
+        if self._disowned:
+            return False
+        self._disowned = True
+        self.loop.disown()
+        return True
 
     def run(self, work: Coroutine[Any, Any, T]) -> T:
-        future = self._submit(work)
+        future, done = self._submit(work), Latch()
+        future.add_done_callback(lambda _: done.set())
         try:
+            # The timeouts of the work expire only while its thread runs.
+            while not done.wait(limits.THREAD_CHECK):
+                if (self.inherited or self._thread.ended.is_set) and not done.is_set:
+                    raise ClosedError("the client's thread has ended; create a new client")
             return future.result()
         finally:
             future.cancel()  # After a KeyboardInterrupt.
@@ -91,7 +68,7 @@ class Runtime:
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         """Starts a task that does not retain the context of the request that caused it. Call it on the loop."""
-        task = self.loop.create_task(work, context=Context())
+        task = Context().run(self.loop.create_task, work)
         self._tasks.add(task)
         task.add_done_callback(self._finished)
         return task
@@ -103,8 +80,7 @@ class Runtime:
         self._thread.join()
         deadline = monotonic() + limits.CLOSE_TIMEOUT
         for worker in self.loop.workers:
-            if worker is not threading.current_thread():
-                worker.join(deadline - monotonic())
+            worker.join(deadline - monotonic())
 
     def _submit(self, work: Coroutine[Any, Any, T]) -> concurrent.futures.Future[T]:
         async def guarded() -> T:
@@ -152,14 +128,8 @@ _running: set[Runtime] = set()
 
 
 def _disown_after_fork() -> None:
-    """Replaces the parent's sockets, which the child must neither write to nor keep open."""
     for runtime in _running:
-        if not runtime.inherited:
-            runtime.inherited = True
-            null = os.open(os.devnull, os.O_RDWR)
-            for key in runtime.loop.selector.get_map().values():
-                os.dup2(null, key.fd, inheritable=False)
-            os.close(null)
+        runtime.disown()
 
 
 if hasattr(os, "register_at_fork"):
@@ -167,9 +137,13 @@ if hasattr(os, "register_at_fork"):
 
 
 async def wait(event: asyncio.Event, timeout: float) -> bool:
-    with suppress(TimeoutError):
-        async with asyncio.timeout(timeout):
-            await event.wait()
+    """Avoids `asyncio.wait_for`, which can swallow a cancellation before Python 3.12."""
+    if not event.is_set():
+        waiter = asyncio.create_task(event.wait())
+        try:
+            await asyncio.wait([waiter], timeout=timeout)
+        finally:
+            waiter.cancel()
     return event.is_set()
 
 

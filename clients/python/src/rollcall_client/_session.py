@@ -95,8 +95,8 @@ class Session:
     async def retire(self, timeout: float) -> None:
         self._retire_until = self._retire_until or monotonic() + timeout
         self._wake()
-        if not await wait(self._gone, timeout + self.engine.config.timeout):
-            self.abandon()
+        if not await wait(self._gone, timeout + limits.STOP_GRACE):
+            self.give_up()
             raise timed_out(f"retire {self.spec.service}/{self.spec.id}", self._retries.cause, sent=True)
 
     async def end(self) -> None:
@@ -124,6 +124,11 @@ class Session:
     def abandon(self) -> None:
         self._ending = True
         self.engine.spawn(self.end())
+
+    def give_up(self) -> None:
+        """Like `abandon`, but closing the client does not wait for the members once more."""
+        self.engine.on_close.discard(self.end)
+        self.abandon()
 
     def _wake(self) -> None:
         if self._stream:

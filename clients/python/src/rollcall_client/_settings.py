@@ -4,8 +4,11 @@ import asyncio
 import inspect
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Generic, Self, TypeVar
+from typing import Generic, TypeVar
 
+from typing_extensions import Self
+
+from . import _limits as limits
 from ._config import text
 from ._config_watch import ConfigWatch
 from ._engine import Core, Engine
@@ -40,12 +43,13 @@ class Settings(Generic[T]):
         self._raw: dict[str, str] | None = None
         self._failure: Exception | None = None
         self._started = asyncio.Event()
+        self._current = asyncio.Event()
 
     def get(self) -> T:
-        """Returns the current value, without I/O."""
-        if self._engine.inherited:
+        """Returns the current value, without I/O. Only the first use in a forked child waits briefly for a member."""
+        if (self._engine.inherited or not self._current.is_set()) and self._resume in self._core.on_fork:
             with suppress(ClosedError):
-                self._core.engine()
+                self._core.engine().run(wait(self._current, limits.RESUME_WAIT))
         return self._value
 
     def close(self) -> None:
@@ -70,7 +74,9 @@ class Settings(Generic[T]):
         self._core.on_fork.add(self._resume)
 
     def _resume(self, engine: Engine) -> None:
+        self._current = asyncio.Event()
         self._engine = engine
+        engine.soon(lambda: engine.loop.call_later(limits.RESUME_WAIT, self._current.set))
         engine.soon(self._follow)
 
     def _follow(self) -> ConfigWatch:
@@ -106,6 +112,7 @@ class Settings(Generic[T]):
                 await self._failed(error)
             return
         self._raw = raw
+        self._current.set()
         self._started.set()
         if live:
             self._engine.cache.write(watch.path, snapshot)

@@ -5,13 +5,14 @@ import ssl
 from collections import deque
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Generic, Self, TypeVar
+from typing import Generic, TypeVar
 
 import grpclib.client
 from google.protobuf.message import Message
 from grpclib.const import Cardinality, Status
 from grpclib.encoding.base import StatusDetailsCodecBase
 from grpclib.exceptions import GRPCError, StreamTerminatedError
+from typing_extensions import Self
 
 from ._config import Address
 from ._errors import RollcallError, UnavailableError, from_status

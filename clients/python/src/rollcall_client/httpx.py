@@ -1,100 +1,133 @@
-"""Transports for httpx. Create them with `Client.transport` and `Client.async_transport`."""
+"""Transports for httpx and httpx2. Create them with `Client.transport` and `Client.async_transport`.
+
+The two libraries have the same interface but separate classes, so each request selects the library.
+"""
+
+from __future__ import annotations
 
 import asyncio
-from functools import lru_cache
-
-import httpx
+from collections.abc import Callable
+from functools import cache, lru_cache
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 from ._errors import RollcallError
 from ._feed import Feed
 from ._http import Call, Services
+from ._httpx_pools import Pools, library_of
+
+if TYPE_CHECKING:
+    import httpx
+    import httpx2
+
+    class _Sync(httpx.BaseTransport, httpx2.BaseTransport): ...  # type: ignore[misc]
+
+    class _Async(httpx.AsyncBaseTransport, httpx2.AsyncBaseTransport): ...  # type: ignore[misc]
+
+    Base: TypeAlias = httpx.BaseTransport | httpx2.BaseTransport | Callable[[], "Base"]
+    AsyncBase: TypeAlias = httpx.AsyncBaseTransport | httpx2.AsyncBaseTransport | Callable[[], "AsyncBase"]
+else:
+    try:
+        import httpx
+    except ModuleNotFoundError:
+        import httpx2 as httpx
+    _Sync, _Async = httpx.BaseTransport, httpx.AsyncBaseTransport
 
 __all__ = ["AsyncTransport", "DiscoveryError", "Transport"]
-
-_UNSENT = (httpx.ConnectError, httpx.ConnectTimeout)
-_TIMEOUTS = (httpx.ReadTimeout, httpx.WriteTimeout)
-# Other errors, such as a full pool or an invalid header, are not the instance's fault.
-_FAILURES = (*_UNSENT, *_TIMEOUTS, httpx.NetworkError, httpx.RemoteProtocolError)
-_parsed_origin = lru_cache(maxsize=1024)(httpx.URL)
 
 
 class DiscoveryError(httpx.ConnectError, RollcallError):
     """No instance was found, so nothing was sent. `reason` and `__cause__` say why."""
 
 
-class Transport(httpx.BaseTransport):
+class Transport(_Sync):
     """Sends requests for `http://SERVICE/` to an instance, and all others to their own host."""
 
-    def __init__(self, services: Services, base: httpx.BaseTransport | None) -> None:
+    def __init__(self, services: Services, base: Base | None) -> None:
         self._services = services
-        self._base = base or httpx.HTTPTransport()
-        self._is_default_base = base is None
+        self._pools = Pools(base, "HTTPTransport", services.server_name)
 
-    def handle_request(self, request: httpx.Request) -> httpx.Response:
-        self._services.drop_inherited(self._base.close)
-        service = request.url.host
-        if not self._services.matches(service, request.url.port):
-            return self._base.handle_request(request)
+    def handle_request(self, request: Any) -> Any:
+        services, library, url = self._services, library_of(request.__class__), request.url
+        services.drop_inherited(self.close)
+        if not services.matches(url.host, url.port):
+            return self._pools.get(library).handle_request(request)
         try:
-            call = _begin(self._services.known(service) or self._services.first(service, *_timeouts(request)), request)
+            feed = services.known(url.scheme, url.host) or services.first(url.scheme, url.host, *_timeouts(request))
+            call = _begin(library, services, self._pools, feed, request)
         except RollcallError as error:
-            raise _discovery_error(error, request) from error
+            raise _discovery_error(library, error, request) from error
         while True:
+            base = self._pools.get(library, call.server_name)
             try:
-                response = self._base.handle_request(_addressed(call, request, self._is_default_base))
-            except _FAILURES as error:
-                if not _failed(call, error):
+                response = base.handle_request(_addressed(library, call, request))
+            except library.TransportError as error:
+                if not _failed(library, call, error):
                     raise
             else:
                 if not call.responded(response.status_code):
-                    return response
+                    return _redirected(call, response)
                 response.close()
 
     def close(self) -> None:
-        self._base.close()
+        for base in self._pools.all():
+            base.close()
 
 
-class AsyncTransport(httpx.AsyncBaseTransport):
+class AsyncTransport(_Async):
     """Like `Transport`, for asyncio."""
 
-    def __init__(self, services: Services, base: httpx.AsyncBaseTransport | None) -> None:
+    def __init__(self, services: Services, base: AsyncBase | None) -> None:
         self._services = services
-        self._base = base or httpx.AsyncHTTPTransport()
-        self._is_default_base = base is None
+        self._pools = Pools(base, "AsyncHTTPTransport", services.server_name)
 
-    async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
-        service = request.url.host
-        if not self._services.matches(service, request.url.port):
-            return await self._base.handle_async_request(request)
+    async def handle_async_request(self, request: Any) -> Any:
+        services, library, url = self._services, library_of(request.__class__), request.url
+        if not services.matches(url.host, url.port):
+            return await self._pools.get(library).handle_async_request(request)
         try:
-            feed = self._services.known(service) or await self._services.afirst(service, *_timeouts(request))
-            call = _begin(feed, request)
+            feed = services.known(url.scheme, url.host)
+            feed = feed or await services.afirst(url.scheme, url.host, *_timeouts(request))
+            call = _begin(library, services, self._pools, feed, request)
         except RollcallError as error:
-            raise _discovery_error(error, request) from error
+            raise _discovery_error(library, error, request) from error
         while True:
+            base = self._pools.get(library, call.server_name)
             try:
-                response = await self._base.handle_async_request(_addressed(call, request, self._is_default_base))
-            except _FAILURES as error:
-                if not _failed(call, error):
+                response = await base.handle_async_request(_addressed(library, call, request))
+            except library.TransportError as error:
+                if not _failed(library, call, error):
                     raise
             except asyncio.CancelledError:
                 call.abandoned()
                 raise
             else:
                 if not call.responded(response.status_code):
-                    return response
+                    return _redirected(call, response)
                 await response.aclose()
 
     async def aclose(self) -> None:
-        await self._base.aclose()
+        for base in self._pools.all():
+            await base.aclose()
 
 
-def _begin(feed: Feed, request: httpx.Request) -> Call:
-    return Call(feed, request.method, request.headers, isinstance(request.stream, httpx.ByteStream))
+def _begin(library: Any, services: Services, pools: Pools, feed: Feed, request: httpx.Request) -> Call:
+    return Call(
+        services,
+        feed,
+        request.url.scheme,
+        request.method,
+        request.headers,
+        replayable=isinstance(request.stream, library.ByteStream),
+        can_name=pools.can_name and "sni_hostname" not in request.extensions,
+    )
 
 
-def _failed(call: Call, error: Exception) -> bool:
-    return call.failed(error, sent=not isinstance(error, _UNSENT), timed_out=isinstance(error, _TIMEOUTS))
+def _failed(library: Any, call: Call, error: Exception) -> bool:
+    unsent = isinstance(error, library.ConnectError | library.ConnectTimeout)
+    timed_out = isinstance(error, library.ReadTimeout | library.WriteTimeout)
+    broken = isinstance(error, library.NetworkError | library.RemoteProtocolError)
+    # Other errors, such as a full pool or an invalid header, are not the instance's fault.
+    return (unsent or timed_out or broken) and call.failed(error, sent=not unsent, timed_out=timed_out)
 
 
 def _timeouts(request: httpx.Request) -> tuple[float | None, float | None]:
@@ -102,27 +135,40 @@ def _timeouts(request: httpx.Request) -> tuple[float | None, float | None]:
     return timeouts.get("connect"), timeouts.get("read")
 
 
-def _addressed(call: Call, request: httpx.Request, is_default_base: bool) -> httpx.Request:
+@lru_cache(maxsize=1024)
+def _parsed(library: Any, url: str) -> Any:
+    """Parsing a URL costs more than the rest of this library."""
+    return library.URL(url)
+
+
+def _addressed(library: Any, call: Call, request: httpx.Request) -> Any:
     """Returns a copy, so that cookies and redirects still see the name of the service."""
     timeouts = request.extensions.get("timeout", {})
     extensions = {
         **request.extensions,
         "timeout": {**timeouts, "connect": call.connect_timeout(timeouts.get("connect"))},
     }
-    origin = call.origin(request.url.scheme)
-    if is_default_base:
-        # Parsing a URL costs more than the rest of this library. Other transports may not know this extension.
-        url = _parsed_origin(origin)
-        extensions.setdefault("target", request.url.raw_path)
-    else:
-        url = httpx.URL(origin + request.url.raw_path.decode("ascii"))
-    copy = httpx.Request(request.method, url, headers=request.headers, stream=request.stream, extensions=extensions)
-    if call.has_host_name and copy.headers.get("host") == request.url.host:
-        copy.headers["Host"] = copy.url.netloc.decode("ascii")
+    if call.server_name:
+        extensions["sni_hostname"] = call.server_name
+    url = _parsed(library, call.origin + request.url.raw_path.decode("ascii"))
+    copy = library.Request(request.method, url, headers=request.headers, stream=request.stream, extensions=extensions)
+    if call.host != request.url.host and copy.headers.get("host") == request.url.host:
+        copy.headers["Host"] = call.host
     return copy
 
 
-def _discovery_error(cause: RollcallError, request: httpx.Request) -> DiscoveryError:
-    error = DiscoveryError(str(cause), request=request)
+def _redirected(call: Call, response: httpx.Response) -> httpx.Response:
+    if response.has_redirect_location:
+        response.headers["Location"] = call.redirect(response.headers["Location"])
+    return response
+
+
+@cache
+def _error_class(library: Any) -> type[DiscoveryError]:
+    return DiscoveryError if library is httpx else type("DiscoveryError", (DiscoveryError, library.ConnectError), {})
+
+
+def _discovery_error(library: Any, cause: RollcallError, request: httpx.Request) -> DiscoveryError:
+    error = _error_class(library)(str(cause), request=request)
     error.reason, error.field = cause.reason, cause.field
     return error

@@ -1,14 +1,17 @@
 """An adapter for requests. Create it with `Client.adapter`."""
 
-from typing import Any
+import copy
+from traceback import walk_tb
+from typing import Any, cast
 from urllib.parse import urlsplit
 
 import requests
 import urllib3
 from requests.adapters import BaseAdapter, HTTPAdapter
 
-from ._errors import RollcallError
-from ._http import Call, Services
+from . import _limits as limits
+from ._errors import RollcallError, invalid
+from ._http import Call, Services, causes
 
 __all__ = ["Adapter", "DiscoveryError"]
 
@@ -25,7 +28,12 @@ class Adapter(BaseAdapter):
     def __init__(self, services: Services, base: BaseAdapter | None) -> None:
         super().__init__()
         self._services = services
-        self._base = base or HTTPAdapter(pool_connections=100)  # One pool for each instance.
+        self._base = base or HTTPAdapter(pool_connections=limits.POOL_SIZE)  # One pool for each instance.
+        self._can_name = isinstance(self._base, HTTPAdapter) and not any(
+            self._base.poolmanager.connection_pool_kw.get(key) for key in ("assert_hostname", "server_hostname")
+        )
+        if services.server_name and not self._can_name:
+            raise invalid("server_name", "needs a `base` that is an HTTPAdapter without a host name of its own")
 
     def send(
         self,
@@ -44,24 +52,26 @@ class Adapter(BaseAdapter):
             return self._base.send(request, timeout=timeout, proxies=proxies, **options)
         is_object = isinstance(timeout, urllib3.Timeout)
         connect, read = timeout if isinstance(timeout, tuple) else (None, None) if is_object else (timeout, timeout)
-        call = self._begin(service, request, connect, read)
+        call = self._begin(url.scheme, service, request, connect, read)
         while True:
-            copy = request.copy()
-            copy.url = call.origin(url.scheme) + request.path_url
-            if not call.has_host_name:
-                copy.headers.setdefault("Host", service)
+            addressed = request.copy()
+            addressed.url = call.origin + request.path_url
+            addressed.headers.setdefault("Host", call.host)
+            base = _verifying(self._base, call.server_name) if call.server_name else self._base
             # urllib3 applies the connect timeout to the upload too.
             is_small = request.body is None or (
                 isinstance(request.body, bytes | str) and len(request.body) <= _SMALL_BODY
             )
             limit: Any = (call.connect_timeout(connect), read) if is_small and not is_object else timeout
             try:
-                response = self._base.send(copy, timeout=limit, proxies={}, **options)
+                response = base.send(addressed, timeout=limit, proxies={}, **options)
             except (requests.ConnectionError, requests.Timeout) as error:
                 if not call.failed(error, sent=_was_sent(error), timed_out=isinstance(error, requests.Timeout)):
                     raise
                 continue
             if not call.responded(response.status_code):
+                if response.is_redirect:
+                    response.headers["Location"] = call.redirect(response.headers["Location"])
                 # Redirects and digest authentication continue with the name of the service.
                 vars(response).update(url=request.url, request=request, connection=self)
                 return response
@@ -71,17 +81,36 @@ class Adapter(BaseAdapter):
         self._base.close()
 
     def _begin(
-        self, service: str, request: requests.PreparedRequest, connect: float | None, read: float | None
+        self, scheme: str, service: str, request: requests.PreparedRequest, connect: float | None, read: float | None
     ) -> Call:
         try:
-            feed = self._services.known(service) or self._services.first(service, connect, read)
-            return Call(feed, request.method or "GET", request.headers, isinstance(request.body, bytes | str | None))
+            feed = self._services.known(scheme, service) or self._services.first(scheme, service, connect, read)
+            method, replayable = request.method or "GET", isinstance(request.body, bytes | str | None)
+            return Call(
+                self._services, feed, scheme, method, request.headers, replayable=replayable, can_name=self._can_name
+            )
         except RollcallError as cause:
             error = DiscoveryError(str(cause), cause.reason)
             error.field, error.request = cause.field, request
             raise error from cause
 
 
+def _verifying(base: BaseAdapter, name: str) -> BaseAdapter:
+    """Returns a view of an HTTPAdapter. It shares the pools, which urllib3 keeps apart by the name."""
+    view: Any = object.__new__(type(base))  # `copy` would drop the attributes of a subclass.
+    vars(view).update(vars(base))
+    view.poolmanager = manager = copy.copy(view.poolmanager)
+    manager.connection_pool_kw = {**manager.connection_pool_kw, "server_hostname": name}
+    return cast(BaseAdapter, view)
+
+
 def _was_sent(error: Exception) -> bool:
     cause = getattr(error.args[0], "reason", None) if error.args else None
-    return not isinstance(cause, urllib3.exceptions.ConnectTimeoutError | urllib3.exceptions.NewConnectionError)
+    if isinstance(cause, urllib3.exceptions.ConnectTimeoutError | urllib3.exceptions.NewConnectionError):
+        return False
+    # A failed TLS handshake has the same exceptions as a failed response. Only their origin differs.
+    return not any(
+        (frame.f_globals.get("__name__"), frame.f_code.co_name) == ("urllib3.connection", "connect")
+        for each in causes(error)
+        for frame, _ in walk_tb(each.__traceback__)
+    )

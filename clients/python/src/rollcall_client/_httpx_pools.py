@@ -1,0 +1,67 @@
+"""The transports that send for httpx: one for each name that TLS verifies, since a pool tells only addresses apart."""
+
+import copy
+import inspect
+import sys
+from collections.abc import Callable
+from functools import cache
+from typing import Any
+
+from . import _limits as limits
+from ._errors import invalid
+
+
+@cache
+def library_of(kind: type) -> Any:
+    """Returns the module httpx or httpx2, whichever the class derives from, or else None."""
+    packages = (each.__module__.partition(".")[0] for each in kind.__mro__)
+    return next((sys.modules[name] for name in packages if name in ("httpx", "httpx2")), None)
+
+
+class Pools:
+    def __init__(self, base: Any, default_class: str, server_name: str) -> None:
+        is_transport = hasattr(base, "handle_request") or hasattr(base, "handle_async_request")
+        is_factory = isinstance(base, type) or not is_transport
+        self._given = None if is_factory else base
+        self._factory = base if is_factory else _copier(base)
+        self._default_class = default_class
+        self._transports: dict[tuple[object, str], Any] = {}
+        self.can_name = base is None or self._factory is not None
+        if self._factory is not None and not callable(self._factory):
+            raise invalid("base", "must be a transport, or a function that creates one")
+        if server_name and not self.can_name:
+            raise invalid("server_name", "needs connections of its own; pass a function that creates the `base`")
+
+    def get(self, library: Any, server_name: str = "") -> Any:
+        key = library, server_name
+        if self._given is not None and not server_name:
+            return self._given
+        return self._transports.get(key) or self._transports.setdefault(key, self._create(library))
+
+    def all(self) -> list[Any]:
+        return [each for each in (self._given, *self._transports.values()) if each is not None]
+
+    def _create(self, library: Any) -> Any:
+        if self._factory:
+            return self._factory()
+        # By default, httpx keeps 20 connections, and so reuses none in a round over more instances.
+        size = library.Limits(max_connections=limits.POOL_SIZE, max_keepalive_connections=limits.POOL_SIZE)
+        return getattr(library, self._default_class)(limits=size)
+
+
+def _copier(base: Any) -> Callable[[], Any] | None:
+    """httpx has no public way to copy a transport's options. Returns None unless all of them are found."""
+    pool: Any = getattr(base, "_pool", None)
+    if type(pool).__name__ not in ("ConnectionPool", "AsyncConnectionPool"):
+        return None
+    try:
+        options = {name: getattr(pool, f"_{name}") for name in inspect.signature(type(pool)).parameters}
+    except AttributeError:
+        return None
+
+    def create() -> Any:
+        transport = copy.copy(base)
+        transport._pool = type(pool)(**options)
+        return transport
+
+    return create

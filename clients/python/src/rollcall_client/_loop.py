@@ -1,0 +1,98 @@
+"""The event loop of the background thread. It knows its threads and sockets, for close and fork."""
+
+import asyncio
+import concurrent.futures
+import logging
+import os
+import select
+import selectors
+import weakref
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from typing import Any, TypeVar
+
+from typing_extensions import TypeVarTuple, Unpack
+
+from ._threads import Thread, gevent_hub, original
+
+T = TypeVar("T")
+Arguments = TypeVarTuple("Arguments")
+
+
+class Loop(asyncio.SelectorEventLoop):
+    def __init__(self) -> None:
+        self.workers: list[Thread] = []
+        self.connections: weakref.WeakKeyDictionary[asyncio.Transport, tuple[int, int]] = weakref.WeakKeyDictionary()
+        self._hub = gevent_hub()
+        super().__init__(_selector())
+
+    async def create_connection(self, *args: Any, **kwargs: Any) -> Any:
+        transport, protocol = await super().create_connection(*args, **kwargs)
+        descriptor = transport.get_extra_info("socket").fileno()
+        self.connections[transport] = descriptor, _inode(descriptor)
+        return transport, protocol
+
+    def disown(self) -> None:
+        """In a forked child, replaces the parent's sockets, which the child must neither write to nor keep open."""
+        null = os.open(os.devnull, os.O_RDWR)
+        for descriptor, inode in list(self.connections.values()):
+            if inode and _inode(descriptor) == inode:  # The number may belong to another file by now.
+                os.dup2(null, descriptor, inheritable=False)
+        os.close(null)
+
+    async def getaddrinfo(self, host: Any, port: Any, **options: Any) -> Any:
+        return await self._offload(partial(original("socket", "getaddrinfo"), host, port, **options), None)
+
+    def run_in_executor(
+        self, executor: object, func: Callable[[Unpack[Arguments]], T], *args: Unpack[Arguments]
+    ) -> asyncio.Future[T]:
+        """Under gevent, callbacks run as greenlets, since only those may use the program's sockets."""
+        return self._offload(lambda: func(*args), self._hub)
+
+    def _offload(self, function: Callable[[], T], hub: object) -> asyncio.Future[T]:
+        """A ThreadPoolExecutor would reject work once the main thread has ended, while other threads still serve."""
+        future: concurrent.futures.Future[T] = concurrent.futures.Future()
+        future.set_running_or_notify_cancel()
+        result = asyncio.wrap_future(future, loop=self)
+
+        def work() -> None:
+            try:
+                future.set_result(function())
+            except (StopIteration, SystemExit) as error:  # Neither can pass through an asyncio future.
+                wrapped = RuntimeError(f"a callback raised {type(error).__name__}")
+                wrapped.__cause__ = error
+                future.set_exception(wrapped)
+            except Exception as error:
+                future.set_exception(error)
+
+        self.workers = [*(each for each in self.workers if not each.ended.is_set), Thread("rollcall-worker", work, hub)]
+        return result
+
+
+def _selector() -> selectors.BaseSelector:
+    """Unlike epoll, poll has no kernel state that a forked child would share."""
+    if os.name != "posix" or not hasattr(select, "poll"):
+        return selectors.SelectSelector()
+
+    class Selector(selectors.PollSelector):
+        _selector_cls = original("select", "poll")
+
+    return Selector()
+
+
+def _inode(descriptor: int) -> int:
+    with suppress(OSError):
+        return os.fstat(descriptor).st_ino
+    return 0
+
+
+def _is_foreign(_: logging.LogRecord) -> bool:
+    with suppress(RuntimeError):
+        return not isinstance(asyncio.get_running_loop(), Loop)
+    return True
+
+
+# hpack logs the token with all other headers, as text and encoded. The program's own HTTP/2 calls keep their log.
+for _name in ("hpack.hpack", "hpack.table"):
+    logging.getLogger(_name).addFilter(_is_foreign)

@@ -1,0 +1,92 @@
+"""A client middleware for aiohttp. Create it with `Client.middleware`."""
+
+from __future__ import annotations
+
+import asyncio
+
+import aiohttp
+from aiohttp.client_reqrep import ConnectionKey
+from multidict import CIMultiDictProxy
+from yarl import URL
+
+from ._errors import RollcallError
+from ._http import Call, Services
+
+__all__ = ["DiscoveryError", "Middleware"]
+
+if "server_hostname" not in getattr(ConnectionKey, "_fields", ()):
+    raise ImportError(f"aiohttp {aiohttp.__version__} shares connections between TLS names; install 3.14.1 or later")
+
+
+class DiscoveryError(RollcallError, aiohttp.ClientConnectionError):
+    """No instance was found, so nothing was sent. `reason` and `__cause__` say why."""
+
+
+class Middleware:
+    """Sends requests for `http://SERVICE/` to an instance, without a proxy, and all others to their own host."""
+
+    def __init__(self, services: Services) -> None:
+        self._services = services
+
+    async def __call__(
+        self, request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
+    ) -> aiohttp.ClientResponse:
+        if not self._services.matches(request.host, None if request.url.is_default_port() else request.port):
+            return await handler(request)
+        call = await self._begin(request)
+        while True:
+            try:
+                response = await _send(call, request, handler)
+            except (aiohttp.ClientConnectionError, aiohttp.ClientResponseError, asyncio.TimeoutError) as error:
+                sent = not isinstance(error, aiohttp.ClientConnectorError | aiohttp.ConnectionTimeoutError)
+                if not call.failed(error, sent=sent, timed_out=isinstance(error, asyncio.TimeoutError)):
+                    raise
+            except asyncio.CancelledError:
+                call.abandoned()
+                raise
+            else:
+                if not call.responded(response.status):
+                    return _redirected(call, response)
+                response.close()
+
+    async def _begin(self, request: aiohttp.ClientRequest) -> Call:
+        services, scheme = self._services, "https" if request.is_ssl() else "http"
+        try:
+            return Call(
+                services,
+                services.known(scheme, request.host) or await services.afirst(scheme, request.host, None, None),
+                scheme,
+                request.method,
+                request.headers,
+                replayable=isinstance(request.body, bytes | aiohttp.BytesPayload),
+                can_name=not request.server_hostname,
+            )
+        except RollcallError as cause:
+            error = DiscoveryError(str(cause), cause.reason)
+            error.field = cause.field
+            raise error from cause
+
+
+async def _send(
+    call: Call, request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
+) -> aiohttp.ClientResponse:
+    """Restores the request, which a retry or an outer middleware may send again."""
+    url, name, host = request.url, request.server_hostname, request.headers["Host"]
+    request.url = URL(call.origin + url.raw_path_qs, encoded=True)
+    request.server_hostname = call.server_name or name
+    request.headers["Host"] = call.host if host == url.raw_host else host
+    request.proxy = None
+    try:
+        return await handler(request)
+    finally:
+        request.url, request.server_hostname, request.headers["Host"] = url, name, host
+
+
+def _redirected(call: Call, response: aiohttp.ClientResponse) -> aiohttp.ClientResponse:
+    location = response.headers.get("Location", "") if 300 <= response.status < 400 else ""
+    if location and call.redirect(location) != location:
+        headers = response.headers.copy()
+        headers["Location"] = call.redirect(location)
+        # aiohttp has no public way to change the headers of a response.
+        response._headers = response._cache["headers"] = CIMultiDictProxy(headers)
+    return response
