@@ -15,11 +15,15 @@ from rollcall_client import _limits as limits
 
 
 @pytest.fixture(autouse=True)
-def _isolated(monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture) -> Iterator[None]:
+def _isolated(
+    monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, tmp_path_factory: pytest.TempPathFactory
+) -> Iterator[None]:
     """No timeout expires unless a test lowers it, so that load cannot change a result."""
     for name in list(os.environ):
         if name.startswith("ROLLCALL_") or name.lower().endswith("_proxy"):
             monkeypatch.delenv(name)
+    monkeypatch.setenv("TMPDIR", str(tmp_path_factory.getbasetemp()))
+    monkeypatch.setattr("tempfile.tempdir", None)
     usual = {name: value for name, value in vars(limits).items() if name.isupper()}
     limits.RESPONSE_TIMEOUT = limits.FOLLOW_SILENCE = limits.SETTINGS_SILENCE = limits.CONNECT_TIMEOUT = 600
     limits.STALE_AFTER = limits.CACHE_AFTER = limits.FIRST_REPORT = 600

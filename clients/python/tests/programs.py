@@ -5,9 +5,12 @@ import gc
 import os
 import socket
 import sys
+import time
+from unittest import mock
 
 from rollcall_client import Client
 from rollcall_client import _limits as limits
+from rollcall_client._workers import Workers
 
 
 def fork(client: Client) -> None:
@@ -64,12 +67,43 @@ def serve(client: Client) -> None:
 
     listener = socket.socket()
     listener.bind(("127.0.0.1", 0))
-    lifespan = client.lifespan("web", listener.getsockname()[1], ttl=3600, retire_timeout=600)
+    lifespan = client.lifespan("web", listener.getsockname()[1], address="127.0.0.1", ttl=3600, retire_timeout=600)
     app = FastAPI(lifespan=lifespan)
     app.get("/registered")(lambda: lifespan.registration is not None)
     server = uvicorn.Server(uvicorn.Config(app, log_level="warning"))
     app.get("/stopping")(lambda: server.should_exit)
     server.run([listener])
+
+
+def worker(client: Client) -> None:
+    """Its standard input is the shared socket."""
+    listener = socket.socket(fileno=0)
+    lead = Workers.lead
+
+    def announcing(workers: Workers) -> bool:
+        print("joined", flush=True)
+        return lead(workers)
+
+    with mock.patch.object(Workers, "lead", announcing):
+        client.register_server("web", listener.getsockname()[1], address="127.0.0.1", ttl=3600, retire_timeout=600)
+        while True:
+            time.sleep(0.1)
+
+
+def without_server(client: Client) -> None:
+    """The port is that of another process."""
+    from fastapi import FastAPI
+    from fastapi.testclient import TestClient
+
+    limits.LISTEN_WARNING = 0
+    with TestClient(FastAPI(lifespan=client.lifespan("web", int(sys.argv[2].partition(":")[2])))):
+        time.sleep(60)
+
+
+def behind_proxy(client: Client) -> None:
+    with socket.create_server(("127.0.0.1", 0)):
+        client.register_server("web", int(sys.argv[2].partition(":")[2]))
+        time.sleep(60)
 
 
 if __name__ == "__main__":

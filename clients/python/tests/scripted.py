@@ -19,6 +19,7 @@ _TYPES = {
     for name in ("Deregister", "Follow", "GrantLease", "Lock", "RenewLease", "ReportCalls", "RevokeLease", "Session")
 }
 _TYPES |= {"Watch": "WatchConfig", "List": "ListConfig", "Check": "HealthCheck"}
+_TYPES |= {"Discover": "Discover", "Put": "PutConfig", "Registry/Watch": "Watch"}
 
 
 def until(condition: Callable[[], object]) -> None:
@@ -182,7 +183,8 @@ class _Handler(grpc.GenericRpcHandler):
         self._address = address
 
     def service(self, handler_call_details: grpc.HandlerCallDetails) -> Any:
-        method = handler_call_details.method.rpartition("/")[2]
+        method = handler_call_details.method.rpartition(".")[2]
+        method = method if method in _TYPES else method.partition("/")[2]
 
         def serve(requests: Iterator[bytes], context: grpc.ServicerContext) -> Iterator[bytes]:
             call = Call(self._address, method, context)

@@ -58,6 +58,13 @@ def test_invalid_options_are_rejected_before_connecting(field: str, options: dic
         ("address", lambda client: client.lifespan("web", 80, address="0.0.0.0")),
         ("service", lambda client: client.pick("Web")),
         ("tags", lambda client: client.transport(tags="blue")),
+        ("status", lambda client: client.register("web", 80, status="ready")),
+        ("check", lambda client: client.register("web", 80, check="/health")),
+        ("endpoints", lambda client: client.register("web", 80, endpoints=[81])),
+        ("endpoint", lambda client: client.instances("web", endpoint="admin")),
+        ("host_header", lambda client: client.adapter(host_header="http://web")),
+        ("server_name", lambda client: client.pick("web", server_name="web")),
+        ("value", lambda client: client.put_setting("shop/size", 1)),
         ("prefix", lambda client: client.settings(None)),
         ("name", lambda client: client.lock("")),
         ("ttl", lambda client: client.lock("report", ttl=0.5)),
@@ -71,6 +78,7 @@ def test_invalid_arguments_name_their_field(client: Client, field: str, action: 
 WAITS: dict[str, Callable[[Client], object]] = {
     "Follow": lambda client: client.pick("web"),
     "Watch": lambda client: client.settings("shop/"),
+    "Registry/Watch": lambda client: client.watch("web"),
     "Session": lambda client: client.register("web", 80),
     "GrantLease": lambda client: client.lock("report").acquire(),
 }

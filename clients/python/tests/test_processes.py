@@ -1,10 +1,11 @@
 import asyncio
+import os
 import signal
 import socket
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import pytest
@@ -17,17 +18,21 @@ from rollcall_client import (
 )
 from rollcall_client import _limits as limits
 from rollcall_client import _wire as wire
+from rollcall_client._config import Address
+from rollcall_client._listeners import default_address, own_listeners, reaches
 
 GEVENT = "from gevent import monkey; monkey.patch_all()"
 WITHOUT_FORK_HOOKS = "import asyncio, os, random; os.register_at_fork = lambda **_: None"
 
 
 @contextmanager
-def running(name: str, cluster: Cluster, prelude: str = "") -> Iterator[subprocess.Popen[str]]:
+def running(
+    name: str, cluster: Cluster, prelude: str = "", stdin: int | None = None
+) -> Iterator[subprocess.Popen[str]]:
     program = str(Path(__file__).with_name("programs.py"))
     code = f"{prelude}\nimport runpy; runpy.run_path({program!r}, run_name='__main__')"
     command = [sys.executable, "-Wignore::DeprecationWarning", "-c", code, name, *cluster.addresses]
-    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as process:
+    with subprocess.Popen(command, stdin=stdin, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
         try:
             yield process
         finally:
@@ -110,3 +115,77 @@ def test_the_lifespan_starts_nothing_under_rollcall_run(
             assert len(asyncio.all_tasks()) == 1
 
     asyncio.run(main())
+
+
+def test_a_test_client_does_not_register_the_port_of_another_process(cluster: Cluster) -> None:
+    with running("without_server", cluster) as process:
+        assert any("nothing listens" in line for line in process.stderr or ())
+    assert cluster.calls["Session"].empty()
+
+
+def test_a_server_registers_the_port_of_its_proxy(cluster: Cluster) -> None:
+    with running("behind_proxy", cluster):
+        cluster.take("Session")
+
+
+def test_workers_replace_each_other_and_the_last_one_retires(cluster: Cluster) -> None:
+    def start() -> subprocess.Popen[str]:
+        process = stack.enter_context(running("worker", cluster, stdin=listener.fileno()))
+        assert process.stdout
+        assert process.stdout.readline() == "joined\n"
+        return process
+
+    with socket.create_server(("127.0.0.1", 0)) as listener, ExitStack() as stack:
+        first = start()
+        written(cluster.open_session()[0], incarnation=1)
+        second = start()
+        assert cluster.calls["Session"].empty()
+        first.kill()
+        former, _ = cluster.open_session()
+        written(former, incarnation=2)
+        third = start()
+        second.terminate()
+        last, _ = cluster.open_session()
+        written(last, incarnation=3)
+        assert not former.input_ended
+        former.send(lost=wire.SessionLost(incarnation=3))
+        assert second.communicate(timeout=TIMEOUT)[1] == ""
+        assert former.requests.empty()
+        third.terminate()
+        assert written(last).operations[0].HasField("retire")
+        assert third.wait(TIMEOUT) == -signal.SIGTERM
+
+
+def test_an_address_without_a_listener_is_reported(
+    client: Client, cluster: Cluster, backend: Backend, caplog: pytest.LogCaptureFixture
+) -> None:
+    async def main() -> None:
+        async with client.lifespan("web", backend.server_port, address="::1", ttl=3600)():
+            call, _ = await asyncio.to_thread(cluster.open_session)
+            written(call, incarnation=1)
+            until(lambda: "web is registered at ::1, but listens on 127.0.0.1" in caplog.text)
+            await client.aclose()
+
+    asyncio.run(main())
+
+
+@pytest.mark.parametrize(
+    ("host", "default", "reached"),
+    [
+        ("127.0.0.1", "", []),
+        ("0.0.0.0", "", ["192.0.2.1"]),
+        ("::", "", ["::1"]),
+        ("192.0.2.1", "192.0.2.1", ["192.0.2.1"]),
+    ],
+)
+def test_the_bound_host_decides_the_addresses(host: str, default: str, reached: list[str]) -> None:
+    bound = [Address(host, 80)]
+    assert default_address(bound) == default
+    assert [each for each in ("192.0.2.1", "::1") if reaches(each, bound)] == reached
+
+
+def test_the_search_for_listeners_leaves_them_blocking(backend: Backend, request: pytest.FixtureRequest) -> None:
+    request.addfinalizer(lambda: socket.setdefaulttimeout(None))
+    socket.setdefaulttimeout(TIMEOUT)
+    assert Address("127.0.0.1", backend.server_port) in (own_listeners() or ())
+    assert os.get_blocking(backend.fileno())

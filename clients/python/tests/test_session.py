@@ -206,3 +206,23 @@ def test_close_does_not_wait_again_after_an_unconfirmed_retirement(
     limits.STOP_GRACE, limits.CLOSE_TIMEOUT = 0, 600
     assert isinstance(pool.submit(registration.retire, 0).exception(TIMEOUT / 2), OutcomeUnknownError)
     pool.submit(client.close).result(TIMEOUT)
+
+
+def test_an_update_is_repeated_and_restored_unless_it_is_rejected(
+    client: Client, cluster: Cluster, pool: Executor
+) -> None:
+    registration, call = register(client, cluster, pool)
+    pending = pool.submit(registration.update, status="down", metadata={"a": "b"})
+    write = call.take().write
+    call.fail()
+    call, _ = cluster.open_session()
+    assert written(call) == write
+    pending.result()
+    pending = pool.submit(registration.update, tags=[""])
+    call.take()
+    call.fail("INVALID_ARGUMENT", "INVALID_FIELD")
+    assert isinstance(pending.exception(), InvalidArgumentError)
+    cluster.take("Session").fail("NOT_FOUND", "UNKNOWN_SESSION")
+    spec = written(cluster.open_session()[0], incarnation=20).operations[0].register.instance
+    assert (spec.id, spec.status, spec.metadata, spec.tags) == ("filled", wire.INSTANCE_STATUS_DOWN, {"a": "b"}, [])
+    until(lambda: registration.incarnation == 20)

@@ -133,3 +133,13 @@ def test_a_short_timeout_leaves_time_for_the_cache(cluster: Cluster, pool: Execu
     with Client(cluster.addresses, cache=tmp_path, timeout=TIMEOUT) as client:
         assert client.settings("shop/").get() == {"a": "cached"}
         assert client.pick("web").target.id == "cached"
+
+
+def test_a_repeated_write_keeps_its_request_id(client: Client, cluster: Cluster, pool: Executor) -> None:
+    pending = pool.submit(client.put_setting, "shop/size", "1")
+    call = cluster.take("Put")
+    request = call.take()
+    call.fail()
+    assert request.request_id
+    assert cluster.take("Put").respond(version=3) == request
+    assert pending.result() == 3

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import socket
 import sys
 import threading
 
@@ -17,10 +18,10 @@ from rollcall_client import Client, Lifespan, Lock, Settings
 class Application:
     """Runs on a thread, so that several do not compete for the signals. The registered port belongs to the runner."""
 
-    def __init__(self, lifespan: Lifespan) -> None:
-        config = uvicorn.Config(FastAPI(lifespan=lifespan), host="127.0.0.1", port=0, log_level="warning")
+    def __init__(self, lifespan: Lifespan, listener: socket.socket) -> None:
+        config = uvicorn.Config(FastAPI(lifespan=lifespan), log_level="warning")
         self._server = uvicorn.Server(config)
-        self._thread = threading.Thread(target=self._server.run, daemon=True)
+        self._thread = threading.Thread(target=self._server.run, args=([listener],), daemon=True)
         self._thread.start()
 
     async def stop(self) -> None:
@@ -37,8 +38,10 @@ class Driver:
         self.locks: dict[str, Lock] = {}
 
     async def register(self, args: Json) -> Json:
-        lifespan = self.client.lifespan(**protocol.instance_options(args))
-        application = Application(lifespan)
+        listener = socket.create_server(("127.0.0.1", 0))
+        listen = f"127.0.0.1:{listener.getsockname()[1]}"
+        lifespan = self.client.lifespan(listen=listen, **protocol.instance_options(args))
+        application = Application(lifespan, listener)
         try:
             async with asyncio.timeout(30):
                 while lifespan.registration is None:

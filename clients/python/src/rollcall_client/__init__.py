@@ -2,7 +2,7 @@
 
 from ._balancer import Target
 from ._client import Client
-from ._config import HttpOptions, InstanceOptions, QueryOptions
+from ._config import FilterOptions, HttpOptions, QueryOptions
 from ._errors import (
     AccessError,
     ClosedError,
@@ -16,17 +16,27 @@ from ._errors import (
     UnsupportedError,
 )
 from ._feed import Pick
+from ._instance_watch import InstanceWatch
+from ._instances import Instance
 from ._lifespan import Lifespan
 from ._lock import Lock
 from ._registration import Registration
+from ._serving import Serving
 from ._settings import Settings
+from ._spec import Endpoint, HealthCheck, InstanceChanges, InstanceOptions
 
 __all__ = [
     "AccessError",
     "Client",
     "ClosedError",
+    "Endpoint",
+    "FilterOptions",
+    "HealthCheck",
     "HttpOptions",
+    "Instance",
+    "InstanceChanges",
     "InstanceOptions",
+    "InstanceWatch",
     "InvalidArgumentError",
     "Lifespan",
     "Lock",
@@ -38,6 +48,7 @@ __all__ = [
     "QueryOptions",
     "Registration",
     "RollcallError",
+    "Serving",
     "Settings",
     "Target",
     "UnavailableError",

@@ -74,7 +74,7 @@ class _Wheel(Generic[T]):
 
 class Balancer:
     def __init__(self, *, selects_role: bool, seed: int | None = None) -> None:
-        """`selects_role`: the query has tags, which may name a role that two instances must not have at once."""
+        """`selects_role`: the query has tags or metadata, which may name a role that only one instance may have."""
         self._selects_role = selects_role
         self._random = random.Random(seed)
         self._cluster_id = ""

@@ -11,12 +11,13 @@ from typing import TYPE_CHECKING, Any, TypeVar, overload
 from typing_extensions import Self, Unpack
 
 from . import _limits as limits
+from . import _setting_writes as setting_writes
 from ._config import (
     LOCAL_SERVERS,
     Address,
     Config,
+    FilterOptions,
     HttpOptions,
-    InstanceOptions,
     QueryOptions,
     addresses,
     seconds,
@@ -24,15 +25,20 @@ from ._config import (
 )
 from ._credentials import StrPath, Tls, Token, option
 from ._engine import Core
-from ._errors import LostError
+from ._errors import LostError, invalid
 from ._feed import Pick
 from ._http import Services
+from ._instance_watch import InstanceWatch
+from ._instances import Instance, discover
+from ._keeper import Keeper
 from ._lifespan import Lifespan
 from ._lock import Lock
 from ._registration import Registration
 from ._runtime import listener
+from ._serving import Serving
 from ._session import Session
 from ._settings import Settings
+from ._spec import InstanceOptions, describe
 
 if TYPE_CHECKING:
     from requests.adapters import BaseAdapter
@@ -43,6 +49,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 OnLost = Callable[[LostError], object]
+OnInstances = Callable[[list[Instance]], object]
 OnError = Callable[[Exception], object]
 
 
@@ -118,7 +125,7 @@ class Client:
 
         `on_lost` is called if another process takes the id or deregisters the instance.
         """
-        spec, ttl = self._core.config.instance(service, port, options)
+        spec, ttl = describe(self._core.config, service, port, options)
         session = Session(self._core.engine(), spec, ttl, listener("on_lost", on_lost, None))
         with _on_failure(partial(session.engine.soon, session.abandon)):
             session.engine.run(session.start())
@@ -128,7 +135,7 @@ class Client:
         self, service: str, port: int, *, on_lost: OnLost | None = None, **options: Unpack[InstanceOptions]
     ) -> Registration:
         """Like `register`, for asyncio."""
-        spec, ttl = self._core.config.instance(service, port, options)
+        spec, ttl = describe(self._core.config, service, port, options)
         session = Session(self._core.engine(), spec, ttl, listener("on_lost", on_lost, asyncio.get_running_loop()))
         with _on_failure(partial(session.engine.soon, session.abandon)):
             await session.engine.arun(session.start())
@@ -146,17 +153,36 @@ class Client:
     ) -> Lifespan:
         """Returns a lifespan for FastAPI or Starlette under uvicorn.
 
-        It registers once the port accepts connections, and on SIGTERM or SIGINT retires before the port closes. Under
+        It registers once this process serves the port, and on SIGTERM or SIGINT retires before the port closes. Under
         `rollcall run`, it registers nothing. `listen` is the server's own `host:port`, if callers use another one.
         """
-        spec, _ = self._core.config.instance(service, port, options)
-        hosts = dict.fromkeys(host for host in (spec.endpoints[0].address, "127.0.0.1", "::1") if host)
-        register = partial(self.aregister, service, port, on_lost=on_lost, **options)
-        return Lifespan(
-            None if option(None, "RUN") else register,
-            addresses("listen", listen) if listen else [Address(host, port) for host in hosts],
-            seconds("retire_timeout", retire_timeout, 0, limits.TTL_MAX),
-        )
+        spec, ttl = describe(self._core.config, service, port, options)
+
+        def register(listen: Sequence[Address], retire_timeout: float) -> Keeper:
+            notify = listener("on_lost", on_lost, asyncio.get_running_loop())
+            return Keeper(self._core.engine(), spec, ttl, notify, listen, retire_timeout)
+
+        if on_lost is not None and not callable(on_lost):
+            raise invalid("on_lost", "must be a function")
+        return Lifespan(None if option(None, "RUN") else register, *_server_options(listen, retire_timeout))
+
+    def register_server(
+        self,
+        service: str,
+        port: int,
+        *,
+        listen: str | None = None,
+        retire_timeout: float = 5,
+        on_lost: OnLost | None = None,
+        **options: Unpack[InstanceOptions],
+    ) -> Serving:
+        """Like `lifespan`, for WSGI and other servers. It returns at once.
+
+        Call it on the main thread, after the server has set its signal handlers: for gunicorn, in `when_ready`.
+        """
+        spec, ttl = describe(self._core.config, service, port, options)
+        notify, server = listener("on_lost", on_lost, None), _server_options(listen, retire_timeout)
+        return Serving(None if option(None, "RUN") else Keeper(self._core.engine(), spec, ttl, notify, *server))
 
     def transport(
         self, base: Base | None = None, *, services: Sequence[str] = (), **options: Unpack[HttpOptions]
@@ -205,6 +231,36 @@ class Client:
         """Like `pick`, for asyncio."""
         query, engine = self._core.config.query(options), self._core.engine()
         return Pick(engine.follower.known(service, query) or await engine.arun(engine.follower.first(service, query)))
+
+    def instances(self, service: str, **options: Unpack[FilterOptions]) -> list[Instance]:
+        """Requests the registered instances from a member, callable or not. To call one, use `pick`."""
+        engine = self._core.engine()
+        return engine.run(discover(engine.members, service, engine.config.filter(options)))
+
+    async def ainstances(self, service: str, **options: Unpack[FilterOptions]) -> list[Instance]:
+        """Like `instances`, for asyncio."""
+        engine = self._core.engine()
+        return await engine.arun(discover(engine.members, service, engine.config.filter(options)))
+
+    def watch(
+        self, service: str, *, on_change: OnInstances | None = None, **options: Unpack[FilterOptions]
+    ) -> InstanceWatch:
+        """Reads the registered instances, and follows their changes. Later lists go to `on_change`."""
+        notify = listener("on_change", on_change, None)
+        watch = InstanceWatch(self._core, service, self._core.config.filter(options), notify)
+        with _on_failure(watch.close):
+            self._core.engine().run(watch._start())
+        return watch
+
+    async def awatch(
+        self, service: str, *, on_change: OnInstances | None = None, **options: Unpack[FilterOptions]
+    ) -> InstanceWatch:
+        """Like `watch`, for asyncio."""
+        notify = listener("on_change", on_change, asyncio.get_running_loop())
+        watch = InstanceWatch(self._core, service, self._core.config.filter(options), notify)
+        with _on_failure(watch.close):
+            await self._core.engine().arun(watch._start())
+        return watch
 
     @overload
     def settings(
@@ -279,6 +335,26 @@ class Client:
             await self._core.engine().arun(settings._start())
         return settings
 
+    def put_setting(self, key: str, value: str, *, secret: bool = False, reason: str = "") -> int:
+        """Writes a setting, and returns its version. A secret key stays secret."""
+        engine = self._core.engine()
+        return engine.run(setting_writes.put(engine, key, value, secret, reason))
+
+    async def aput_setting(self, key: str, value: str, *, secret: bool = False, reason: str = "") -> int:
+        """Like `put_setting`, for asyncio."""
+        engine = self._core.engine()
+        return await engine.arun(setting_writes.put(engine, key, value, secret, reason))
+
+    def delete_setting(self, key: str, *, reason: str = "") -> bool:
+        """Deletes a setting, and returns whether it existed."""
+        engine = self._core.engine()
+        return engine.run(setting_writes.delete(engine, key, reason))
+
+    async def adelete_setting(self, key: str, *, reason: str = "") -> bool:
+        """Like `delete_setting`, for asyncio."""
+        engine = self._core.engine()
+        return await engine.arun(setting_writes.delete(engine, key, reason))
+
     def lock(
         self, name: str, *, ttl: float = 15, wait: float | None = None, reason: str = "", on_lost: OnLost | None = None
     ) -> Lock:
@@ -312,6 +388,10 @@ class Client:
 
     async def __aexit__(self, *_: object) -> None:
         await self.aclose()
+
+
+def _server_options(listen: str | None, retire_timeout: float) -> tuple[list[Address], float]:
+    return addresses("listen", listen) if listen else [], seconds("retire_timeout", retire_timeout, 0, limits.TTL_MAX)
 
 
 @contextmanager

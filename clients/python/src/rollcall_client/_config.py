@@ -4,7 +4,7 @@ import ipaddress
 import re
 from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass
-from typing import NamedTuple, TypedDict
+from typing import NamedTuple, TypedDict, cast
 
 from . import _limits as limits
 from . import _wire as wire
@@ -24,31 +24,22 @@ _FORMATS = {
 _TEXT = (re.compile(r"[^\ud800-\udfff]{0,8192}"), "a string of at most 8,192 characters")
 
 
-class InstanceOptions(TypedDict, total=False):
-    """The keyword arguments that describe a registered instance."""
-
-    address: str
-    """Where callers reach the instance. Default: the address that the member sees."""
-    id: str
-    """Default: the client's id, or else `address:port`."""
-    protocol: str
-    """Default: `http`."""
-    version: str
-    tags: Sequence[str]
-    metadata: Mapping[str, str]
-    weight: int
-    """Relative to the other instances. Default: 100."""
-    ttl: float
-    """Seconds for which the registration outlives a dead process. Default: 10."""
-
-
-class QueryOptions(TypedDict, total=False):
-    """The keyword arguments that select the instances to call."""
+class FilterOptions(TypedDict, total=False):
+    """The keyword arguments that select instances."""
 
     namespace: str
     """Default: the client's namespace."""
     tags: Sequence[str]
     """Only instances with all of these tags."""
+    version_range: str
+    """Only semantic versions in this range, in npm's syntax, such as `^1.2`."""
+    metadata: Mapping[str, str]
+    """Only instances with all of these values."""
+
+
+class QueryOptions(FilterOptions, total=False):
+    """The keyword arguments that select the instances to call."""
+
     endpoint: str
     """Only endpoints with this name."""
 
@@ -67,6 +58,20 @@ class Query(NamedTuple):
     tags: tuple[str, ...]
     endpoint: str
     prefer: tuple[str, ...]
+    version_range: str
+    metadata: tuple[tuple[str, str], ...]
+
+    def cache_key(self) -> tuple[object, ...]:
+        """Leaves out unused filters, so that the files of versions without them stay valid."""
+        return self if self.version_range or self.metadata else self[:4]
+
+    def filter(self) -> wire.InstanceFilter | None:
+        metadata = [
+            wire.MetadataCondition(key=key, operator=wire.METADATA_OPERATOR_EQUALS, values=[value])
+            for key, value in self.metadata
+        ]
+        found = wire.InstanceFilter(tags=self.tags, version_range=self.version_range, metadata=metadata)
+        return found if found.ByteSize() else None
 
 
 class Address(NamedTuple):
@@ -109,6 +114,12 @@ def texts(field: str, values: Sequence[str], most: int) -> tuple[str, ...]:
     return tuple(text(field, value) for value in values)
 
 
+def pairs(field: str, values: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
+    if not isinstance(values, Mapping):
+        raise invalid(field, "must be a dict of strings")
+    return tuple(sorted((text(field, key), text(field, value)) for key, value in values.items()))
+
+
 def seconds(field: str, value: object, least: float, most: float) -> float:
     if not isinstance(value, int | float) or isinstance(value, bool) or not least <= value <= most:
         raise invalid(field, f"must be {least:g} to {most:g} seconds, not {value!r}")
@@ -121,7 +132,7 @@ def integer(field: str, value: object, least: int, most: int) -> int:
     return value
 
 
-def _reject_unknown(options: Mapping[str, object], known: Set[str]) -> None:
+def reject_unknown(options: Mapping[str, object], known: Set[str]) -> None:
     if unknown := options.keys() - known:
         raise invalid(min(unknown), f"is not an option; use one of {', '.join(sorted(known))}")
 
@@ -151,37 +162,16 @@ class Config:
         return usual * min(1, self.timeout / limits.SHORT_TIMEOUT)
 
     def query(self, options: QueryOptions, prefer: tuple[str, ...] = ()) -> Query:
-        _reject_unknown(options, (HttpOptions if prefer else QueryOptions).__optional_keys__)
+        reject_unknown(options, (HttpOptions if prefer else QueryOptions).__optional_keys__)
         return Query(
             text("namespace", options.get("namespace") or self.namespace),
             texts("tags", options.get("tags", ()), 16),
             text("endpoint", options.get("endpoint", "")),
             prefer,
+            text("version_range", options["version_range"]) if "version_range" in options else "",
+            pairs("metadata", options["metadata"]) if "metadata" in options else (),
         )
 
-    def instance(self, service: str, port: int, options: InstanceOptions) -> tuple[wire.InstanceSpec, float]:
-        """Returns the instance and its time to live."""
-        _reject_unknown(options, InstanceOptions.__optional_keys__)
-        metadata = options.get("metadata", {})
-        if not isinstance(metadata, Mapping):
-            raise invalid("metadata", "must be a dict of strings")
-        endpoint = wire.Endpoint(
-            name="main",
-            protocol=text("protocol", options.get("protocol", "http")),
-            address=text("address", options.get("address", "")),
-            port=integer("port", port, 1, 65_535),
-        )
-        if endpoint.address in ("0.0.0.0", "::"):
-            raise invalid("address", "must not be a wildcard; give the address that callers use, or omit it")
-        spec = wire.InstanceSpec(
-            namespace=self.namespace,
-            service=text("service", service),
-            id=text("id", options.get("id", self.id)),
-            endpoints=[endpoint],
-            version=text("version", options.get("version", "")),
-            weight=integer("weight", options["weight"], 0, 1_000_000) if "weight" in options else None,
-            tags=texts("tags", options.get("tags", ()), 64),
-            metadata={text("metadata", key): text("metadata", value) for key, value in metadata.items()},
-            locality=wire.Locality(zone=self.zone) if self.zone else None,
-        )
-        return spec, seconds("ttl", options.get("ttl", 10), limits.TTL_MIN, limits.TTL_MAX)
+    def filter(self, options: FilterOptions) -> Query:
+        reject_unknown(options, FilterOptions.__optional_keys__)
+        return self.query(cast(QueryOptions, options))

@@ -27,7 +27,7 @@ class Feed:
         self.answer: wire.FollowResponse | None = None
         self.used = monotonic()
         self._mutex = mutex()
-        self._balancer = Balancer(selects_role=bool(query.tags))
+        self._balancer = Balancer(selects_role=bool(query.tags or query.metadata))
         self._budget = limits.RETRIES_AT_START * limits.CALLS_PER_RETRY
         self._counts: dict[str, Counts] = {}
 

@@ -86,7 +86,7 @@ class Follower:
             self._runtime.spawn(self.reporter.run(self.feeds.values()))
         elif len(self.feeds) >= limits.FOLLOWS_MAX:
             self._cancel(self.feeds.pop(min(self.feeds, key=lambda key: self.feeds[key].used)))
-        follow = _Follow(service, query, self._cache.path("instances", service, *query, self._config.zone))
+        follow = _Follow(service, query, self._cache.path("instances", service, *query.cache_key(), self._config.zone))
         self.feeds[service, query] = follow
         self._reopen(follow)
         self._runtime.spawn(self._fall_back(follow))
@@ -127,7 +127,7 @@ class Follower:
             namespace=follow.query.namespace,
             service=follow.service,
             endpoint=follow.query.endpoint,
-            filter=wire.InstanceFilter(tags=follow.query.tags) if follow.query.tags else None,
+            filter=follow.query.filter(),
             zone=self._config.zone,
             caller=self._caller,
             consistency=wire.CONSISTENCY_STALE if follow.accepts_stale else wire.CONSISTENCY_LINEARIZABLE,

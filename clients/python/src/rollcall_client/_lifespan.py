@@ -1,45 +1,47 @@
 """Registration for ASGI applications.
 
-uvicorn's port is closed at both ends of the lifespan. So a task registers once the port accepts connections, and
+uvicorn's port is closed at both ends of the lifespan. So a keeper registers once the port accepts connections, and
 signal handlers retire the instance before the server learns of the signal.
 """
 
 import asyncio
 import signal
 import threading
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import asynccontextmanager, contextmanager, suppress
-from time import monotonic
 from types import FrameType
 
-from . import _limits as limits
 from ._config import Address
-from ._errors import ClosedError, RollcallError, UnavailableError
+from ._errors import ClosedError
+from ._keeper import Keeper
 from ._registration import Registration
-from ._runtime import log
 
 
 class Lifespan:
-    """Pass it to `FastAPI(lifespan=...)`, or enter `async with lifespan(app)` in a lifespan of your own.
-
-    Attributes:
-        registration: None until the instance is registered, and under `rollcall run`.
-    """
+    """Pass it to `FastAPI(lifespan=...)`, or enter `async with lifespan(app)` in a lifespan of your own."""
 
     def __init__(
-        self, register: Callable[[], Awaitable[Registration]] | None, listen: Sequence[Address], retire_timeout: float
+        self,
+        register: Callable[[Sequence[Address], float], Keeper] | None,
+        listen: Sequence[Address],
+        retire_timeout: float,
     ) -> None:
-        self.registration: Registration | None = None
         self._register = register
         self._listen = listen
         self._retire_timeout = retire_timeout
+        self._keeper: Keeper | None = None
+
+    @property
+    def registration(self) -> Registration | None:
+        """None until the instance is registered, while another worker has registered it, and under `rollcall run`."""
+        return self._keeper.registration if self._keeper else None
 
     @asynccontextmanager
     async def __call__(self, app: object = None) -> AsyncIterator[None]:
         if self._register is None:
             yield
             return
-        self.registration = None
+        self._keeper = None
         stopping = asyncio.Event()
         task = asyncio.create_task(self._run(self._register, stopping))
         with _delayed_signals(stopping, task):
@@ -49,44 +51,13 @@ class Lifespan:
                 stopping.set()
                 await task
 
-    async def _run(self, register: Callable[[], Awaitable[Registration]], stopping: asyncio.Event) -> None:
-        starting = asyncio.create_task(self._start(register))
-        try:
-            await stopping.wait()
-        finally:
-            starting.cancel()
-        await asyncio.wait([starting])
-        if self.registration:
+    async def _run(self, register: Callable[[Sequence[Address], float], Keeper], stopping: asyncio.Event) -> None:
+        with suppress(ClosedError):
+            keeper = self._keeper = register(self._listen, self._retire_timeout)
             try:
-                await self.registration.aretire(self._retire_timeout)
-            except RollcallError as error:
-                log.warning("%s", error)
-
-    async def _start(self, register: Callable[[], Awaitable[Registration]]) -> None:
-        warn_at = monotonic() + limits.LISTEN_WARNING
-        while not await self._is_listening():
-            if monotonic() >= warn_at:
-                warn_at = monotonic() + limits.LISTEN_WARNING
-                log.warning("not registered: nothing listens on %s; check `port` or set `listen`", self._listen[0])
-            await asyncio.sleep(limits.BACKOFF_MIN)
-        while self.registration is None:
-            try:
-                self.registration = await register()
-            except ClosedError:
-                return
-            except UnavailableError as error:
-                log.warning("not registered yet: %s", error)
-            except RollcallError as error:
-                log.error("the registration was rejected: %s", error)
-                await asyncio.sleep(limits.REJECTED_RETRY)
-
-    async def _is_listening(self) -> bool:
-        for address in self._listen:
-            with suppress(OSError, UnicodeError, asyncio.TimeoutError):
-                _, writer = await asyncio.wait_for(asyncio.open_connection(*address), limits.CONNECT_TIMEOUT)
-                writer.close()
-                return True
-        return False
+                await stopping.wait()
+            finally:
+                await keeper.engine.arun(keeper.stop())
 
 
 @contextmanager

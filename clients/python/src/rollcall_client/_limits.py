@@ -20,6 +20,7 @@ GREENLET_POLL = 0.005
 RESUME_WAIT = 0.5  # A forked child waits this long for current data, and then uses its parent's.
 LISTEN_WARNING = 30.0
 WORKER_POLL = 0.2
+WORKER_FILE_TOUCH = 3_600.0
 STOP_GRACE = 1.0  # For the confirmation of a retirement, after its wait for callers.
 
 # Routing answers and settings
@@ -27,6 +28,7 @@ FOLLOW_SILENCE = 6.0
 FOLLOW_MOVE_AFTER = 0.25
 FOLLOWS_MAX = 500
 SETTINGS_SILENCE = 15.0
+WATCH_SILENCE = 15.0
 STALE_AFTER = 2.0
 CACHE_AFTER = 3.0
 SHORT_TIMEOUT = 4.0  # A client timeout below this shortens the two delays above.

@@ -2,12 +2,13 @@
 
 from contextlib import suppress
 
-from typing_extensions import Self
+from typing_extensions import Self, Unpack
 
 from . import _limits as limits
-from ._config import seconds
+from ._config import reject_unknown, seconds
 from ._errors import ClosedError
 from ._session import Session
+from ._spec import InstanceChanges, wire_fields
 
 
 class Registration:
@@ -38,6 +39,21 @@ class Registration:
     def lost(self) -> bool:
         """Whether another process has taken the id or deregistered the instance. It is never taken back."""
         return self._session.lost
+
+    def update(self, **changes: Unpack[InstanceChanges]) -> None:
+        """Replaces the given fields, and keeps the others.
+
+        Raises:
+            OutcomeUnknownError: No member confirmed it in time. The client keeps trying.
+            LostError: The instance is retired or lost.
+        """
+        reject_unknown(changes, InstanceChanges.__optional_keys__)
+        self._session.engine.run(self._session.update(wire_fields(changes)))
+
+    async def aupdate(self, **changes: Unpack[InstanceChanges]) -> None:
+        """Like `update`, for asyncio."""
+        reject_unknown(changes, InstanceChanges.__optional_keys__)
+        await self._session.engine.arun(self._session.update(wire_fields(changes)))
 
     def retire(self, timeout: float = 5) -> None:
         """Waits up to `timeout` seconds for callers to move away, and deregisters. Keep serving until it returns.

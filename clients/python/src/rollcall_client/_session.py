@@ -5,14 +5,24 @@ import math
 import secrets
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import dataclass, field
 from time import monotonic
 
 from . import _limits as limits
 from . import _wire as wire
 from ._engine import Engine
-from ._errors import ClosedError, LostError, RollcallError, UnavailableError, from_status, timed_out
+from ._errors import (
+    ClosedError,
+    InvalidArgumentError,
+    LostError,
+    RollcallError,
+    UnavailableError,
+    from_status,
+    timed_out,
+)
 from ._members import Retries
 from ._runtime import log, wait
+from ._spec import changed
 from ._stream import Method, Stream
 
 _SESSION = Method("/rollcall.v1.Registry/Session", wire.SessionRequest, wire.SessionResponse)
@@ -50,6 +60,13 @@ class _Pings:
             self._due = self._sent + limits.RENEW_RETRY
 
 
+@dataclass
+class _Update:
+    fields: dict[str, object] = field(default_factory=dict)
+    done: asyncio.Event = field(default_factory=asyncio.Event)
+    error: RollcallError | None = None
+
+
 class Session:
     def __init__(
         self, engine: Engine, spec: wire.InstanceSpec, ttl: float, on_lost: Callable[[LostError], None]
@@ -58,6 +75,7 @@ class Session:
         self.spec = spec
         self.incarnation = 0
         self.lost = False
+        self.expects_successor = False
         self._ttl = ttl
         self._on_lost = on_lost
         self._retries = Retries(engine.members)
@@ -68,6 +86,9 @@ class Session:
         self._rejection: RollcallError | None = None
         self._retire_until: float | None = None
         self._retired = False
+        # Changes gather in the next update, since the one in flight must be repeated as it is.
+        self._next_update: _Update | None = None
+        self._sent_update: _Update | None = None
         self._ending = False
         self._reset()
 
@@ -80,6 +101,10 @@ class Session:
         self._registering = False
         self._notices: list[wire.SessionLost] = []
 
+    @property
+    def is_open(self) -> bool:
+        return self._opened is not None
+
     async def start(self) -> None:
         self._task = self.engine.spawn(self._run())
         self.engine.on_close.add(self.end)
@@ -91,6 +116,26 @@ class Session:
             raise self._rejection or ClosedError()
         else:
             raise timed_out(f"register {self.spec.service}", self._retries.cause, sent=self._opened is not None)
+
+    async def update(self, fields: dict[str, object]) -> None:
+        if self._ending or self._retire_until:
+            raise self._ended()
+        update = self._next_update = self._next_update or _Update()
+        update.fields.update(fields)
+        self._wake()
+        if not await wait(update.done, self.engine.config.timeout):
+            raise timed_out(f"update {self.spec.service}/{self.spec.id}", self._retries.cause, sent=True)
+        if update.error:
+            raise update.error
+
+    def _ended(self) -> LostError:
+        return LostError(f"{self.spec.service}/{self.spec.id} is retired or lost; register again", "UNKNOWN_INSTANCE")
+
+    def _settle(self, update: _Update, error: RollcallError | None) -> None:
+        if error is None:
+            self.spec = changed(self.spec, update.fields)
+        self._sent_update, update.error = None, error
+        update.done.set()
 
     async def retire(self, timeout: float) -> None:
         self._retire_until = self._retire_until or monotonic() + timeout
@@ -138,6 +183,8 @@ class Session:
         self.engine.on_close.discard(self.end)
         self._started.set()
         self._gone.set()
+        for update in filter(None, (self._sent_update, self._next_update)):
+            self._settle(update, self._ended())
 
     async def _run(self) -> None:
         # An expired instance still retires, in a new session, since callers may get it as a missing instance.
@@ -159,6 +206,9 @@ class Session:
     def _failed(self, stream: _SessionStream, error: RollcallError) -> float:
         if error.reason == "UNKNOWN_SESSION":
             self._reset()
+            return limits.BACKOFF_MIN
+        if self._sent_update and not self._registering and isinstance(error, InvalidArgumentError):
+            self._settle(self._sent_update, error)  # An invalid write ends the stream, and uses no sequence number.
             return limits.BACKOFF_MIN
         if not isinstance(error, UnavailableError) and error.reason != "SESSION_TAKEN" and not self._ending:
             if not self.incarnation:
@@ -214,10 +264,15 @@ class Session:
         duration = 0.0
         if not self._registered and not (self._retire_until and self.incarnation):
             self._registering = True
+        elif not self._sent_update and not self._retire_until:
+            self._sent_update, self._next_update = self._next_update, None
         if self._registering:
             mode = wire.SESSION_REGISTER_MODE_RESTORE if self.incarnation else wire.SESSION_REGISTER_MODE_START
             register = wire.SessionRegister(instance=self.spec, mode=mode, own_incarnation=self.incarnation)
             operation = wire.SessionOperation(register=register)
+        elif self._sent_update:
+            update = wire.SessionUpdate(instance=changed(self.spec, self._sent_update.fields))
+            operation = wire.SessionOperation(update=update)
         elif self._retire_until:
             duration = max(0.001, self._retire_until - monotonic())
             retire = wire.SessionRetire(
@@ -237,7 +292,11 @@ class Session:
         # An older incarnation comes from a restored backup. The id is free again when that expires.
         is_older = 0 < result.incarnation < self.incarnation
         was_registration, self._registering = self._registering, False
-        if not was_registration:
+        if not was_registration and self._sent_update:
+            is_rejected = result.status == wire.SESSION_RESULT_STATUS_REFUSED
+            error = from_status(result.error_status, message=result.error_message) if is_rejected else None
+            self._settle(self._sent_update, error)
+        elif not was_registration:
             self._retired = True
             self._gone.set()
             self.abandon()
@@ -265,11 +324,12 @@ class Session:
             if superseded
             else LostError(f"{name} was deregistered; see `rollcall history {self.spec.service}`", "UNKNOWN_INSTANCE")
         )
-        log.warning("%s", error)
         self.lost = True
         self._gone.set()
         self.abandon()
-        self.engine.spawn(asyncio.to_thread(self._on_lost, error))
+        if not (superseded and self.expects_successor):
+            log.warning("%s", error)
+            self.engine.spawn(asyncio.to_thread(self._on_lost, error))
 
     async def _half_close(self, stream: _SessionStream) -> None:
         self._stream = None

@@ -13,6 +13,15 @@ class Consistency(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     CONSISTENCY_LINEARIZABLE: _ClassVar[Consistency]
     CONSISTENCY_STALE: _ClassVar[Consistency]
 
+class WatchBatchKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    WATCH_BATCH_KIND_UNSPECIFIED: _ClassVar[WatchBatchKind]
+    WATCH_BATCH_KIND_SNAPSHOT: _ClassVar[WatchBatchKind]
+    WATCH_BATCH_KIND_DELTA: _ClassVar[WatchBatchKind]
+    WATCH_BATCH_KIND_RESET: _ClassVar[WatchBatchKind]
+    WATCH_BATCH_KIND_PROGRESS: _ClassVar[WatchBatchKind]
+    WATCH_BATCH_KIND_ENDED: _ClassVar[WatchBatchKind]
+
 class ConfigBatchKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
     CONFIG_BATCH_KIND_UNSPECIFIED: _ClassVar[ConfigBatchKind]
@@ -34,6 +43,28 @@ class SessionLostCause(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     SESSION_LOST_CAUSE_SUPERSEDED: _ClassVar[SessionLostCause]
     SESSION_LOST_CAUSE_DEREGISTERED: _ClassVar[SessionLostCause]
 
+class InstanceStatus(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    INSTANCE_STATUS_UNSPECIFIED: _ClassVar[InstanceStatus]
+    INSTANCE_STATUS_STARTING: _ClassVar[InstanceStatus]
+    INSTANCE_STATUS_UP: _ClassVar[InstanceStatus]
+    INSTANCE_STATUS_DRAINING: _ClassVar[InstanceStatus]
+    INSTANCE_STATUS_DOWN: _ClassVar[InstanceStatus]
+
+class WatchEventKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    WATCH_EVENT_KIND_UNSPECIFIED: _ClassVar[WatchEventKind]
+    WATCH_EVENT_KIND_PUT: _ClassVar[WatchEventKind]
+    WATCH_EVENT_KIND_DELETE: _ClassVar[WatchEventKind]
+    WATCH_EVENT_KIND_LEAVES: _ClassVar[WatchEventKind]
+
+class RemovalCause(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    REMOVAL_CAUSE_UNSPECIFIED: _ClassVar[RemovalCause]
+    REMOVAL_CAUSE_DEREGISTERED: _ClassVar[RemovalCause]
+    REMOVAL_CAUSE_LEASE_EXPIRED: _ClassVar[RemovalCause]
+    REMOVAL_CAUSE_LEASE_REVOKED: _ClassVar[RemovalCause]
+
 class SessionResultStatus(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
     SESSION_RESULT_STATUS_UNSPECIFIED: _ClassVar[SessionResultStatus]
@@ -45,18 +76,30 @@ class SessionResultStatus(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     SESSION_RESULT_STATUS_ABSENT: _ClassVar[SessionResultStatus]
     SESSION_RESULT_STATUS_REFUSED: _ClassVar[SessionResultStatus]
 
+class MetadataOperator(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    METADATA_OPERATOR_UNSPECIFIED: _ClassVar[MetadataOperator]
+    METADATA_OPERATOR_EQUALS: _ClassVar[MetadataOperator]
+    METADATA_OPERATOR_IN: _ClassVar[MetadataOperator]
+    METADATA_OPERATOR_EXISTS: _ClassVar[MetadataOperator]
+
+class CheckFailure(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    CHECK_FAILURE_UNSPECIFIED: _ClassVar[CheckFailure]
+    CHECK_FAILURE_REFUSED: _ClassVar[CheckFailure]
+    CHECK_FAILURE_TIMEOUT: _ClassVar[CheckFailure]
+    CHECK_FAILURE_UNREACHABLE: _ClassVar[CheckFailure]
+    CHECK_FAILURE_NAME: _ClassVar[CheckFailure]
+    CHECK_FAILURE_TLS: _ClassVar[CheckFailure]
+    CHECK_FAILURE_PROTOCOL: _ClassVar[CheckFailure]
+    CHECK_FAILURE_STATUS: _ClassVar[CheckFailure]
+    CHECK_FAILURE_SILENT: _ClassVar[CheckFailure]
+    CHECK_FAILURE_REPORTED: _ClassVar[CheckFailure]
+
 class SessionRegisterMode(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
     SESSION_REGISTER_MODE_START: _ClassVar[SessionRegisterMode]
     SESSION_REGISTER_MODE_RESTORE: _ClassVar[SessionRegisterMode]
-
-class InstanceStatus(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
-    __slots__ = ()
-    INSTANCE_STATUS_UNSPECIFIED: _ClassVar[InstanceStatus]
-    INSTANCE_STATUS_STARTING: _ClassVar[InstanceStatus]
-    INSTANCE_STATUS_UP: _ClassVar[InstanceStatus]
-    INSTANCE_STATUS_DRAINING: _ClassVar[InstanceStatus]
-    INSTANCE_STATUS_DOWN: _ClassVar[InstanceStatus]
 
 class CheckKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -66,15 +109,14 @@ class CheckKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     CHECK_KIND_GRPC: _ClassVar[CheckKind]
     CHECK_KIND_TTL: _ClassVar[CheckKind]
     CHECK_KIND_HOST: _ClassVar[CheckKind]
-
-class MetadataOperator(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
-    __slots__ = ()
-    METADATA_OPERATOR_UNSPECIFIED: _ClassVar[MetadataOperator]
-    METADATA_OPERATOR_EQUALS: _ClassVar[MetadataOperator]
-    METADATA_OPERATOR_IN: _ClassVar[MetadataOperator]
-    METADATA_OPERATOR_EXISTS: _ClassVar[MetadataOperator]
 CONSISTENCY_LINEARIZABLE: Consistency
 CONSISTENCY_STALE: Consistency
+WATCH_BATCH_KIND_UNSPECIFIED: WatchBatchKind
+WATCH_BATCH_KIND_SNAPSHOT: WatchBatchKind
+WATCH_BATCH_KIND_DELTA: WatchBatchKind
+WATCH_BATCH_KIND_RESET: WatchBatchKind
+WATCH_BATCH_KIND_PROGRESS: WatchBatchKind
+WATCH_BATCH_KIND_ENDED: WatchBatchKind
 CONFIG_BATCH_KIND_UNSPECIFIED: ConfigBatchKind
 CONFIG_BATCH_KIND_SNAPSHOT: ConfigBatchKind
 CONFIG_BATCH_KIND_DELTA: ConfigBatchKind
@@ -87,6 +129,19 @@ FAIL_OPEN_MODE_FULL: FailOpenMode
 SESSION_LOST_CAUSE_UNSPECIFIED: SessionLostCause
 SESSION_LOST_CAUSE_SUPERSEDED: SessionLostCause
 SESSION_LOST_CAUSE_DEREGISTERED: SessionLostCause
+INSTANCE_STATUS_UNSPECIFIED: InstanceStatus
+INSTANCE_STATUS_STARTING: InstanceStatus
+INSTANCE_STATUS_UP: InstanceStatus
+INSTANCE_STATUS_DRAINING: InstanceStatus
+INSTANCE_STATUS_DOWN: InstanceStatus
+WATCH_EVENT_KIND_UNSPECIFIED: WatchEventKind
+WATCH_EVENT_KIND_PUT: WatchEventKind
+WATCH_EVENT_KIND_DELETE: WatchEventKind
+WATCH_EVENT_KIND_LEAVES: WatchEventKind
+REMOVAL_CAUSE_UNSPECIFIED: RemovalCause
+REMOVAL_CAUSE_DEREGISTERED: RemovalCause
+REMOVAL_CAUSE_LEASE_EXPIRED: RemovalCause
+REMOVAL_CAUSE_LEASE_REVOKED: RemovalCause
 SESSION_RESULT_STATUS_UNSPECIFIED: SessionResultStatus
 SESSION_RESULT_STATUS_REGISTERED: SessionResultStatus
 SESSION_RESULT_STATUS_REPLACED: SessionResultStatus
@@ -95,23 +150,28 @@ SESSION_RESULT_STATUS_UNCHANGED: SessionResultStatus
 SESSION_RESULT_STATUS_DEREGISTERED: SessionResultStatus
 SESSION_RESULT_STATUS_ABSENT: SessionResultStatus
 SESSION_RESULT_STATUS_REFUSED: SessionResultStatus
+METADATA_OPERATOR_UNSPECIFIED: MetadataOperator
+METADATA_OPERATOR_EQUALS: MetadataOperator
+METADATA_OPERATOR_IN: MetadataOperator
+METADATA_OPERATOR_EXISTS: MetadataOperator
+CHECK_FAILURE_UNSPECIFIED: CheckFailure
+CHECK_FAILURE_REFUSED: CheckFailure
+CHECK_FAILURE_TIMEOUT: CheckFailure
+CHECK_FAILURE_UNREACHABLE: CheckFailure
+CHECK_FAILURE_NAME: CheckFailure
+CHECK_FAILURE_TLS: CheckFailure
+CHECK_FAILURE_PROTOCOL: CheckFailure
+CHECK_FAILURE_STATUS: CheckFailure
+CHECK_FAILURE_SILENT: CheckFailure
+CHECK_FAILURE_REPORTED: CheckFailure
 SESSION_REGISTER_MODE_START: SessionRegisterMode
 SESSION_REGISTER_MODE_RESTORE: SessionRegisterMode
-INSTANCE_STATUS_UNSPECIFIED: InstanceStatus
-INSTANCE_STATUS_STARTING: InstanceStatus
-INSTANCE_STATUS_UP: InstanceStatus
-INSTANCE_STATUS_DRAINING: InstanceStatus
-INSTANCE_STATUS_DOWN: InstanceStatus
 CHECK_KIND_UNSPECIFIED: CheckKind
 CHECK_KIND_TCP: CheckKind
 CHECK_KIND_HTTP: CheckKind
 CHECK_KIND_GRPC: CheckKind
 CHECK_KIND_TTL: CheckKind
 CHECK_KIND_HOST: CheckKind
-METADATA_OPERATOR_UNSPECIFIED: MetadataOperator
-METADATA_OPERATOR_EQUALS: MetadataOperator
-METADATA_OPERATOR_IN: MetadataOperator
-METADATA_OPERATOR_EXISTS: MetadataOperator
 
 class DeregisterRequest(_message.Message):
     key: InstanceKey
@@ -173,6 +233,45 @@ class SessionResponse(_message.Message):
     going: SessionGoing
     def __init__(self, opened: _Optional[_Union[SessionOpened, _Mapping]] = ..., written: _Optional[_Union[SessionWritten, _Mapping]] = ..., pong: _Optional[_Union[SessionPong, _Mapping]] = ..., lost: _Optional[_Union[SessionLost, _Mapping]] = ..., going: _Optional[_Union[SessionGoing, _Mapping]] = ...) -> None: ...
 
+class DiscoverRequest(_message.Message):
+    namespace: str
+    service: str
+    consistency: Consistency
+    min_revision: int
+    page_size: int
+    page_token: str
+    filter: InstanceFilter
+    def __init__(self, namespace: _Optional[str] = ..., service: _Optional[str] = ..., consistency: _Optional[_Union[Consistency, str]] = ..., min_revision: _Optional[int] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., filter: _Optional[_Union[InstanceFilter, _Mapping]] = ...) -> None: ...
+
+class DiscoverResponse(_message.Message):
+    header: ResponseHeader
+    known: bool
+    instances: _containers.RepeatedCompositeFieldContainer[InstanceView]
+    next_page_token: str
+    first_revision: int
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., known: _Optional[bool] = ..., instances: _Optional[_Iterable[_Union[InstanceView, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., first_revision: _Optional[int] = ...) -> None: ...
+
+class WatchRequest(_message.Message):
+    create: WatchCreate
+    cancel: WatchCancel
+    ack: WatchAck
+    def __init__(self, create: _Optional[_Union[WatchCreate, _Mapping]] = ..., cancel: _Optional[_Union[WatchCancel, _Mapping]] = ..., ack: _Optional[_Union[WatchAck, _Mapping]] = ...) -> None: ...
+
+class WatchResponse(_message.Message):
+    watch_id: int
+    kind: WatchBatchKind
+    from_revision: int
+    to_revision: int
+    events: _containers.RepeatedCompositeFieldContainer[WatchEvent]
+    more: bool
+    header: ResponseHeader
+    error_reason: str
+    error_message: str
+    error_status: bytes
+    coalesced: bool
+    has_fallbacks: bool
+    def __init__(self, watch_id: _Optional[int] = ..., kind: _Optional[_Union[WatchBatchKind, str]] = ..., from_revision: _Optional[int] = ..., to_revision: _Optional[int] = ..., events: _Optional[_Iterable[_Union[WatchEvent, _Mapping]]] = ..., more: _Optional[bool] = ..., header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., error_reason: _Optional[str] = ..., error_message: _Optional[str] = ..., error_status: _Optional[bytes] = ..., coalesced: _Optional[bool] = ..., has_fallbacks: _Optional[bool] = ...) -> None: ...
+
 class ListConfigRequest(_message.Message):
     namespace: str
     prefix: str
@@ -188,6 +287,38 @@ class ListConfigResponse(_message.Message):
     entries: _containers.RepeatedCompositeFieldContainer[ConfigEntry]
     more: bool
     def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., entries: _Optional[_Iterable[_Union[ConfigEntry, _Mapping]]] = ..., more: _Optional[bool] = ...) -> None: ...
+
+class PutConfigRequest(_message.Message):
+    namespace: str
+    key: str
+    value: bytes
+    flags: int
+    secret: bool
+    keep_secret: bool
+    if_version: int
+    if_absent: bool
+    reason: str
+    request_id: str
+    def __init__(self, namespace: _Optional[str] = ..., key: _Optional[str] = ..., value: _Optional[bytes] = ..., flags: _Optional[int] = ..., secret: _Optional[bool] = ..., keep_secret: _Optional[bool] = ..., if_version: _Optional[int] = ..., if_absent: _Optional[bool] = ..., reason: _Optional[str] = ..., request_id: _Optional[str] = ...) -> None: ...
+
+class PutConfigResponse(_message.Message):
+    header: ResponseHeader
+    version: int
+    changed: bool
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., version: _Optional[int] = ..., changed: _Optional[bool] = ...) -> None: ...
+
+class DeleteConfigRequest(_message.Message):
+    namespace: str
+    key: str
+    if_version: int
+    reason: str
+    request_id: str
+    def __init__(self, namespace: _Optional[str] = ..., key: _Optional[str] = ..., if_version: _Optional[int] = ..., reason: _Optional[str] = ..., request_id: _Optional[str] = ...) -> None: ...
+
+class DeleteConfigResponse(_message.Message):
+    header: ResponseHeader
+    existed: bool
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., existed: _Optional[bool] = ...) -> None: ...
 
 class WatchConfigRequest(_message.Message):
     namespace: str
@@ -365,6 +496,64 @@ class SessionGoing(_message.Message):
     __slots__ = ()
     def __init__(self) -> None: ...
 
+class InstanceFilter(_message.Message):
+    tags: _containers.RepeatedScalarFieldContainer[str]
+    metadata: _containers.RepeatedCompositeFieldContainer[MetadataCondition]
+    version_range: str
+    zones: _containers.RepeatedScalarFieldContainer[str]
+    regions: _containers.RepeatedScalarFieldContainer[str]
+    statuses: _containers.RepeatedScalarFieldContainer[InstanceStatus]
+    ids: _containers.RepeatedScalarFieldContainer[str]
+    addresses: _containers.RepeatedScalarFieldContainer[str]
+    ports: _containers.RepeatedScalarFieldContainer[int]
+    protocols: _containers.RepeatedScalarFieldContainer[str]
+    callable: bool
+    def __init__(self, tags: _Optional[_Iterable[str]] = ..., metadata: _Optional[_Iterable[_Union[MetadataCondition, _Mapping]]] = ..., version_range: _Optional[str] = ..., zones: _Optional[_Iterable[str]] = ..., regions: _Optional[_Iterable[str]] = ..., statuses: _Optional[_Iterable[_Union[InstanceStatus, str]]] = ..., ids: _Optional[_Iterable[str]] = ..., addresses: _Optional[_Iterable[str]] = ..., ports: _Optional[_Iterable[int]] = ..., protocols: _Optional[_Iterable[str]] = ..., callable: _Optional[bool] = ..., **kwargs) -> None: ...
+
+class InstanceView(_message.Message):
+    spec: InstanceSpec
+    meta: InstanceMeta
+    condition: InstanceCondition
+    route: RouteMark
+    elsewhere: Elsewhere
+    def __init__(self, spec: _Optional[_Union[InstanceSpec, _Mapping]] = ..., meta: _Optional[_Union[InstanceMeta, _Mapping]] = ..., condition: _Optional[_Union[InstanceCondition, _Mapping]] = ..., route: _Optional[_Union[RouteMark, _Mapping]] = ..., elsewhere: _Optional[_Union[Elsewhere, _Mapping]] = ...) -> None: ...
+
+class WatchCreate(_message.Message):
+    watch_id: int
+    namespace: str
+    service: str
+    resume_revision: int
+    consistency: Consistency
+    once: bool
+    progress_interval_ms: int
+    service_prefix: str
+    filter: InstanceFilter
+    cluster_id: str
+    obeys_routes: bool
+    cluster: str
+    fallback: bool
+    observer: bool
+    def __init__(self, watch_id: _Optional[int] = ..., namespace: _Optional[str] = ..., service: _Optional[str] = ..., resume_revision: _Optional[int] = ..., consistency: _Optional[_Union[Consistency, str]] = ..., once: _Optional[bool] = ..., progress_interval_ms: _Optional[int] = ..., service_prefix: _Optional[str] = ..., filter: _Optional[_Union[InstanceFilter, _Mapping]] = ..., cluster_id: _Optional[str] = ..., obeys_routes: _Optional[bool] = ..., cluster: _Optional[str] = ..., fallback: _Optional[bool] = ..., observer: _Optional[bool] = ...) -> None: ...
+
+class WatchCancel(_message.Message):
+    watch_id: int
+    def __init__(self, watch_id: _Optional[int] = ...) -> None: ...
+
+class WatchAck(_message.Message):
+    watch_id: int
+    revision: int
+    def __init__(self, watch_id: _Optional[int] = ..., revision: _Optional[int] = ...) -> None: ...
+
+class WatchEvent(_message.Message):
+    kind: WatchEventKind
+    revision: int
+    instance: InstanceView
+    key: InstanceKey
+    incarnation: int
+    cause: RemovalCause
+    reason: str
+    def __init__(self, kind: _Optional[_Union[WatchEventKind, str]] = ..., revision: _Optional[int] = ..., instance: _Optional[_Union[InstanceView, _Mapping]] = ..., key: _Optional[_Union[InstanceKey, _Mapping]] = ..., incarnation: _Optional[int] = ..., cause: _Optional[_Union[RemovalCause, str]] = ..., reason: _Optional[str] = ...) -> None: ...
+
 class ConfigEntry(_message.Message):
     key: str
     value: bytes
@@ -442,6 +631,61 @@ class SessionResult(_message.Message):
     unacknowledged_watchers: int
     def __init__(self, status: _Optional[_Union[SessionResultStatus, str]] = ..., incarnation: _Optional[int] = ..., error_reason: _Optional[str] = ..., error_message: _Optional[str] = ..., error_status: _Optional[bytes] = ..., instance: _Optional[_Union[InstanceSpec, _Mapping]] = ..., unacknowledged_watchers: _Optional[int] = ...) -> None: ...
 
+class MetadataCondition(_message.Message):
+    key: str
+    operator: MetadataOperator
+    values: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, key: _Optional[str] = ..., operator: _Optional[_Union[MetadataOperator, str]] = ..., values: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class InstanceSpec(_message.Message):
+    class MetadataEntry(_message.Message):
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    namespace: str
+    service: str
+    id: str
+    endpoints: _containers.RepeatedCompositeFieldContainer[Endpoint]
+    version: str
+    weight: int
+    tags: _containers.RepeatedScalarFieldContainer[str]
+    metadata: _containers.ScalarMap[str, str]
+    locality: Locality
+    status: InstanceStatus
+    check: HealthCheck
+    more_checks: _containers.RepeatedCompositeFieldContainer[HealthCheck]
+    consul: str
+    def __init__(self, namespace: _Optional[str] = ..., service: _Optional[str] = ..., id: _Optional[str] = ..., endpoints: _Optional[_Iterable[_Union[Endpoint, _Mapping]]] = ..., version: _Optional[str] = ..., weight: _Optional[int] = ..., tags: _Optional[_Iterable[str]] = ..., metadata: _Optional[_Mapping[str, str]] = ..., locality: _Optional[_Union[Locality, _Mapping]] = ..., status: _Optional[_Union[InstanceStatus, str]] = ..., check: _Optional[_Union[HealthCheck, _Mapping]] = ..., more_checks: _Optional[_Iterable[_Union[HealthCheck, _Mapping]]] = ..., consul: _Optional[str] = ...) -> None: ...
+
+class InstanceMeta(_message.Message):
+    incarnation: int
+    create_revision: int
+    modify_revision: int
+    create_time_ms: int
+    modify_time_ms: int
+    lease_id: int
+    spec_revision: int
+    def __init__(self, incarnation: _Optional[int] = ..., create_revision: _Optional[int] = ..., modify_revision: _Optional[int] = ..., create_time_ms: _Optional[int] = ..., modify_time_ms: _Optional[int] = ..., lease_id: _Optional[int] = ..., spec_revision: _Optional[int] = ...) -> None: ...
+
+class InstanceCondition(_message.Message):
+    failure: CheckFailure
+    failing_since_ms: int
+    drain: Drain
+    def __init__(self, failure: _Optional[_Union[CheckFailure, str]] = ..., failing_since_ms: _Optional[int] = ..., drain: _Optional[_Union[Drain, _Mapping]] = ...) -> None: ...
+
+class RouteMark(_message.Message):
+    percent: int
+    named: bool
+    def __init__(self, percent: _Optional[int] = ..., named: _Optional[bool] = ...) -> None: ...
+
+class Elsewhere(_message.Message):
+    cluster: str
+    stale: bool
+    gateway: str
+    at_least: int
+    rank: int
+    def __init__(self, cluster: _Optional[str] = ..., stale: _Optional[bool] = ..., gateway: _Optional[str] = ..., at_least: _Optional[int] = ..., rank: _Optional[int] = ...) -> None: ...
+
 class ResolveRequest(_message.Message):
     namespace: str
     service: str
@@ -494,40 +738,6 @@ class SessionRetire(_message.Message):
     timeout_ms: int
     def __init__(self, key: _Optional[_Union[InstanceKey, _Mapping]] = ..., incarnation: _Optional[int] = ..., reason: _Optional[str] = ..., timeout_ms: _Optional[int] = ...) -> None: ...
 
-class InstanceSpec(_message.Message):
-    class MetadataEntry(_message.Message):
-        key: str
-        value: str
-        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
-    namespace: str
-    service: str
-    id: str
-    endpoints: _containers.RepeatedCompositeFieldContainer[Endpoint]
-    version: str
-    weight: int
-    tags: _containers.RepeatedScalarFieldContainer[str]
-    metadata: _containers.ScalarMap[str, str]
-    locality: Locality
-    status: InstanceStatus
-    check: HealthCheck
-    more_checks: _containers.RepeatedCompositeFieldContainer[HealthCheck]
-    consul: str
-    def __init__(self, namespace: _Optional[str] = ..., service: _Optional[str] = ..., id: _Optional[str] = ..., endpoints: _Optional[_Iterable[_Union[Endpoint, _Mapping]]] = ..., version: _Optional[str] = ..., weight: _Optional[int] = ..., tags: _Optional[_Iterable[str]] = ..., metadata: _Optional[_Mapping[str, str]] = ..., locality: _Optional[_Union[Locality, _Mapping]] = ..., status: _Optional[_Union[InstanceStatus, str]] = ..., check: _Optional[_Union[HealthCheck, _Mapping]] = ..., more_checks: _Optional[_Iterable[_Union[HealthCheck, _Mapping]]] = ..., consul: _Optional[str] = ...) -> None: ...
-
-class InstanceFilter(_message.Message):
-    tags: _containers.RepeatedScalarFieldContainer[str]
-    metadata: _containers.RepeatedCompositeFieldContainer[MetadataCondition]
-    version_range: str
-    zones: _containers.RepeatedScalarFieldContainer[str]
-    regions: _containers.RepeatedScalarFieldContainer[str]
-    statuses: _containers.RepeatedScalarFieldContainer[InstanceStatus]
-    ids: _containers.RepeatedScalarFieldContainer[str]
-    addresses: _containers.RepeatedScalarFieldContainer[str]
-    ports: _containers.RepeatedScalarFieldContainer[int]
-    protocols: _containers.RepeatedScalarFieldContainer[str]
-    callable: bool
-    def __init__(self, tags: _Optional[_Iterable[str]] = ..., metadata: _Optional[_Iterable[_Union[MetadataCondition, _Mapping]]] = ..., version_range: _Optional[str] = ..., zones: _Optional[_Iterable[str]] = ..., regions: _Optional[_Iterable[str]] = ..., statuses: _Optional[_Iterable[_Union[InstanceStatus, str]]] = ..., ids: _Optional[_Iterable[str]] = ..., addresses: _Optional[_Iterable[str]] = ..., ports: _Optional[_Iterable[int]] = ..., protocols: _Optional[_Iterable[str]] = ..., callable: _Optional[bool] = ..., **kwargs) -> None: ...
-
 class Endpoint(_message.Message):
     name: str
     protocol: str
@@ -560,13 +770,24 @@ class HealthCheck(_message.Message):
     remove_after_ms: int
     def __init__(self, kind: _Optional[_Union[CheckKind, str]] = ..., endpoint: _Optional[str] = ..., path: _Optional[str] = ..., grpc_service: _Optional[str] = ..., tls: _Optional[bool] = ..., interval_ms: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., rise: _Optional[int] = ..., fall: _Optional[int] = ..., host: _Optional[str] = ..., method: _Optional[str] = ..., headers: _Optional[_Iterable[_Union[CheckHeader, _Mapping]]] = ..., body: _Optional[str] = ..., port: _Optional[int] = ..., tls_name: _Optional[str] = ..., awaits_pass: _Optional[bool] = ..., remove_after_ms: _Optional[int] = ...) -> None: ...
 
-class MetadataCondition(_message.Message):
-    key: str
-    operator: MetadataOperator
-    values: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, key: _Optional[str] = ..., operator: _Optional[_Union[MetadataOperator, str]] = ..., values: _Optional[_Iterable[str]] = ...) -> None: ...
+class Drain(_message.Message):
+    selector: DrainSelector
+    reason: str
+    identity: str
+    time_ms: int
+    expires_ms: int
+    all_services: bool
+    def __init__(self, selector: _Optional[_Union[DrainSelector, _Mapping]] = ..., reason: _Optional[str] = ..., identity: _Optional[str] = ..., time_ms: _Optional[int] = ..., expires_ms: _Optional[int] = ..., all_services: _Optional[bool] = ...) -> None: ...
 
 class CheckHeader(_message.Message):
     name: str
     value: str
     def __init__(self, name: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+
+class DrainSelector(_message.Message):
+    id: str
+    version: str
+    zone: str
+    all: bool
+    host: str
+    def __init__(self, id: _Optional[str] = ..., version: _Optional[str] = ..., zone: _Optional[str] = ..., all: _Optional[bool] = ..., host: _Optional[str] = ...) -> None: ...
