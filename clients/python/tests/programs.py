@@ -2,6 +2,7 @@
 
 import asyncio
 import gc
+import logging
 import os
 import socket
 import sys
@@ -54,10 +55,16 @@ def fork_in_outage(client: Client) -> None:
 def greenlets(client: Client) -> None:
     import gevent
 
+    hubs = []
+    handler = mock.Mock(level=0, handle=lambda _: hubs.append(gevent.get_hub()))
+    logging.getLogger("rollcall_client").addHandler(handler)
+    logging.getLogger("rollcall_client").setLevel("DEBUG")
+
     # The member responds only when it has both requests, so neither wait may block the other.
     hub = gevent.spawn(client.settings, "shop/", parse=lambda _: gevent.get_hub())
     assert client.pick("web").target.id == "a"
     assert hub.get().get() is gevent.get_hub()
+    assert hubs == [gevent.get_hub()]
     asyncio.run(asyncio.sleep(0))  # Fails if it sees a running loop, like Django's queries.
 
 

@@ -69,6 +69,7 @@ def test_a_child_starts_from_its_parents_data_in_an_outage(cluster: Cluster) -> 
 
 def test_greenlets_wait_together_and_see_no_event_loop(cluster: Cluster) -> None:
     with running("greenlets", cluster, GEVENT) as process:
+        cluster.take("Watch").fail()  # The background thread logs this.
         watch, call = cluster.take("Watch"), cluster.take("Follow")
         batch(watch, "SNAPSHOT", 1)
         call.send(follow_id=call.take().follow_id, targets=[target("a")])

@@ -1,7 +1,6 @@
 """The event loop of the background thread. It knows its threads and sockets, for close and fork."""
 
 import asyncio
-import concurrent.futures
 import logging
 import os
 import select
@@ -24,7 +23,7 @@ class Loop(asyncio.SelectorEventLoop):
     def __init__(self) -> None:
         self.workers: list[Thread] = []
         self.connections: weakref.WeakKeyDictionary[asyncio.Transport, tuple[int, int]] = weakref.WeakKeyDictionary()
-        self._hub = gevent_hub()
+        self.hub = gevent_hub()
         super().__init__(_selector())
 
     async def create_connection(self, *args: Any, **kwargs: Any) -> Any:
@@ -48,26 +47,31 @@ class Loop(asyncio.SelectorEventLoop):
         self, executor: object, func: Callable[[Unpack[Arguments]], T], *args: Unpack[Arguments]
     ) -> asyncio.Future[T]:
         """Under gevent, callbacks run as greenlets, since only those may use the program's sockets."""
-        return self._offload(lambda: func(*args), self._hub)
+        return self._offload(lambda: func(*args), self.hub)
 
     def _offload(self, function: Callable[[], T], hub: object) -> asyncio.Future[T]:
         """A ThreadPoolExecutor would reject work once the main thread has ended, while other threads still serve."""
-        future: concurrent.futures.Future[T] = concurrent.futures.Future()
-        future.set_running_or_notify_cancel()
-        result = asyncio.wrap_future(future, loop=self)
+        result: asyncio.Future[T] = self.create_future()
+
+        def settle(setter: Callable[[Any], None], value: object) -> None:
+            with suppress(RuntimeError):  # The loop may be closed.
+                self.call_soon_threadsafe(lambda: None if result.done() else setter(value))
 
         def work() -> None:
             try:
-                future.set_result(function())
+                settle(result.set_result, function())
             except (StopIteration, SystemExit) as error:  # Neither can pass through an asyncio future.
                 wrapped = RuntimeError(f"a callback raised {type(error).__name__}")
                 wrapped.__cause__ = error
-                future.set_exception(wrapped)
+                settle(result.set_exception, wrapped)
             except Exception as error:
-                future.set_exception(error)
+                settle(result.set_exception, error)
 
-        self.workers = [*(each for each in self.workers if not each.ended.is_set), Thread("rollcall-worker", work, hub)]
+        self.start_worker(work, hub)
         return result
+
+    def start_worker(self, work: Callable[[], None], hub: object) -> None:
+        self.workers = [*(each for each in self.workers if not each.ended.is_set), Thread("rollcall-worker", work, hub)]
 
 
 def _selector() -> selectors.BaseSelector:
@@ -87,12 +91,25 @@ def _inode(descriptor: int) -> int:
     return 0
 
 
-def _is_foreign(_: logging.LogRecord) -> bool:
+def _own_loop() -> Loop | None:
     with suppress(RuntimeError):
-        return not isinstance(asyncio.get_running_loop(), Loop)
-    return True
+        if isinstance(loop := asyncio.get_running_loop(), Loop):
+            return loop
+    return None
 
+
+def _log_in_greenlet(record: logging.LogRecord) -> bool:
+    """Under gevent, the locks and sockets of log handlers belong to the program's thread."""
+    loop = _own_loop()
+    if loop is None or loop.hub is None:
+        return True
+    loop.start_worker(partial(_log.handle, record), loop.hub)
+    return False
+
+
+_log = logging.getLogger("rollcall_client")
+_log.addFilter(_log_in_greenlet)
 
 # hpack logs the token with all other headers, as text and encoded. The program's own HTTP/2 calls keep their log.
 for _name in ("hpack.hpack", "hpack.table"):
-    logging.getLogger(_name).addFilter(_is_foreign)
+    logging.getLogger(_name).addFilter(lambda _: _own_loop() is None)

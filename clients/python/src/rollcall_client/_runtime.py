@@ -1,7 +1,6 @@
 """The background thread. All I/O with members runs on its event loop, so a blocked program loses no lease."""
 
 import asyncio
-import concurrent.futures
 import inspect
 import logging
 import os
@@ -16,6 +15,7 @@ from ._loop import Loop
 from ._threads import Latch, Thread, mutex
 
 T = TypeVar("T")
+Handle = TypeVar("Handle")
 log = logging.getLogger("rollcall_client")
 
 
@@ -45,19 +45,28 @@ class Runtime:
         return True
 
     def run(self, work: Coroutine[Any, Any, T]) -> T:
-        future, done = self._submit(work), Latch()
-        future.add_done_callback(lambda _: done.set())
+        tasks: list[asyncio.Task[T]] = []
+        done = Latch()
+
+        def begin(guarded: Coroutine[Any, Any, T]) -> None:
+            tasks.append(self.loop.create_task(guarded))
+            tasks[0].add_done_callback(lambda _: done.set())
+
+        self._submit(work, lambda each: self.loop.call_soon_threadsafe(begin, each))
         try:
             # The timeouts of the work expire only while its thread runs.
             while not done.wait(limits.THREAD_CHECK):
                 if (self.inherited or self._thread.ended.is_set) and not done.is_set:
                     raise ClosedError("the client's thread has ended; create a new client")
-            return future.result()
+            return tasks[0].result()
         finally:
-            future.cancel()  # After a KeyboardInterrupt.
+            if not done.is_set:  # After a KeyboardInterrupt.
+                self.soon(lambda: tasks[0].cancel())
 
     async def arun(self, work: Coroutine[Any, Any, T]) -> T:
-        return await asyncio.wrap_future(self._submit(work))
+        return await asyncio.wrap_future(
+            self._submit(work, lambda each: asyncio.run_coroutine_threadsafe(each, self.loop))
+        )
 
     def soon(self, action: Callable[[], object]) -> None:
         """Runs `action` on the loop, unless that has stopped or belongs to the parent process."""
@@ -82,7 +91,7 @@ class Runtime:
         for worker in self.loop.workers:
             worker.join(deadline - monotonic())
 
-    def _submit(self, work: Coroutine[Any, Any, T]) -> concurrent.futures.Future[T]:
+    def _submit(self, work: Coroutine[Any, Any, T], schedule: Callable[[Coroutine[Any, Any, T]], Handle]) -> Handle:
         async def guarded() -> T:
             try:
                 return await work
@@ -94,7 +103,7 @@ class Runtime:
         if not self.inherited:
             with self._mutex:
                 if not self.stopped:
-                    return asyncio.run_coroutine_threadsafe(guarded(), self.loop)
+                    return schedule(guarded())
         work.close()
         raise ClosedError
 

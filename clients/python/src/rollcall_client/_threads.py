@@ -1,7 +1,8 @@
 """Threads and locks of the operating system, even where gevent has replaced them.
 
 asyncio keeps the running loop for each thread. In a greenlet, the library's loop would be visible to the whole
-program, and would keep running in a forked child.
+program, and would keep running in a forked child. The locks of gevent fail when threads contend for them, so
+the background thread avoids those of `logging` and `concurrent.futures`.
 """
 
 import importlib
