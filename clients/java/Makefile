@@ -14,7 +14,7 @@ OUT ?= build
 script = printf '\#!/bin/sh\nexec %s "$$@"\n' "$(2)" >build/bin/$(1) && chmod +x build/bin/$(1)
 classpath = -cp '$(CURDIR)/$(1)/target/classes:$$(cat $(1)/target/classpath)'
 
-.PHONY: check format generate programs package install
+.PHONY: check format generate programs matrix package install
 
 check:
 	$(MVN) --projects api fmt:check
@@ -35,6 +35,10 @@ programs:
 	@$(call script,bench,java $(call classpath,programs) io.rollcall.programs.Bench)
 	@$(call script,example,$(JAVA) -jar '$(abspath ../../examples/java)/target/example.jar')
 	@$(call script,example-spring,$(JAVA) -jar '$(abspath ../../examples/spring)/target/example.jar')
+
+# The applications of test/release/clients/spring.test.ts.
+matrix:
+	$(MVN) -Pmatrix -DskipTests package
 
 # An archive in the layout of a Maven repository.
 package:

@@ -28,6 +28,8 @@
     <!-- The versions that Spring Boot manages, so that its users run what was tested. -->
     <grpc.version>1.84.1</grpc.version>
     <protobuf.version>4.36.2</protobuf.version>
+    <!-- Generated code runs only on a protobuf that is at least as new as its generator. -->
+    <protoc.version>3.25.8</protoc.version>
     <junit.version>6.1.3</junit.version>
   </properties>
 
@@ -63,7 +65,7 @@
           <artifactId>maven-surefire-plugin</artifactId>
           <version>3.6.1</version>
           <configuration>
-            <argLine>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC</argLine>
+            <argLine>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Djdk.httpclient.allowRestrictedHeaders=host</argLine>
             <redirectTestOutputToFile>true</redirectTestOutputToFile>
             <forkedProcessTimeoutInSeconds>600</forkedProcessTimeoutInSeconds>
           </configuration>
@@ -114,6 +116,9 @@
           <skipTestSourceDirectory>true</skipTestSourceDirectory>
           <additionalSourceDirectories>
             <directory>${project.basedir}/../client/src</directory>
+            <directory>${project.basedir}/../matrix/admin/src</directory>
+            <directory>${project.basedir}/../matrix/gateway/src</directory>
+            <directory>${project.basedir}/../matrix/mvc/src</directory>
             <directory>${project.basedir}/../programs/src</directory>
             <directory>${project.basedir}/../spring-boot-starter/src</directory>
             <directory>${project.basedir}/../spring-driver/src</directory>
@@ -158,6 +163,12 @@
         <module>spring-driver</module>
         <module>../../examples/java</module>
         <module>../../examples/spring</module>
+      </modules>
+    </profile>
+    <profile>
+      <id>matrix</id>
+      <modules>
+        <module>matrix</module>
       </modules>
     </profile>
   </profiles>

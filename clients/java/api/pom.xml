@@ -23,7 +23,8 @@
     <dependency>
       <groupId>com.google.protobuf</groupId>
       <artifactId>protobuf-java</artifactId>
-      <version>${protobuf.version}</version>
+      <!-- Classes that are compiled against version 4 do not load on version 3. -->
+      <version>${protoc.version}</version>
     </dependency>
   </dependencies>
 
@@ -41,7 +42,8 @@
             </goals>
             <configuration>
               <target>
-                <copy todir="${project.build.directory}/proto" encoding="UTF-8">
+                <!-- With the version in the path, another protoc generates everything again. -->
+                <copy todir="${project.build.directory}/proto-${protoc.version}" encoding="UTF-8">
                   <fileset dir="${project.basedir}/../../../proto" includes="rollcall/v1/*.proto"
                            excludes="**/access.proto,**/cluster.proto"/>
                   <filterchain>
@@ -60,10 +62,10 @@
         <!-- Later versions need Maven 3.9. -->
         <version>3.10.3</version>
         <configuration>
-          <protocVersion>${protobuf.version}</protocVersion>
+          <protocVersion>${protoc.version}</protocVersion>
           <ignoreProjectDependencies>true</ignoreProjectDependencies>
           <sourceDirectories>
-            <sourceDirectory>${project.build.directory}/proto</sourceDirectory>
+            <sourceDirectory>${project.build.directory}/proto-${protoc.version}</sourceDirectory>
           </sourceDirectories>
           <binaryMavenPlugins>
             <binaryMavenPlugin>

@@ -34,6 +34,19 @@ final class CallReporter {
     this.name = name;
   }
 
+  /**
+   * Starts with the client: a tracing agent would tie a timer that a call starts to that call's
+   * trace.
+   */
+  synchronized void reportOnceUsed() {
+    long waitMs = since == 0 ? FIRST_REPORT_MS : since + FIRST_REPORT_MS - context.loop().now();
+    if (waitMs > 0) {
+      context.loop().after(waitMs, this::reportOnceUsed);
+    } else {
+      report();
+    }
+  }
+
   /** The first registered service names a program without a name. */
   synchronized void registered(String service) {
     if (name.isEmpty()) {
@@ -49,7 +62,6 @@ final class CallReporter {
     followed.merge(service, 1, Integer::sum);
     if (since == 0) {
       since = context.loop().now();
-      context.loop().after(FIRST_REPORT_MS, this::report);
     }
   }
 

@@ -1,8 +1,11 @@
 package io.rollcall;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
 import java.util.regex.Pattern;
 
 /** Validates arguments, so that errors do not wait for a member. */
@@ -42,6 +45,19 @@ final class Checks {
       throw RollcallException.invalid(field, port + " is not a port; use 1 to 65535");
     }
     return port;
+  }
+
+  static Map<String, String> metadata(Map<String, String> metadata) {
+    int bytes = 0;
+    for (var pair : metadata.entrySet()) {
+      int keyBytes = pair.getKey().getBytes(UTF_8).length;
+      bytes += keyBytes + pair.getValue().getBytes(UTF_8).length;
+      if (keyBytes < 1 || keyBytes > 128 || bytes > 8_192 || metadata.size() > 64) {
+        throw RollcallException.invalid(
+            "metadata", "use at most 64 pairs and 8 KiB, with keys of 1 to 128 bytes");
+      }
+    }
+    return Map.copyOf(metadata);
   }
 
   static long ttl(Duration ttl) {

@@ -14,14 +14,15 @@ import java.io.InputStream;
 import java.lang.System.Logger.Level;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.regex.Pattern;
 
 /** TLS and the token. Files are read again on each use; an invalid file keeps its last content. */
 final class Credentials {
   private static final Metadata.Key<String> AUTHORIZATION =
       Metadata.Key.of("authorization", Metadata.ASCII_STRING_MARSHALLER);
-  private static final Pattern LOOPBACK =
-      Pattern.compile("(?i)(localhost|127(\\.(25[0-5]|2[0-4]\\d|1?\\d?\\d)){3}|\\[::1]):\\d+");
+
+  /** At the level FINE, it prints all headers. The field keeps the level from being collected. */
+  private static final java.util.logging.Logger FRAME_LOG =
+      java.util.logging.Logger.getLogger("io.grpc.netty.shaded.io.grpc.netty.NettyClientHandler");
 
   private final String ca;
   private final String certificate;
@@ -46,10 +47,13 @@ final class Credentials {
     } else if (!token.isEmpty()) {
       this.token = checkedToken("token", token);
     }
+    if (this.token != null && FRAME_LOG.getLevel() == null) {
+      FRAME_LOG.setLevel(java.util.logging.Level.INFO);
+    }
   }
 
   void checkSafe(String address) {
-    if (token != null && isPlaintext() && !LOOPBACK.matcher(address).matches()) {
+    if (token != null && isPlaintext() && !Loopback.contains(address)) {
       throw RollcallException.invalid(
           "servers", address + " would get the token in plaintext; set ROLLCALL_CA to use TLS");
     }

@@ -19,16 +19,17 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeoutException;
+import javax.net.ssl.SSLHandshakeException;
 
 /** The attempts of one HTTP request, which share its timeout. */
 final class HttpCall<T> {
-  private final HttpClient http;
+  private final HttpService service;
   private final HttpRequest request;
   private final BodyHandler<T> handler;
   private final long startNanos = System.nanoTime();
 
-  HttpCall(HttpClient http, HttpRequest request, BodyHandler<T> handler) {
-    this.http = http;
+  HttpCall(HttpService service, HttpRequest request, BodyHandler<T> handler) {
+    this.service = service;
     this.request = request;
     this.handler = Objects.requireNonNull(handler, "handler");
   }
@@ -42,7 +43,7 @@ final class HttpCall<T> {
     }
     while (true) {
       try {
-        HttpResponse<T> response = http.send(attempt.request(), attempt);
+        HttpResponse<T> response = attempt.http.send(attempt.request(), attempt);
         if (attempt.next == null) {
           return response;
         }
@@ -52,7 +53,9 @@ final class HttpCall<T> {
           throw e;
         }
       } finally {
-        attempt.pick.done(Outcome.ABANDONED);
+        if (attempt.next == null) {
+          attempt.pick.done(Outcome.ABANDONED);
+        }
       }
       attempt = attempt.next;
     }
@@ -97,19 +100,31 @@ final class HttpCall<T> {
   /** Decides about a retry at the headers, so that the program's handler sees only one response. */
   private final class Attempt implements BodyHandler<T> {
     private final Pick pick;
+    private final String scheme;
+    private final HttpClient http;
+    private final boolean isSecondName;
     private volatile boolean responded;
     private volatile Attempt next;
 
     Attempt(Pick pick) {
+      this(pick, false);
+    }
+
+    Attempt(Pick pick, boolean isSecondName) {
       this.pick = pick;
+      this.isSecondName = isSecondName;
+      scheme = "https".equals(pick.destination().protocol()) ? "https" : request.uri().getScheme();
+      http = service.client(scheme, pick.destination());
     }
 
     HttpRequest request() throws ConnectException {
       URI uri = request.uri();
       Destination destination = pick.destination();
-      String scheme = "https".equals(destination.protocol()) ? "https" : uri.getScheme();
       String query = uri.getRawQuery() == null ? "" : "?" + uri.getRawQuery();
       var copy = HttpRequest.newBuilder(request, (name, value) -> true);
+      if (service.options.hostHeader != null) {
+        copy.version(HttpClient.Version.HTTP_1_1).setHeader("Host", service.options.hostHeader);
+      }
       timeLeft()
           .ifPresent(
               left ->
@@ -139,14 +154,27 @@ final class HttpCall<T> {
         pick.done(Outcome.ABANDONED);
         return;
       }
-      pick.done(Outcome.NO_RESPONSE);
+      boolean inHandshake =
+          error instanceof SSLHandshakeException
+              || error.getCause() instanceof SSLHandshakeException;
       boolean unconnected =
-          error instanceof ConnectException || error instanceof HttpConnectTimeoutException;
-      boolean timedOut = !unconnected && error instanceof HttpTimeoutException;
+          inHandshake
+              || error instanceof ConnectException
+              || error instanceof HttpConnectTimeoutException;
       // After a redirect, a failed connection does not prove that the request is unsent.
-      if (!timedOut
-          && (isRepeatable()
-              || unconnected && http.followRedirects() == HttpClient.Redirect.NEVER)) {
+      boolean mayRetry =
+          unconnected
+              ? isRepeatable() || http.followRedirects() == HttpClient.Redirect.NEVER
+              : isRepeatable() && !(error instanceof HttpTimeoutException);
+      if (inHandshake
+          && service.switchName(pick.destination(), http)
+          && !isSecondName
+          && mayRetry) {
+        next = new Attempt(pick, true);
+        return;
+      }
+      pick.done(Outcome.NO_RESPONSE);
+      if (mayRetry) {
         planRetry();
       }
     }

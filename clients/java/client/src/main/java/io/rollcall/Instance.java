@@ -1,26 +1,28 @@
 package io.rollcall;
 
-import io.rollcall.v1.CheckKind;
 import io.rollcall.v1.Endpoint;
-import io.rollcall.v1.HealthCheck;
 import io.rollcall.v1.InstanceSpec;
+import io.rollcall.v1.InstanceStatus;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 
 /** What a process registers about itself. Immutable: each method returns a changed copy. */
 public final class Instance {
   private final InstanceSpec spec;
   private final long ttlMs;
+  private final Check check;
 
-  private Instance(InstanceSpec.Builder spec, long ttlMs) {
+  private Instance(InstanceSpec.Builder spec, long ttlMs, Check check) {
     this.spec = spec.build();
     this.ttlMs = ttlMs;
+    this.check = check;
   }
 
   /** Returns an instance with one HTTP endpoint, named {@code main}. */
   public static Instance of(String service, int port) {
-    return new Instance(InstanceSpec.newBuilder().setService(Checks.service(service)), 10_000)
+    return new Instance(InstanceSpec.newBuilder().setService(Checks.service(service)), 10_000, null)
         .endpoint("main", "http", port);
   }
 
@@ -80,14 +82,28 @@ public final class Instance {
 
   /** Lets the members check this HTTP path of the first endpoint every 10 s. */
   public Instance healthPath(String path) {
+    return check(Check.http(path));
+  }
+
+  /** Lets the members check the instance, in place of {@link #healthPath}. */
+  public Instance check(Check check) {
+    return new Instance(spec.toBuilder(), ttlMs, Objects.requireNonNull(check, "check"));
+  }
+
+  /**
+   * Sets the first status. With false, the instance gets no calls before {@link
+   * Registration#setUp}.
+   */
+  public Instance up(boolean up) {
     return with(
         spec.toBuilder()
-            .setCheck(HealthCheck.newBuilder().setKind(CheckKind.CHECK_KIND_HTTP).setPath(path)));
+            .setStatus(
+                up ? InstanceStatus.INSTANCE_STATUS_UP : InstanceStatus.INSTANCE_STATUS_DOWN));
   }
 
   /** Sets how long the instance stays registered after a crash, from 1 s to 24 h. Default: 10 s. */
   public Instance ttl(Duration ttl) {
-    return new Instance(spec.toBuilder(), Checks.ttl(ttl));
+    return new Instance(spec.toBuilder(), Checks.ttl(ttl), check);
   }
 
   long ttlMs() {
@@ -106,13 +122,13 @@ public final class Instance {
     if (!context.zone().isEmpty()) {
       complete.getLocalityBuilder().setZone(context.zone());
     }
-    if (spec.hasCheck()) {
-      complete.getCheckBuilder().setTls("https".equals(spec.getEndpoints(0).getProtocol()));
+    if (check != null) {
+      complete.setCheck(check.toSpec(spec.getEndpoints(0).getProtocol()));
     }
     return complete.build();
   }
 
   private Instance with(InstanceSpec.Builder changed) {
-    return new Instance(changed, ttlMs);
+    return new Instance(changed, ttlMs, check);
   }
 }

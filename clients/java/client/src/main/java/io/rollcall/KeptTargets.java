@@ -22,7 +22,9 @@ final class KeptTargets {
   private final Loop loop;
   private final Runnable onExpiry;
 
-  /** A tag may name a role, such as primary, that two instances must not have at once. */
+  /**
+   * A tag or metadata may name a role, such as primary, that two instances must not have at once.
+   */
   private final boolean selectsRole;
 
   private final Map<String, Target> kept = new LinkedHashMap<>();

@@ -125,6 +125,9 @@ abstract class MemberStream<Q, R> {
 
   /** Records that the stream does its job. */
   final void working() {
+    if (failure != null) {
+      Loop.LOG.log(Level.INFO, method.getFullMethodName() + " works again");
+    }
     failure = null;
     timeouts = 0;
     if (loop.now() - openedAt >= STABLE_MS) {

@@ -1,6 +1,7 @@
 package io.rollcall;
 
 import io.rollcall.v1.FollowOpen;
+import io.rollcall.v1.MetadataOperator;
 import io.rollcall.v1.ResolveRequest;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -32,6 +33,18 @@ public final class Query {
   /** Selects only versions in a range such as {@code ^1.4}. */
   public Query versions(String range) {
     return with(query -> query.getFilterBuilder().setVersionRange(range));
+  }
+
+  /** Selects only instances whose metadata has this value. */
+  public Query metadata(String key, String value) {
+    return with(
+        query ->
+            query
+                .getFilterBuilder()
+                .addMetadataBuilder()
+                .setKey(key)
+                .setOperator(MetadataOperator.METADATA_OPERATOR_EQUALS)
+                .addValues(value));
   }
 
   /** Selects only endpoints with this name. */

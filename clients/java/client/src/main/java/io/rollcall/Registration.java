@@ -1,6 +1,7 @@
 package io.rollcall;
 
 import java.lang.System.Logger.Level;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 
 /** Keeps one instance registered, and restores it after an outage. Thread-safe. */
@@ -46,10 +47,16 @@ public final class Registration implements AutoCloseable {
     session.loop.execute(() -> session.setUp(up));
   }
 
+  /** Replaces all metadata, in the background. If the members reject it, an error is logged. */
+  public void setMetadata(Map<String, String> metadata) {
+    Map<String, String> checked = Checks.metadata(metadata);
+    session.loop.execute(() -> session.setMetadata(checked));
+  }
+
   /**
    * Drains and deregisters the instance. Keep serving until this returns, which takes 1 to 5 s.
    *
-   * @throws RollcallException if no member confirms it in time; the lease then expires
+   * @throws RollcallException if no member confirms it within 6 s; the lease then expires
    */
   public void retire() {
     Loop.await(session.retire());

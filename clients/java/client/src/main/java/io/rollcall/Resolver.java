@@ -40,9 +40,10 @@ final class Resolver {
     request = query.toRequest(context);
     service = new CallReporter.Service(request.getQuery().getNamespace(), query.service());
     balancer = new Balancer(loop::now, () -> ThreadLocalRandom.current().nextDouble());
+    var filter = request.getQuery().getFilter();
     kept =
         new KeptTargets(
-            loop, request.getQuery().getFilter().getTagsCount() > 0, () -> publish(answer));
+            loop, filter.getTagsCount() + filter.getMetadataCount() > 0, () -> publish(answer));
     ready = loop.promise();
   }
 
@@ -72,6 +73,14 @@ final class Resolver {
 
   Balancer balancer() {
     return balancer;
+  }
+
+  List<Destination> destinations() {
+    return balancer.nodes().stream().map(Balancer.Node::destination).toList();
+  }
+
+  boolean hasAnswer() {
+    return answer != null;
   }
 
   /** The listeners to call after each change, on the loop. */

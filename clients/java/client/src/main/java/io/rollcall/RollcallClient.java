@@ -1,13 +1,16 @@
 package io.rollcall;
 
+import com.google.protobuf.ByteString;
 import io.grpc.ChannelCredentials;
 import io.grpc.Grpc;
 import io.grpc.ManagedChannelBuilder;
 import io.grpc.NameResolverProvider;
-import io.grpc.NameResolverRegistry;
 import io.grpc.Status;
+import io.rollcall.v1.ConfigGrpc;
 import io.rollcall.v1.Consistency;
+import io.rollcall.v1.DeleteConfigRequest;
 import io.rollcall.v1.ListServicesRequest;
+import io.rollcall.v1.PutConfigRequest;
 import io.rollcall.v1.RegistryGrpc;
 import java.net.http.HttpClient;
 import java.nio.file.Path;
@@ -20,9 +23,11 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
+import java.util.function.Consumer;
 import java.util.function.Function;
 
 /**
@@ -48,6 +53,7 @@ public final class RollcallClient implements AutoCloseable {
     this.context = context;
     reporter = new CallReporter(context, serviceName);
     resolvers = new Resolvers(context, reporter);
+    reporter.reportOnceUsed();
   }
 
   /** Returns a client that the {@code ROLLCALL_*} environment variables configure. */
@@ -107,14 +113,20 @@ public final class RollcallClient implements AutoCloseable {
    * @param queryOfHost such as {@code Query::of}; its results are cached
    */
   public HttpClient httpClient(HttpClient delegate, Function<String, Query> queryOfHost) {
-    return new ServiceHttpClient(delegate, resolvers, queryOfHost);
+    return httpClient(delegate, queryOfHost, HttpOptions.defaults());
+  }
+
+  /** Like {@link #httpClient(HttpClient, Function)}, with other names for TLS and {@code Host}. */
+  public HttpClient httpClient(
+      HttpClient delegate, Function<String, Query> queryOfHost, HttpOptions options) {
+    return new ServiceHttpClient(delegate, resolvers, queryOfHost, options);
   }
 
   /** Returns the builder of a gRPC channel to {@code rollcall://[NAMESPACE]/SERVICE[?tag=TAG]}. */
+  @SuppressWarnings("deprecation") // Older versions of gRPC lack the replacement.
   public ManagedChannelBuilder<?> channelBuilder(String target, ChannelCredentials credentials) {
-    var registry = new NameResolverRegistry();
-    registry.register(new GrpcResolverProvider(resolvers, context.loop(), false));
-    return Grpc.newChannelBuilder(target, credentials, registry)
+    return Grpc.newChannelBuilder(target, credentials)
+        .nameResolverFactory(new GrpcResolverProvider(resolvers, context.loop(), false))
         .defaultLoadBalancingPolicy(GrpcResolverProvider.NAME);
   }
 
@@ -145,7 +157,15 @@ public final class RollcallClient implements AutoCloseable {
   public List<Destination> destinations(Query query) {
     Resolver resolver = resolvers.get(query);
     Loop.await(resolver.ready());
-    return resolver.balancer().nodes().stream().map(Balancer.Node::destination).toList();
+    return resolver.destinations();
+  }
+
+  /**
+   * Passes the {@link #destinations} to the listener once they are known, and after each change. It
+   * does not wait for a member. The listener runs on a thread of the client.
+   */
+  public Watch watch(Query query, Consumer<? super List<Destination>> listener) {
+    return new Watch(context.loop(), listener).start(resolvers, query);
   }
 
   /** Lists the services of the client's namespace. It needs a member, but no leader. */
@@ -181,6 +201,29 @@ public final class RollcallClient implements AutoCloseable {
     var settings = new Settings<>(context, prefix, parser);
     track(watches, settings, settings.closed());
     return settings.start();
+  }
+
+  /** Creates or changes a setting, and returns its version. A secret stays secret. */
+  public long putSetting(String key, String value) {
+    var request =
+        PutConfigRequest.newBuilder()
+            .setNamespace(context.namespace())
+            .setKey(key)
+            .setValue(ByteString.copyFromUtf8(value))
+            .setRequestId(UUID.randomUUID().toString());
+    var call = new RepeatedCall<>(context, ConfigGrpc.getPutMethod(), request::build);
+    return Loop.await(call.write("write " + key, context.timeoutMs())).getVersion();
+  }
+
+  /** Deletes a setting, and returns whether it existed. */
+  public boolean deleteSetting(String key) {
+    var request =
+        DeleteConfigRequest.newBuilder()
+            .setNamespace(context.namespace())
+            .setKey(key)
+            .setRequestId(UUID.randomUUID().toString());
+    var call = new RepeatedCall<>(context, ConfigGrpc.getDeleteMethod(), request::build);
+    return Loop.await(call.write("delete " + key, context.timeoutMs())).getExisted();
   }
 
   /** Takes a lock with a time to live of 15 s. */
@@ -239,7 +282,7 @@ public final class RollcallClient implements AutoCloseable {
     reserveStream();
     var session = new Session(context, instance);
     track(sessions, session, session.ended);
-    context.loop().execute(session::connect);
+    context.loop().execute(session::start);
     return session;
   }
 
@@ -358,6 +401,7 @@ public final class RollcallClient implements AutoCloseable {
 
     /** Validates the options and creates the client, without waiting for a member. */
     public RollcallClient build() {
+      ClassPath.check();
       return build(new Loop());
     }
 

@@ -25,20 +25,26 @@ import javax.net.ssl.SSLParameters;
 final class ServiceHttpClient extends HttpClient {
   private final HttpClient delegate;
   private final Resolvers resolvers;
-  private final Function<String, Query> queryOfHost;
-  private final Map<String, Query> queries = new ConcurrentHashMap<>();
+  private final Function<String, HttpService> serviceOfHost;
+  private final Map<String, HttpService> services = new ConcurrentHashMap<>();
 
-  ServiceHttpClient(HttpClient delegate, Resolvers resolvers, Function<String, Query> queryOfHost) {
+  ServiceHttpClient(
+      HttpClient delegate,
+      Resolvers resolvers,
+      Function<String, Query> queryOfHost,
+      HttpOptions options) {
     this.delegate = delegate;
     this.resolvers = resolvers;
-    this.queryOfHost =
-        host -> queryOfHost.apply(host.toLowerCase(Locale.ROOT)).prefer("http", "https");
+    serviceOfHost =
+        host ->
+            new HttpService(delegate, queryOfHost.apply(host.toLowerCase(Locale.ROOT)), options);
   }
 
   @Override
   public <T> HttpResponse<T> send(HttpRequest request, BodyHandler<T> handler)
       throws IOException, InterruptedException {
-    return new HttpCall<>(delegate, request, handler).send(pick(request));
+    HttpService service = serviceOf(request);
+    return new HttpCall<>(service, request, handler).send(pick(service, request));
   }
 
   @Override
@@ -50,19 +56,23 @@ final class ServiceHttpClient extends HttpClient {
   @Override
   public <T> CompletableFuture<HttpResponse<T>> sendAsync(
       HttpRequest request, BodyHandler<T> handler, PushPromiseHandler<T> pushes) {
-    return new HttpCall<>(delegate, request, handler).sendAsync(pick(request), pushes);
+    HttpService service = serviceOf(request);
+    return new HttpCall<>(service, request, handler).sendAsync(pick(service, request), pushes);
   }
 
-  private CompletableFuture<Pick> pick(HttpRequest request) {
+  private HttpService serviceOf(HttpRequest request) {
     if (request.uri().getPort() >= 0) {
       throw RollcallException.invalid(
           "uri", "has a port; write http://SERVICE/PATH, or use a plain HttpClient");
     }
-    if (queries.size() > Resolvers.MAX_QUERIES) {
-      queries.clear();
+    if (services.size() > Resolvers.MAX_QUERIES) {
+      services.clear();
     }
-    CompletableFuture<Pick> pick =
-        resolvers.pick(queries.computeIfAbsent(request.uri().getHost(), queryOfHost));
+    return services.computeIfAbsent(request.uri().getHost(), serviceOfHost);
+  }
+
+  private CompletableFuture<Pick> pick(HttpService service, HttpRequest request) {
+    CompletableFuture<Pick> pick = resolvers.pick(service.query(request.uri().getScheme()));
     request
         .timeout()
         .ifPresent(

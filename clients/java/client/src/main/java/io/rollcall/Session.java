@@ -20,6 +20,7 @@ import io.rollcall.v1.SessionWritten;
 import java.lang.System.Logger.Level;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -27,6 +28,7 @@ import java.util.concurrent.CompletableFuture;
 /** The session protocol for one instance. Only the loop changes its state. */
 final class Session extends MemberStream<SessionRequest, SessionResponse> {
   private static final long DRAIN_MS = 5_000;
+  private static final long RETIRE_MS = DRAIN_MS + 1_000;
   private static final long PING_AGAIN_MS = 200;
 
   final CompletableFuture<Void> registered = loop.promise();
@@ -53,8 +55,11 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
   /** Notices can overtake the result of the registration, whose incarnation decides about them. */
   private final Set<SessionLost> earlyNotices = new HashSet<>();
 
+  /** Metadata that the members have yet to confirm, or null. */
+  private Map<String, String> newMetadata;
+
   private boolean open;
-  private boolean up = true;
+  private boolean up;
   private boolean retiring;
   private boolean retired;
   private boolean ending;
@@ -63,6 +68,7 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
     super(context, RegistryGrpc.getSessionMethod());
     spec = instance.toSpec(context);
     ttlMs = instance.ttlMs();
+    up = spec.getStatus() != InstanceStatus.INSTANCE_STATUS_DOWN;
   }
 
   String id() {
@@ -81,6 +87,12 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
     return holding && loop.now() < renewedAt + ttlMs;
   }
 
+  void start() {
+    Loopback.warningFor(address(), context.members().current().address())
+        .ifPresent(warning -> Loop.LOG.log(Level.WARNING, warning));
+    connect();
+  }
+
   void limitFirstWait() {
     loop.unlessDone(
         registered,
@@ -96,14 +108,23 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
     writeNext();
   }
 
+  void setMetadata(Map<String, String> metadata) {
+    newMetadata = metadata;
+    writeNext();
+  }
+
   CompletableFuture<Void> retire() {
     loop.execute(
         () -> {
           retiring = true;
           loop.unlessDone(
               ended,
-              DRAIN_MS + Math.min(context.timeoutMs(), Members.REPEAT_WRITE_MS - DRAIN_MS),
+              RETIRE_MS,
               () -> {
+                if (ending) {
+                  ended.complete(null);
+                  return;
+                }
                 ended.completeExceptionally(
                     RollcallException.timeout("retire " + spec.getService(), failure())
                         .withUnknownOutcome());
@@ -231,8 +252,7 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
       end();
       return;
     }
-    boolean statusChanged = up == (spec.getStatus() == InstanceStatus.INSTANCE_STATUS_DOWN);
-    if (!open || holding && !retiring && !statusChanged) {
+    if (!open || holding && !retiring && !hasChanges()) {
       return;
     }
     var wanted =
@@ -250,6 +270,9 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
           .setService(spec.getService())
           .setId(spec.getId());
     } else if (holding) {
+      if (newMetadata != null) {
+        wanted.clearMetadata().putAllMetadata(newMetadata);
+      }
       operation.getUpdateBuilder().setInstance(wanted);
     } else {
       operation
@@ -263,6 +286,15 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
     }
     pending = SessionWrite.newBuilder().setSequence(++sequence).addOperations(operation).build();
     sendPending();
+  }
+
+  private boolean hasChanges() {
+    return newMetadata != null || up == (spec.getStatus() == InstanceStatus.INSTANCE_STATUS_DOWN);
+  }
+
+  private boolean writesNewMetadata(SessionOperation operation) {
+    return operation.hasUpdate()
+        && operation.getUpdate().getInstance().getMetadataMap().equals(newMetadata);
   }
 
   private void sendPending() {
@@ -282,12 +314,18 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
     if (result.getStatus() == SessionResultStatus.SESSION_RESULT_STATUS_REFUSED) {
       // An older incarnation comes from a restored backup. The id is free again when that expires.
       boolean isOlder = result.getIncarnation() != 0 && result.getIncarnation() < incarnation;
-      rejected(RollcallException.of(result.getErrorStatus()), operation.hasRegister() && isOlder);
+      rejected(
+          operation,
+          RollcallException.of(result.getErrorStatus()),
+          operation.hasRegister() && isOlder);
       return;
     }
     working();
     retired = operation.hasRetire();
     holding = !retired;
+    if (writesNewMetadata(operation)) {
+      newMetadata = null;
+    }
     if (operation.hasUpdate()) {
       spec = operation.getUpdate().getInstance();
     } else if (operation.hasRegister()) {
@@ -299,13 +337,18 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
     writeNext();
   }
 
-  private void rejected(RollcallException error, boolean isTemporary) {
+  private void rejected(SessionOperation operation, RollcallException error, boolean isTemporary) {
     if (incarnation != 0
         && !isTemporary
         && (error.is("SUPERSEDED") || error.is("UNKNOWN_INSTANCE"))) {
       lose(error);
     } else if (incarnation == 0 && !error.isRetryable()) {
       reject(error);
+    } else if (writesNewMetadata(operation) && !error.isRetryable()) {
+      // Repeating it would hold back changes of the status.
+      Loop.LOG.log(Level.ERROR, "keeping the former metadata: " + error.getMessage());
+      newMetadata = null;
+      writeNext();
     } else {
       fail(error);
     }

@@ -6,6 +6,7 @@ import static io.rollcall.ScriptedMember.target;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.google.protobuf.Empty;
 import com.google.protobuf.Int32Value;
@@ -60,6 +61,11 @@ class CallsTest extends ClientFixture {
         IOException.class,
         assertThrows(CompletionException.class, () -> result(response)).getCause());
     assertEquals(List.of("0 /a%2Fb?q=%26"), member.arrivals());
+  }
+
+  @Test
+  void startsTheReportTimerOutsideOfAnyCall() {
+    assertTrue(clock.hasTimerIn(1_000));
   }
 
   @Test

@@ -3,7 +3,9 @@ package io.rollcall;
 import static io.rollcall.ScriptedMember.result;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.google.protobuf.Empty;
 import com.google.protobuf.Int32Value;
@@ -12,17 +14,19 @@ import io.grpc.Metadata;
 import io.grpc.TlsServerCredentials;
 import io.rollcall.v1.TrafficGrpc;
 import java.io.ByteArrayInputStream;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.security.KeyStore;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.logging.SimpleFormatter;
+import java.util.logging.StreamHandler;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -83,6 +87,35 @@ class OptionsTest extends ClientFixture {
         "INVALID_FIELD",
         () -> new Credentials("", "", "", "secret", "").checkSafe("127.0.0.256:7400"));
     builder.token("secret").servers("[::1]:7400").build().close();
+  }
+
+  @Test
+  void warnsOfALoopbackInstanceAtARemoteMember() {
+    assertTrue(Loopback.warningFor("::1", "member.invalid:7400").isPresent());
+    assertFalse(Loopback.warningFor("127.0.0.1", "[::1]:7400").isPresent());
+    assertFalse(Loopback.warningFor("web.invalid", "member.invalid:7400").isPresent());
+  }
+
+  @Test
+  void keepsTheTokenOutOfADebugLog() {
+    var output = new ByteArrayOutputStream();
+    var handler = new StreamHandler(output, new SimpleFormatter());
+    handler.setLevel(java.util.logging.Level.ALL);
+    handler.setFilter(line -> !line.getLoggerName().contains("Server"));
+    var log = java.util.logging.Logger.getLogger("io.grpc");
+    log.addHandler(handler);
+    log.setLevel(handler.getLevel());
+    try {
+      restart(builder.token("hush"));
+      client.pickAsync(WEB);
+      member.resolve();
+    } finally {
+      log.setLevel(null);
+      log.removeHandler(handler);
+      handler.close();
+    }
+    assertTrue(output.size() > 0);
+    assertFalse(output.toString(UTF_8).contains("hush"));
   }
 
   @Test
@@ -152,17 +185,8 @@ class OptionsTest extends ClientFixture {
 
   /** Creates a self-signed certificate without any host name. */
   private Identity identity(String role) throws Exception {
-    var command =
-        new ArrayList<>(
-            List.of(Path.of(System.getProperty("java.home"), "bin", "keytool").toString()));
-    command.addAll(
-        List.of(
-            "-genkeypair -keyalg EC -storepass password -keystore %1$s -dname CN=%1$s -ext san=uri:rollcall://%1$s/a"
-                .formatted(role)
-                .split(" ")));
-    assertEquals(0, new ProcessBuilder(command).directory(directory.toFile()).start().waitFor());
-    char[] password = "password".toCharArray();
-    var store = KeyStore.getInstance(directory.resolve(role).toFile(), password);
+    char[] password = Certificates.PASSWORD.toCharArray();
+    var store = Certificates.selfSigned(directory.resolve(role), "uri:rollcall://" + role + "/a");
     return new Identity(
         pem("CERTIFICATE", store.getCertificate("mykey").getEncoded()),
         pem("PRIVATE KEY", store.getKey("mykey", password).getEncoded()));

@@ -40,12 +40,16 @@ public final class ScriptedCall<Q, R> extends ServerCall.Listener<Q> {
     }
   }
 
+  public boolean has(Predicate<Q> wanted) {
+    return requests.stream().anyMatch(wanted);
+  }
+
   public Q take() {
     return take(request -> true);
   }
 
   public Q take(Predicate<Q> wanted) {
-    ScriptedMember.eventually(() -> requests.stream().anyMatch(wanted));
+    ScriptedMember.eventually(() -> has(wanted));
     Q request = requests.stream().filter(wanted).findFirst().orElseThrow();
     requests.remove(request);
     return request;

@@ -13,6 +13,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.grpc.Status;
 import io.rollcall.v1.InstanceSpec;
+import io.rollcall.v1.InstanceStatus;
 import io.rollcall.v1.RegistryGrpc;
 import io.rollcall.v1.SessionGoing;
 import io.rollcall.v1.SessionLost;
@@ -23,6 +24,7 @@ import io.rollcall.v1.SessionRequest;
 import io.rollcall.v1.SessionResponse;
 import io.rollcall.v1.SessionResult;
 import io.rollcall.v1.SessionResultStatus;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -152,6 +154,30 @@ class SessionTest extends ClientFixture {
     stream.send(opened(8));
     assertEquals(own, apply(stream, incarnation(0)).getRetire().getIncarnation());
     result(retired);
+  }
+
+  @Test
+  void stopsWithoutAMemberSoonAfterTheDrainTime() {
+    register();
+    var retired = CompletableFuture.runAsync(registration::retire);
+    stream.take(SessionRequest::hasWrite);
+    clock.advance(6_000);
+    assertReason("OUTCOME_UNKNOWN", () -> result(retired));
+  }
+
+  @Test
+  void changesMetadataAndKeepsItAfterARejection() {
+    register();
+    assertReason("INVALID_FIELD", () -> registration.setMetadata(Map.of("", "a")));
+    registration.setMetadata(Map.of("role", "primary"));
+    apply(stream, incarnation(5));
+    registration.setMetadata(Map.of("role", "rejected"));
+    apply(stream, refused(DENIED));
+    registration.setUp(false);
+    var spec = apply(stream, incarnation(5)).getUpdate().getInstance();
+    assertEquals(Map.of("role", "primary"), spec.getMetadataMap());
+    assertEquals(InstanceStatus.INSTANCE_STATUS_DOWN, spec.getStatus());
+    stream.send(lost(0));
   }
 
   @Test

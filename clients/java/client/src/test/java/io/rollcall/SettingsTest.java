@@ -6,12 +6,16 @@ import static io.rollcall.ScriptedMember.eventually;
 import static io.rollcall.ScriptedMember.result;
 import static io.rollcall.ScriptedMember.snapshot;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.rollcall.v1.ConfigBatchKind;
 import io.rollcall.v1.ConfigEntry;
 import io.rollcall.v1.ConfigGrpc;
+import io.rollcall.v1.DeleteConfigResponse;
 import io.rollcall.v1.ListConfigResponse;
+import io.rollcall.v1.PutConfigResponse;
 import io.rollcall.v1.WatchConfigRequest;
 import io.rollcall.v1.WatchConfigResponse;
 import java.util.List;
@@ -24,6 +28,25 @@ class SettingsTest extends ClientFixture {
   private static final ConfigBatchKind DELTA = ConfigBatchKind.CONFIG_BATCH_KIND_DELTA;
 
   private ScriptedCall<WatchConfigRequest, WatchConfigResponse> stream;
+
+  @Test
+  void repeatsAWriteWithItsRequestId() {
+    var version = background(() -> client.putSetting("shop/a", "1"));
+    var first = member.next(ConfigGrpc.getPutMethod());
+    var request = first.take();
+    assertFalse(request.getRequestId().isEmpty());
+    first.fail(NO_LEADER);
+    var second = member.next(ConfigGrpc.getPutMethod());
+    assertEquals(request, second.take());
+    second.send(PutConfigResponse.newBuilder().setVersion(3).build());
+    assertEquals(3, result(version));
+
+    var existed = background(() -> client.deleteSetting("shop/a"));
+    member
+        .next(ConfigGrpc.getDeleteMethod())
+        .send(DeleteConfigResponse.newBuilder().setExisted(true).build());
+    assertTrue(result(existed));
+  }
 
   @Test
   void dropsHalfABatchAndResumes() {

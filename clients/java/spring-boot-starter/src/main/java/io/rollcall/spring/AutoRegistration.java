@@ -1,29 +1,57 @@
 package io.rollcall.spring;
 
+import org.springframework.boot.availability.AvailabilityChangeEvent;
+import org.springframework.boot.availability.ReadinessState;
+import org.springframework.cloud.client.discovery.event.InstancePreRegisteredEvent;
+import org.springframework.cloud.client.discovery.event.InstanceRegisteredEvent;
 import org.springframework.cloud.client.serviceregistry.AutoServiceRegistration;
+import org.springframework.context.ApplicationContext;
+import org.springframework.context.ApplicationListener;
 import org.springframework.context.SmartLifecycle;
+import org.springframework.core.env.Environment;
+import org.springframework.web.context.WebApplicationContext;
 
 /**
  * Registers the application. The default phase starts after the web server, and stops before it.
  */
-final class AutoRegistration implements AutoServiceRegistration, SmartLifecycle {
+final class AutoRegistration
+    implements AutoServiceRegistration,
+        SmartLifecycle,
+        ApplicationListener<AvailabilityChangeEvent<?>> {
+  private static final String IN_TEST =
+      "org.springframework.boot.test.context.SpringBootTestContextBootstrapper";
+
   private final RollcallServiceRegistry registry;
   private final RollcallRegistration registration;
-  private final boolean enabled;
+  private final RollcallProperties properties;
+  private final ApplicationContext context;
+  private final Environment environment;
+  private final WebServers servers;
   private volatile boolean running;
+  private boolean ready;
 
   AutoRegistration(
-      RollcallServiceRegistry registry, RollcallRegistration registration, boolean enabled) {
+      RollcallServiceRegistry registry,
+      RollcallRegistration registration,
+      RollcallProperties properties,
+      ApplicationContext context) {
     this.registry = registry;
     this.registration = registration;
-    this.enabled = enabled;
+    this.properties = properties;
+    this.context = context;
+    environment = context.getEnvironment();
+    servers = new WebServers(environment);
   }
 
   @Override
   public void start() {
-    if (enabled && registration.getPort() != 0) {
+    if (isEnabled() && hasOwnPort()) {
+      servers.metadata().forEach(registration.getMetadata()::putIfAbsent);
+      applyReadiness();
+      context.publishEvent(new InstancePreRegisteredEvent(this, registration));
       registry.register(registration);
       running = true;
+      context.publishEvent(new InstanceRegisteredEvent<>(this, properties));
     }
   }
 
@@ -36,5 +64,44 @@ final class AutoRegistration implements AutoServiceRegistration, SmartLifecycle 
   @Override
   public boolean isRunning() {
     return running;
+  }
+
+  @Override
+  public synchronized void onApplicationEvent(AvailabilityChangeEvent<?> event) {
+    if (event.getState() instanceof ReadinessState state) {
+      ready = state == ReadinessState.ACCEPTING_TRAFFIC;
+      applyReadiness();
+    }
+  }
+
+  private synchronized void applyReadiness() {
+    registration.setReady(ready || !properties.instance().readiness());
+  }
+
+  private boolean isEnabled() {
+    return properties.register()
+        && environment.getProperty("ROLLCALL_RUN", "").isEmpty()
+        && environment.getProperty(
+            "spring.cloud.service-registry.auto-registration.enabled", Boolean.class, true);
+  }
+
+  private boolean hasOwnPort() {
+    int port = registration.getPort();
+    boolean inTest = environment.containsProperty(IN_TEST);
+    if (port == 0) {
+      if (!inTest && context instanceof WebApplicationContext) {
+        Log.warn("not registered, as the port is unknown; set rollcall.instance.port");
+      }
+      return false;
+    }
+    // The test would take over the id of a running service, and then deregister it.
+    if (inTest && port != servers.port() && !environment.containsProperty("rollcall.register")) {
+      Log.warn(
+          "not registered, as this test does not serve the port "
+              + port
+              + "; set rollcall.register=true to register anyway");
+      return false;
+    }
+    return true;
   }
 }

@@ -4,14 +4,13 @@ import io.rollcall.Outcome;
 import io.rollcall.Pick;
 import io.rollcall.RollcallException;
 import java.io.IOException;
-import java.net.ConnectException;
-import java.net.NoRouteToHostException;
-import java.net.SocketTimeoutException;
-import java.net.UnknownHostException;
-import java.net.http.HttpTimeoutException;
+import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.ConcurrentHashMap;
+import org.springframework.cloud.client.ServiceInstance;
 import org.springframework.cloud.client.loadbalancer.HttpRequestLoadBalancerRequest;
 import org.springframework.cloud.client.loadbalancer.LoadBalancerRequest;
+import org.springframework.cloud.client.loadbalancer.reactive.ReactiveLoadBalancer;
 import org.springframework.cloud.loadbalancer.blocking.client.BlockingLoadBalancerClient;
 import org.springframework.cloud.loadbalancer.support.LoadBalancerClientFactory;
 import org.springframework.http.client.ClientHttpResponse;
@@ -19,21 +18,27 @@ import org.springframework.http.client.ClientHttpResponse;
 /** Makes the calls of RestTemplate and RestClient, and retries unsent and idempotent ones. */
 final class RetryingLoadBalancerClient extends BlockingLoadBalancerClient {
   private final RollcallDiscoveryClient discovery;
+  private final LoadBalancerClientFactory factory;
+  private final Map<String, ReactiveLoadBalancer<ServiceInstance>> balancers =
+      new ConcurrentHashMap<>();
 
   RetryingLoadBalancerClient(LoadBalancerClientFactory factory, RollcallDiscoveryClient discovery) {
     super(factory);
+    this.factory = factory;
     this.discovery = discovery;
   }
 
   @Override
   public <T> T execute(String serviceId, LoadBalancerRequest<T> request) throws IOException {
-    if (!(request instanceof HttpRequestLoadBalancerRequest<T> http)) {
+    if (!(request instanceof HttpRequestLoadBalancerRequest<T> http)
+        || !usesOnlyRollcall(serviceId)) {
       return super.execute(serviceId, request);
     }
     var original = http.getHttpRequest();
     boolean idempotent =
-        Pick.isIdempotent(original.getMethod().name(), original.getHeaders()::containsHeader);
-    Pick pick = firstPick(serviceId);
+        Pick.isIdempotent(
+            original.getMethod().name(), name -> original.getHeaders().getFirst(name) != null);
+    Pick pick = firstPick(serviceId, "https".equals(original.getURI().getScheme()));
     while (true) {
       try {
         T result = request.apply(new RollcallInstance(serviceId, pick.destination(), pick));
@@ -58,9 +63,15 @@ final class RetryingLoadBalancerClient extends BlockingLoadBalancerClient {
     }
   }
 
-  private Pick firstPick(String serviceId) throws IOException {
+  private boolean usesOnlyRollcall(String serviceId) {
+    return balancers.computeIfAbsent(serviceId, factory::getInstance)
+            instanceof RollcallLoadBalancer balancer
+        && balancer.usesOnlyRollcall();
+  }
+
+  private Pick firstPick(String serviceId, boolean secure) throws IOException {
     try {
-      return discovery.pick(serviceId);
+      return discovery.pick(serviceId, secure);
     } catch (RollcallException e) {
       throw new IOException(e.getMessage(), e);
     }
@@ -70,20 +81,9 @@ final class RetryingLoadBalancerClient extends BlockingLoadBalancerClient {
     boolean interrupted = Thread.currentThread().isInterrupted();
     failed.done(interrupted ? Outcome.ABANDONED : Outcome.NO_RESPONSE);
     // A retry after a read timeout would multiply the caller's timeout.
-    boolean timedOut =
-        error instanceof HttpTimeoutException || error instanceof SocketTimeoutException;
-    if (!interrupted && (isUnsent(error) || idempotent && !timedOut)) {
+    if (!interrupted && (Failures.isUnsent(error) || idempotent && !Failures.isTimeout(error))) {
       return failed.retry().orElseThrow(() -> error);
     }
     throw error;
-  }
-
-  /** Each HTTP library has its own class for a connect timeout, or only a message. */
-  private static boolean isUnsent(IOException error) {
-    return error instanceof ConnectException
-        || error instanceof NoRouteToHostException
-        || error instanceof UnknownHostException
-        || error.getClass().getSimpleName().endsWith("ConnectTimeoutException")
-        || "connect timed out".equalsIgnoreCase(error.getMessage());
   }
 }

@@ -1,30 +1,44 @@
 package io.rollcall.spring;
 
+import feign.Capability;
 import io.rollcall.RollcallClient;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnBooleanProperty;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
 import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.cloud.client.ConditionalOnDiscoveryEnabled;
+import org.springframework.cloud.client.ConditionalOnReactiveDiscoveryEnabled;
+import org.springframework.cloud.client.discovery.event.HeartbeatEvent;
 import org.springframework.cloud.client.loadbalancer.LoadBalancerClient;
+import org.springframework.cloud.client.loadbalancer.reactive.LoadBalancedExchangeFilterFunction;
+import org.springframework.cloud.client.loadbalancer.reactive.LoadBalancerClientRequestTransformer;
+import org.springframework.cloud.client.loadbalancer.reactive.ReactorLoadBalancerClientAutoConfiguration;
 import org.springframework.cloud.client.serviceregistry.ServiceRegistryAutoConfiguration;
+import org.springframework.cloud.gateway.filter.GlobalFilter;
 import org.springframework.cloud.loadbalancer.annotation.LoadBalancerClients;
+import org.springframework.cloud.loadbalancer.cache.LoadBalancerCacheManager;
 import org.springframework.cloud.loadbalancer.config.BlockingLoadBalancerClientAutoConfiguration;
 import org.springframework.cloud.loadbalancer.config.LoadBalancerAutoConfiguration;
 import org.springframework.cloud.loadbalancer.support.LoadBalancerClientFactory;
+import org.springframework.context.ApplicationContext;
+import org.springframework.context.ApplicationEventPublisher;
+import org.springframework.context.ApplicationListener;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.core.env.Environment;
+import org.springframework.web.reactive.function.client.WebClient;
 
 /** Connects Spring Cloud's registration, discovery, load balancing and refresh to Rollcall. */
 @AutoConfiguration(
     after = LoadBalancerAutoConfiguration.class,
     before = {
       BlockingLoadBalancerClientAutoConfiguration.class,
+      ReactorLoadBalancerClientAutoConfiguration.class,
       ServiceRegistryAutoConfiguration.class
     })
 @ConditionalOnBooleanProperty(name = "rollcall.enabled", matchIfMissing = true)
@@ -51,7 +65,7 @@ public class RollcallAutoConfiguration {
 
   @Configuration(proxyBeanMethods = false)
   @ConditionalOnDiscoveryEnabled
-  @LoadBalancerClients(defaultConfiguration = RollcallLoadBalancer.PerService.class)
+  @LoadBalancerClients(defaultConfiguration = BalancerConfiguration.class)
   static class Discovery {
     @Bean
     @ConditionalOnMissingBean
@@ -60,8 +74,23 @@ public class RollcallAutoConfiguration {
     }
 
     @Bean
-    RollcallDiscoveryClient rollcallDiscoveryClient(RollcallClient client, ServiceQueries queries) {
-      return new RollcallDiscoveryClient(client, queries);
+    Catalog rollcallCatalog(RollcallClient client, ApplicationEventPublisher events) {
+      return new Catalog(client, events);
+    }
+
+    @Bean
+    RollcallDiscoveryClient rollcallDiscoveryClient(
+        RollcallClient client, ServiceQueries queries, Catalog catalog) {
+      return new RollcallDiscoveryClient(client, queries, catalog);
+    }
+
+    /** Spring's own balancers would keep calling a stopped instance until their list expires. */
+    @Bean
+    ApplicationListener<HeartbeatEvent> rollcallCacheEviction(
+        ObjectProvider<LoadBalancerCacheManager> managers) {
+      return event ->
+          managers.forEach(
+              manager -> manager.getCacheNames().forEach(name -> manager.getCache(name).clear()));
     }
 
     @Bean
@@ -81,13 +110,8 @@ public class RollcallAutoConfiguration {
         RollcallServiceRegistry registry,
         RollcallRegistration registration,
         RollcallProperties properties,
-        Environment environment) {
-      boolean enabled =
-          properties.register()
-              && environment.getProperty("ROLLCALL_RUN", "").isEmpty()
-              && environment.getProperty(
-                  "spring.cloud.service-registry.auto-registration.enabled", Boolean.class, true);
-      return new AutoRegistration(registry, registration, enabled);
+        ApplicationContext context) {
+      return new AutoRegistration(registry, registration, properties, context);
     }
 
     @Bean
@@ -96,6 +120,69 @@ public class RollcallAutoConfiguration {
     LoadBalancerClient rollcallLoadBalancerClient(
         LoadBalancerClientFactory factory, RollcallDiscoveryClient discovery) {
       return new RetryingLoadBalancerClient(factory, discovery);
+    }
+
+    @Configuration(proxyBeanMethods = false)
+    @ConditionalOnBooleanProperty(
+        name = "management.health.rollcall.enabled",
+        matchIfMissing = true)
+    static class Health {
+      @Bean("rollcallHealthIndicator")
+      @ConditionalOnClass(name = RegistrationHealth.BOOT_3)
+      static RegistrationHealth boot3(ObjectProvider<RollcallRegistration> registration) {
+        return new RegistrationHealth(RegistrationHealth.BOOT_3, registration);
+      }
+
+      @Bean("rollcallHealthContributor")
+      @ConditionalOnClass(name = RegistrationHealth.BOOT_4)
+      static RegistrationHealth boot4(ObjectProvider<RollcallRegistration> registration) {
+        return new RegistrationHealth(RegistrationHealth.BOOT_4, registration);
+      }
+    }
+
+    @Configuration(proxyBeanMethods = false)
+    @ConditionalOnReactiveDiscoveryEnabled
+    static class Reactive {
+      @Bean
+      RollcallReactiveDiscoveryClient rollcallReactiveDiscoveryClient(
+          RollcallDiscoveryClient discovery) {
+        return new RollcallReactiveDiscoveryClient(discovery);
+      }
+    }
+
+    @Configuration(proxyBeanMethods = false)
+    @ConditionalOnClass(WebClient.class)
+    static class WebFlux {
+      @Bean
+      @ConditionalOnMissingBean(LoadBalancedExchangeFilterFunction.class)
+      @ConditionalOnBean(LoadBalancerClientFactory.class)
+      @ConditionalOnBooleanProperty(
+          name = "spring.cloud.loadbalancer.retry.enabled",
+          havingValue = false,
+          matchIfMissing = true)
+      WebClientRetries loadBalancerExchangeFilterFunction(
+          LoadBalancerClientFactory factory,
+          ObjectProvider<LoadBalancerClientRequestTransformer> transformers) {
+        return new WebClientRetries(factory, transformers.orderedStream().toList());
+      }
+    }
+
+    @Configuration(proxyBeanMethods = false)
+    @ConditionalOnClass(GlobalFilter.class)
+    static class Gateway {
+      @Bean
+      GatewayRetries rollcallGatewayRetries() {
+        return new GatewayRetries();
+      }
+    }
+
+    @Configuration(proxyBeanMethods = false)
+    @ConditionalOnClass(Capability.class)
+    static class Feign {
+      @Bean
+      FeignRetries rollcallFeignRetries() {
+        return new FeignRetries();
+      }
     }
   }
 }

@@ -1,10 +1,14 @@
 package io.rollcall.spring;
 
+import io.rollcall.Destination;
 import io.rollcall.Pick;
 import io.rollcall.Query;
 import io.rollcall.RollcallClient;
+import io.rollcall.Watch;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 import org.springframework.cloud.client.ServiceInstance;
 import org.springframework.cloud.client.discovery.DiscoveryClient;
 
@@ -12,10 +16,12 @@ import org.springframework.cloud.client.discovery.DiscoveryClient;
 final class RollcallDiscoveryClient implements DiscoveryClient {
   private final RollcallClient client;
   private final ServiceQueries queries;
+  private final Catalog catalog;
 
-  RollcallDiscoveryClient(RollcallClient client, ServiceQueries queries) {
+  RollcallDiscoveryClient(RollcallClient client, ServiceQueries queries, Catalog catalog) {
     this.client = client;
     this.queries = queries;
+    this.catalog = catalog;
   }
 
   @Override
@@ -25,25 +31,36 @@ final class RollcallDiscoveryClient implements DiscoveryClient {
 
   @Override
   public List<ServiceInstance> getInstances(String serviceId) {
-    return client.destinations(queryOf(serviceId).withMetadata()).stream()
+    Query query = queryOf(serviceId, false);
+    catalog.watch(query);
+    return client.destinations(query).stream()
         .<ServiceInstance>map(destination -> new RollcallInstance(serviceId, destination, null))
         .toList();
   }
 
   @Override
   public List<String> getServices() {
-    return client.services();
+    return new ArrayList<>(catalog.lastServices().join());
   }
 
-  Pick pick(String serviceId) {
-    return client.pick(queryOf(serviceId));
+  /** The application's health must not wait for the members. */
+  @Override
+  public void probe() {}
+
+  Pick pick(String serviceId, boolean secure) {
+    return client.pick(queryOf(serviceId, secure));
   }
 
-  CompletableFuture<Pick> pickAsync(String serviceId) {
-    return client.pickAsync(queryOf(serviceId));
+  CompletableFuture<Pick> pickAsync(String serviceId, boolean secure) {
+    return client.pickAsync(queryOf(serviceId, secure));
   }
 
-  private Query queryOf(String serviceId) {
-    return queries.queryOf(serviceId).prefer("http", "https");
+  Watch watch(String serviceId, Consumer<List<Destination>> listener) {
+    return client.watch(queryOf(serviceId, false), listener);
+  }
+
+  private Query queryOf(String serviceId, boolean secure) {
+    Query query = queries.queryOf(serviceId).withMetadata();
+    return secure ? query.prefer("https", "http") : query.prefer("http", "https");
   }
 }

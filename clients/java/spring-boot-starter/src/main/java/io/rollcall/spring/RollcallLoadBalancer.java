@@ -2,8 +2,6 @@ package io.rollcall.spring;
 
 import io.rollcall.Outcome;
 import io.rollcall.RollcallException;
-import java.lang.System.Logger.Level;
-import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
 import org.springframework.cloud.client.ServiceInstance;
 import org.springframework.cloud.client.loadbalancer.CompletionContext;
 import org.springframework.cloud.client.loadbalancer.DefaultResponse;
@@ -12,11 +10,7 @@ import org.springframework.cloud.client.loadbalancer.LoadBalancerLifecycle;
 import org.springframework.cloud.client.loadbalancer.Request;
 import org.springframework.cloud.client.loadbalancer.Response;
 import org.springframework.cloud.client.loadbalancer.ResponseData;
-import org.springframework.cloud.loadbalancer.core.ReactorLoadBalancer;
 import org.springframework.cloud.loadbalancer.core.ReactorServiceInstanceLoadBalancer;
-import org.springframework.cloud.loadbalancer.support.LoadBalancerClientFactory;
-import org.springframework.context.annotation.Bean;
-import org.springframework.core.env.Environment;
 import reactor.core.publisher.Mono;
 
 /**
@@ -25,26 +19,56 @@ import reactor.core.publisher.Mono;
  */
 final class RollcallLoadBalancer
     implements ReactorServiceInstanceLoadBalancer,
-        LoadBalancerLifecycle<Object, Object, ServiceInstance> {
+        LoadBalancerLifecycle<Object, Object, ServiceInstance>,
+        AutoCloseable {
   private final RollcallDiscoveryClient discovery;
   private final String service;
 
-  RollcallLoadBalancer(RollcallDiscoveryClient discovery, String service) {
+  /** Null if the service has none. */
+  private final StaticInstances staticInstances;
+
+  RollcallLoadBalancer(
+      RollcallDiscoveryClient discovery, String service, StaticInstances staticInstances) {
     this.discovery = discovery;
     this.service = service;
+    this.staticInstances = staticInstances;
+  }
+
+  boolean usesOnlyRollcall() {
+    return staticInstances == null || staticInstances.areReplaced();
+  }
+
+  @Override
+  public void close() {
+    if (staticInstances != null) {
+      staticInstances.close();
+    }
   }
 
   @Override
   @SuppressWarnings("rawtypes") // As in the interface.
   public Mono<Response<ServiceInstance>> choose(Request request) {
-    return Mono.fromFuture(() -> discovery.pickAsync(service))
+    var picked = pick(Attempts.BLOCKING.get());
+    // A call that the transport makes on this thread must not share the attempts.
+    Attempts.BLOCKING.remove();
+    return usesOnlyRollcall() ? picked : staticInstances.choose().switchIfEmpty(picked);
+  }
+
+  private Mono<Response<ServiceInstance>> pick(Attempts blocking) {
+    return Mono.deferContextual(
+            context -> {
+              Attempts attempts = context.getOrDefault(Attempts.class, blocking);
+              return attempts == null
+                  ? Mono.fromFuture(discovery.pickAsync(service, false))
+                  : attempts.next(discovery, service);
+            })
         .<Response<ServiceInstance>>map(
             pick -> new DefaultResponse(new RollcallInstance(service, pick.destination(), pick)))
         .onErrorResume(
             RollcallException.class,
             error -> {
               // Spring's clients turn an empty response into a 503.
-              System.getLogger("io.rollcall").log(Level.WARNING, error.getMessage());
+              Log.warn(error.getMessage());
               return Mono.just(new EmptyResponse());
             });
   }
@@ -73,16 +97,5 @@ final class RollcallLoadBalancer
       case FAILED -> Outcome.NO_RESPONSE;
       default -> Outcome.ABANDONED;
     };
-  }
-
-  /** Spring creates a child context with this configuration for each service. */
-  static class PerService {
-    @Bean
-    @ConditionalOnMissingBean(ReactorLoadBalancer.class)
-    RollcallLoadBalancer rollcallLoadBalancer(
-        RollcallDiscoveryClient discovery, Environment environment) {
-      return new RollcallLoadBalancer(
-          discovery, environment.getRequiredProperty(LoadBalancerClientFactory.PROPERTY_NAME));
-    }
   }
 }

@@ -11,6 +11,7 @@ import java.util.Map;
 import java.util.function.Consumer;
 import org.springframework.boot.context.properties.ConfigurationProperties;
 import org.springframework.boot.context.properties.bind.Binder;
+import org.springframework.boot.context.properties.bind.ConstructorBinding;
 import org.springframework.boot.context.properties.bind.DefaultValue;
 
 /**
@@ -19,8 +20,22 @@ import org.springframework.boot.context.properties.bind.DefaultValue;
  *
  * @param enabled false disables the starter, for example in tests
  * @param register false leaves the application unregistered
+ * @param servers the members, as host:port
+ * @param preferredServers the members to use while they work, such as nearby read replicas
+ * @param namespace the namespace of instances, calls and settings
+ * @param zone the zone of this instance, which its calls prefer
+ * @param service the service name, in place of spring.application.name
+ * @param id the id of the instance, also for gradual releases of settings
+ * @param cache a directory that saves instances and settings for a start during an outage
+ * @param ca the certificate authority of the members, as a path or PEM text
+ * @param certificate the client certificate, as a path or PEM text
+ * @param key the PKCS #8 key of the certificate, as a path or PEM text
+ * @param token the token to send to the members
+ * @param tokenFile a file with the token, which may be renewed
+ * @param timeout the longest wait for the members
  * @param instance what the application registers
  * @param services narrows the instances to call, by service name
+ * @param consulPrefixes true imports with the prefixes and precedence of Spring Cloud Consul
  */
 @ConfigurationProperties(prefix = "rollcall", ignoreUnknownFields = false)
 public record RollcallProperties(
@@ -40,9 +55,67 @@ public record RollcallProperties(
     String tokenFile,
     Duration timeout,
     @DefaultValue OwnInstance instance,
-    @DefaultValue Map<String, Selection> services) {
+    @DefaultValue Map<String, Selection> services,
+    @DefaultValue("false") boolean consulPrefixes) {
 
-  /** The options of {@link Instance}. Address and port default to those of the web server. */
+  @ConstructorBinding
+  public RollcallProperties {}
+
+  /** Uses the default prefixes. */
+  public RollcallProperties(
+      boolean enabled,
+      boolean register,
+      List<String> servers,
+      List<String> preferredServers,
+      String namespace,
+      String zone,
+      String service,
+      String id,
+      String cache,
+      String ca,
+      String certificate,
+      String key,
+      String token,
+      String tokenFile,
+      Duration timeout,
+      OwnInstance instance,
+      Map<String, Selection> services) {
+    this(
+        enabled,
+        register,
+        servers,
+        preferredServers,
+        namespace,
+        zone,
+        service,
+        id,
+        cache,
+        ca,
+        certificate,
+        key,
+        token,
+        tokenFile,
+        timeout,
+        instance,
+        services,
+        false);
+  }
+
+  /**
+   * What the application registers.
+   *
+   * @param address the address to call; by default server.address, or the one that the member sees
+   * @param port the port to call; by default that of the web server
+   * @param protocol the protocol; by default that of the web server
+   * @param version the version, to which routes refer
+   * @param weight the weight relative to other instances
+   * @param tags tags that callers can select
+   * @param metadata metadata that callers can select and read
+   * @param healthPath a path for the members to check, such as /actuator/health
+   * @param ttl how long the instance stays registered after a crash
+   * @param healthPort the port to check; by default the one that serves the health path
+   * @param readiness false lets the instance get calls regardless of Spring's readiness state
+   */
   public record OwnInstance(
       String address,
       Integer port,
@@ -52,14 +125,47 @@ public record RollcallProperties(
       @DefaultValue List<String> tags,
       @DefaultValue Map<String, String> metadata,
       String healthPath,
-      @DefaultValue("10s") Duration ttl) {}
+      @DefaultValue("10s") Duration ttl,
+      Integer healthPort,
+      @DefaultValue("true") boolean readiness) {
+    @ConstructorBinding
+    public OwnInstance {
+      if (healthPort != null && healthPath == null) {
+        throw new IllegalArgumentException(
+            "rollcall.instance.health-port needs a path; set rollcall.instance.health-path");
+      }
+    }
+
+    /** Uses the default health port, and follows readiness. */
+    public OwnInstance(
+        String address,
+        Integer port,
+        String protocol,
+        String version,
+        int weight,
+        List<String> tags,
+        Map<String, String> metadata,
+        String healthPath,
+        Duration ttl) {
+      this(address, port, protocol, version, weight, tags, metadata, healthPath, ttl, null, true);
+    }
+  }
 
   /** The options of {@link Query}. */
   public record Selection(
       String namespace,
       @DefaultValue List<String> tags,
       @DefaultValue("") String versions,
-      @DefaultValue("") String endpoint) {}
+      @DefaultValue("") String endpoint,
+      @DefaultValue Map<String, String> metadata) {
+    @ConstructorBinding
+    public Selection {}
+
+    /** Selects any metadata. */
+    public Selection(String namespace, List<String> tags, String versions, String endpoint) {
+      this(namespace, tags, versions, endpoint, Map.of());
+    }
+  }
 
   /** Leaves out the credentials. */
   @Override
@@ -114,10 +220,15 @@ public record RollcallProperties(
     if (selection == null) {
       return Query.of(name);
     }
-    return Query.of(selection.namespace == null ? name : selection.namespace + "/" + name)
-        .tags(selection.tags.toArray(String[]::new))
-        .versions(selection.versions)
-        .endpoint(selection.endpoint);
+    Query query =
+        Query.of(selection.namespace == null ? name : selection.namespace + "/" + name)
+            .tags(selection.tags.toArray(String[]::new))
+            .versions(selection.versions)
+            .endpoint(selection.endpoint);
+    for (var pair : selection.metadata.entrySet()) {
+      query = query.metadata(pair.getKey(), pair.getValue());
+    }
+    return query;
   }
 
   private static <T> void ifSet(T value, Consumer<T> setter) {

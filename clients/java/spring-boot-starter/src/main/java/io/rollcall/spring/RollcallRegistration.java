@@ -11,9 +11,8 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.IntSupplier;
 import java.util.function.UnaryOperator;
-import java.util.stream.Stream;
 import org.springframework.boot.context.properties.bind.Binder;
-import org.springframework.cloud.client.ServiceInstance;
+import org.springframework.cloud.client.DefaultServiceInstance;
 import org.springframework.core.env.Environment;
 
 /**
@@ -34,6 +33,7 @@ public final class RollcallRegistration
   private final Map<String, String> metadata = new ConcurrentHashMap<>();
   private volatile Registration active;
   private volatile boolean up = true;
+  private volatile boolean ready = true;
 
   /** Describes an HTTP instance. An empty address stands for the one that the member sees. */
   public RollcallRegistration(
@@ -58,24 +58,18 @@ public final class RollcallRegistration
       RollcallProperties properties, Environment environment) {
     var own = properties.instance();
     String bound = environment.getProperty("server.address", "");
-    boolean tls =
-        environment.getProperty(
-            "server.ssl.enabled",
-            Boolean.class,
-            Stream.of("bundle", "key-store", "certificate")
-                .anyMatch(name -> environment.containsProperty("server.ssl." + name)));
-    String protocol = Objects.toString(own.protocol(), tls ? "https" : "http");
+    var servers = new WebServers(environment);
+    String protocol = Objects.toString(own.protocol(), servers.hasTls() ? "https" : "http");
     var registration =
         new RollcallRegistration(
             properties.serviceName(Binder.get(environment)),
             Objects.toString(own.address(), WILDCARDS.contains(bound) ? "" : bound),
-            () ->
-                own.port() != null
-                    ? own.port()
-                    : Math.max(0, environment.getProperty("local.server.port", Integer.class, 0)),
+            () -> own.port() != null ? own.port() : servers.port(),
             "https".equals(protocol),
             instance ->
-                (own.healthPath() == null ? instance : instance.healthPath(own.healthPath()))
+                (own.healthPath() == null
+                        ? instance
+                        : instance.check(servers.check(own.healthPath(), own.healthPort())))
                     .protocol(protocol)
                     .version(own.version())
                     .weight(own.weight())
@@ -118,7 +112,8 @@ public final class RollcallRegistration
 
   @Override
   public URI getUri() {
-    return ServiceInstance.createUri(this);
+    return new DefaultServiceInstance(getInstanceId(), service, getHost(), getPort(), secure)
+        .getUri();
   }
 
   @Override
@@ -134,8 +129,8 @@ public final class RollcallRegistration
     if (active == null || active.lost().isDone()) {
       active =
           client.registerInBackground(
-              options.apply(Instance.of(service, getPort()).address(address).metadata(metadata)));
-      active.setUp(up);
+              options.apply(
+                  Instance.of(service, getPort()).address(address).metadata(metadata).up(isUp())));
     }
     return active;
   }
@@ -147,10 +142,16 @@ public final class RollcallRegistration
 
   synchronized void setUp(boolean value) {
     up = value;
-    active().ifPresent(registration -> registration.setUp(value));
+    active().ifPresent(registration -> registration.setUp(isUp()));
+  }
+
+  /** Separate from the status, so that readiness never undoes an operator's OUT_OF_SERVICE. */
+  synchronized void setReady(boolean value) {
+    ready = value;
+    setUp(up);
   }
 
   boolean isUp() {
-    return up;
+    return up && ready;
   }
 }

@@ -3,10 +3,11 @@ package io.rollcall.spring;
 import io.rollcall.RollcallClient;
 import io.rollcall.RollcallException;
 import io.rollcall.Settings;
+import java.util.HashMap;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
-import org.springframework.boot.bootstrap.BootstrapRegistry;
-import org.springframework.boot.bootstrap.BootstrapRegistryInitializer;
 
 /**
  * Carries the client and the imported settings from the bootstrap phase into the application
@@ -20,21 +21,47 @@ final class SettingsImports {
   private boolean shared;
   private RollcallProperties properties;
 
+  boolean isUsed() {
+    return client != null;
+  }
+
   Map<String, String> follow(SettingsResource resource) {
+    SettingsLocation location = resource.location;
     if (client == null) {
-      properties = resource.properties;
-      client = properties.newClient(resource.serviceName);
+      properties = location.properties;
+      client = properties.newClient(location.serviceName);
     }
     try {
-      var settings = followed.computeIfAbsent(resource, key -> client.settings(key.prefix));
+      followAll(location);
       // A manual refresh loads again, and must not bring back values that a bean has rejected.
-      return accepted.computeIfAbsent(resource, key -> settings.get());
+      return accepted.computeIfAbsent(resource, key -> followed.get(key).get());
     } catch (RollcallException e) {
-      if (!resource.optional || !e.isRetryable()) {
+      if (!location.optional || !e.isRetryable()) {
         closeUnlessShared();
       }
       throw e;
     }
+  }
+
+  /** Reads the prefixes concurrently, so that they share one timeout. */
+  private void followAll(SettingsLocation location) {
+    Map<SettingsResource, CompletableFuture<Settings<Map<String, String>>>> reads = new HashMap<>();
+    for (SettingsResource resource : location.resources) {
+      if (!followed.containsKey(resource)) {
+        reads.put(
+            resource,
+            CompletableFuture.supplyAsync(
+                () -> client.settings(resource.prefix),
+                task -> new Thread(task, "rollcall-import").start()));
+      }
+    }
+    try {
+      reads.values().forEach(CompletableFuture::join);
+    } catch (CompletionException e) {
+      reads.values().forEach(read -> read.thenAccept(Settings::close));
+      throw e.getCause() instanceof RollcallException cause ? cause : e;
+    }
+    reads.forEach((resource, read) -> followed.put(resource, read.join()));
   }
 
   Map<SettingsResource, Settings<Map<String, String>>> followed() {
@@ -62,23 +89,6 @@ final class SettingsImports {
   void closeUnlessShared() {
     if (!shared) {
       client.close();
-    }
-  }
-
-  static final class Initializer implements BootstrapRegistryInitializer {
-    @Override
-    public void initialize(BootstrapRegistry registry) {
-      var imports = new SettingsImports();
-      registry.register(SettingsImports.class, BootstrapRegistry.InstanceSupplier.of(imports));
-      registry.addCloseListener(
-          event -> {
-            if (imports.client != null) {
-              event
-                  .getApplicationContext()
-                  .getBeanFactory()
-                  .registerSingleton("rollcallSettingsImports", imports);
-            }
-          });
     }
   }
 }

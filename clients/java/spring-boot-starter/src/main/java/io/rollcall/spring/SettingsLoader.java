@@ -7,32 +7,51 @@ import org.springframework.boot.context.config.ConfigData;
 import org.springframework.boot.context.config.ConfigDataLoader;
 import org.springframework.boot.context.config.ConfigDataLoaderContext;
 import org.springframework.boot.context.config.ConfigDataResourceNotFoundException;
+import org.springframework.boot.logging.DeferredLogFactory;
 
 /** Loads the settings of one prefix as a property source. */
 final class SettingsLoader implements ConfigDataLoader<SettingsResource> {
+  private final DeferredLogFactory logs;
+
+  SettingsLoader(DeferredLogFactory logs) {
+    this.logs = logs;
+  }
+
   @Override
   public ConfigData load(ConfigDataLoaderContext context, SettingsResource resource) {
-    if (!resource.properties.enabled()) {
+    SettingsLocation location = resource.location;
+    if (!location.properties.enabled()) {
       return ConfigData.EMPTY;
     }
-    SettingsImports imports = context.getBootstrapContext().getOrElse(SettingsImports.class, null);
+    if (location.skipped) {
+      throw new ConfigDataResourceNotFoundException(resource);
+    }
+    SettingsImports imports = BootstrapAccess.imports(context);
     try {
       var values = imports == null ? readOnce(resource) : imports.follow(resource);
+      var options =
+          ConfigData.Options.of(
+              ConfigData.Option.IGNORE_IMPORTS, ConfigData.Option.IGNORE_PROFILES);
       return new ConfigData(
           List.of(resource.toSource(values)),
-          ConfigData.Option.IGNORE_IMPORTS,
-          ConfigData.Option.IGNORE_PROFILES,
-          ConfigData.Option.PROFILE_SPECIFIC);
+          source ->
+              resource.isProfileSpecific()
+                  ? options.with(ConfigData.Option.PROFILE_SPECIFIC)
+                  : options);
     } catch (RollcallException e) {
-      throw resource.optional && e.isRetryable()
-          ? new ConfigDataResourceNotFoundException(resource, e)
-          : e;
+      if (!location.optional || !e.isRetryable()) {
+        throw e;
+      }
+      location.skipped = true;
+      logs.getLog(SettingsLoader.class)
+          .warn("skipping " + location.resources + " until a restart: " + e.getMessage());
+      throw new ConfigDataResourceNotFoundException(resource, e);
     }
   }
 
   /** Without a SpringApplication, as in some test contexts, nothing would close a client. */
   private static Map<String, String> readOnce(SettingsResource resource) {
-    try (var client = resource.properties.newClient(resource.serviceName)) {
+    try (var client = resource.location.properties.newClient(resource.location.serviceName)) {
       return client.settings(resource.prefix).get();
     }
   }

@@ -7,10 +7,7 @@ import org.springframework.boot.context.config.ConfigDataLocationResolver;
 import org.springframework.boot.context.config.ConfigDataLocationResolverContext;
 import org.springframework.boot.context.config.Profiles;
 
-/**
- * Resolves {@code rollcall:PREFIX;PREFIX}. Plain {@code rollcall:} has the prefixes of Spring Cloud
- * Consul.
- */
+/** Resolves {@code rollcall:PREFIX;PREFIX}, or plain {@code rollcall:} to the default prefixes. */
 final class SettingsLocationResolver implements ConfigDataLocationResolver<SettingsResource> {
   @Override
   public boolean isResolvable(
@@ -30,29 +27,27 @@ final class SettingsLocationResolver implements ConfigDataLocationResolver<Setti
     var properties = context.getBinder().bindOrCreate("rollcall", RollcallProperties.class);
     String service = properties.serviceName(context.getBinder());
     String given = location.getNonPrefixedValue(SettingsResource.SCHEME);
-    Stream<String> prefixes =
-        given.isEmpty() ? defaultPrefixes(service, profiles) : Stream.of(given.split(";"));
-    return prefixes
-        .map(
-            prefix ->
-                new SettingsResource(
-                    prefix.endsWith("/") ? prefix : prefix + "/",
-                    properties,
-                    service,
-                    location.isOptional()))
-        .distinct()
-        .toList();
+    Stream<String> prefixes;
+    if (!given.isEmpty()) {
+      prefixes = Stream.of(given.split(";"));
+    } else if (properties.consulPrefixes()) {
+      String name =
+          context.getBinder().bind("spring.application.name", String.class).orElse(service);
+      prefixes = defaultPrefixes(name, profiles.getAccepted());
+    } else {
+      prefixes = defaultPrefixes(service, profiles.getActive());
+    }
+    return new SettingsLocation(prefixes, properties, service, location.isOptional()).resources;
   }
 
   /** Later prefixes take precedence. */
-  private static Stream<String> defaultPrefixes(String service, Profiles profiles) {
+  private static Stream<String> defaultPrefixes(String service, List<String> profiles) {
     return Stream.of("application", service)
         .filter(name -> !name.isEmpty())
         .flatMap(
             name ->
                 Stream.concat(
-                    Stream.of(name),
-                    profiles.getActive().stream().map(profile -> name + "," + profile)))
+                    Stream.of(name), profiles.stream().map(profile -> name + "," + profile)))
         .map(name -> "config/" + name);
   }
 }

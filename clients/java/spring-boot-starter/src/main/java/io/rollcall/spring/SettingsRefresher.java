@@ -1,14 +1,13 @@
 package io.rollcall.spring;
 
 import io.rollcall.Settings;
-import java.lang.System.Logger.Level;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.atomic.AtomicBoolean;
-import org.springframework.cloud.context.environment.EnvironmentChangeEvent;
-import org.springframework.cloud.context.scope.refresh.RefreshScope;
+import org.springframework.beans.factory.BeanCreationException;
 import org.springframework.context.ApplicationListener;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.event.ContextRefreshedEvent;
@@ -64,35 +63,29 @@ final class SettingsRefresher implements ApplicationListener<ContextRefreshedEve
     if (changed.isEmpty()) {
       return;
     }
-    try {
-      apply(next, changed);
-      imports.accept(resource, values);
-    } catch (RuntimeException e) {
-      // The message stays out of the log, since it may quote a secret.
-      System.getLogger("io.rollcall")
-          .log(
-              Level.WARNING,
-              "keeping the last values of %s: the change of %s caused %s"
-                  .formatted(resource, changed, e.getClass().getSimpleName()));
-      apply(former, changed);
+    var beans = new BeanRefresh(context, changed);
+    Optional<String> failure = apply(next, beans);
+    if (failure.isPresent() && apply(former, beans).isPresent() && beans.skipBrokenBeans()) {
+      failure = apply(next, beans);
+      failure.ifPresent(any -> apply(former, beans));
     }
+    failure.ifPresentOrElse(
+        cause ->
+            Log.warn(
+                "keeping the last values of %s: the change of %s caused %s"
+                    .formatted(resource, changed, cause)),
+        () -> imports.accept(resource, values));
   }
 
-  private void apply(MapPropertySource source, Set<String> changed) {
+  /** Describes a failure without its message, which may quote a secret. */
+  private Optional<String> apply(MapPropertySource source, BeanRefresh beans) {
     context.getEnvironment().getPropertySources().replace(source.getName(), source);
-    context.publishEvent(new EnvironmentChangeEvent(context, changed));
-    context
-        .getBeanProvider(RefreshScope.class)
-        .ifAvailable(
-            scope -> {
-              scope.refreshAll();
-              // Otherwise an invalid value would fail only at the next use of its bean.
-              for (String name : context.getBeanDefinitionNames()) {
-                var definition = context.getBeanFactory().getBeanDefinition(name);
-                if ("refresh".equals(definition.getScope()) && !definition.isLazyInit()) {
-                  context.getBean(name);
-                }
-              }
-            });
+    try {
+      beans.run();
+      return Optional.empty();
+    } catch (RuntimeException e) {
+      String bean = e instanceof BeanCreationException cause ? " in " + cause.getBeanName() : "";
+      return Optional.of(e.getClass().getSimpleName() + bean);
+    }
   }
 }

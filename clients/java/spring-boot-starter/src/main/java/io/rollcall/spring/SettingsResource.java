@@ -2,31 +2,33 @@ package io.rollcall.spring;
 
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.regex.Pattern;
 import org.springframework.boot.context.config.ConfigDataResource;
 import org.springframework.core.env.MapPropertySource;
 
 /** One prefix of settings to import. */
 final class SettingsResource extends ConfigDataResource {
   static final String SCHEME = "rollcall:";
+  private static final Pattern SEPARATOR = Pattern.compile("/(?![^\\[]*])");
 
   final String prefix;
-  final RollcallProperties properties;
-  final String serviceName;
-  final boolean optional;
+  final SettingsLocation location;
 
-  SettingsResource(
-      String prefix, RollcallProperties properties, String serviceName, boolean optional) {
-    super(optional);
+  SettingsResource(String prefix, SettingsLocation location) {
+    super(location.optional);
     this.prefix = prefix;
-    this.properties = properties;
-    this.serviceName = serviceName;
-    this.optional = optional;
+    this.location = location;
   }
 
-  /** The key {@code db/url} becomes the property {@code db.url}. */
+  /** Spring ranks such a source above the application's own profile files. */
+  boolean isProfileSpecific() {
+    return !location.properties.consulPrefixes() || prefix.contains(",");
+  }
+
+  /** The key {@code db/url} becomes the property {@code db.url}. Slashes in brackets stay. */
   MapPropertySource toSource(Map<String, String> values) {
     Map<String, Object> converted = new TreeMap<>();
-    values.forEach((key, value) -> converted.put(key.replace('/', '.'), value));
+    values.forEach((key, value) -> converted.put(SEPARATOR.matcher(key).replaceAll("."), value));
     return new MapPropertySource(toString(), converted);
   }
 

@@ -1,0 +1,96 @@
+package io.rollcall;
+
+import java.net.http.HttpClient;
+import java.security.SecureRandom;
+import java.util.List;
+import javax.net.ssl.KeyManager;
+import javax.net.ssl.SNIHostName;
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.SSLContextSpi;
+import javax.net.ssl.SSLEngine;
+import javax.net.ssl.SSLParameters;
+import javax.net.ssl.SSLServerSocketFactory;
+import javax.net.ssl.SSLSessionContext;
+import javax.net.ssl.SSLSocketFactory;
+import javax.net.ssl.TrustManager;
+
+/**
+ * Copies an HttpClient, so that it verifies a given name. The name is the peer of each TLS engine,
+ * not only its SNI: Java resumes sessions by peer, without verifying them again.
+ */
+final class ServerNameClient {
+  private ServerNameClient() {}
+
+  static boolean isValid(String name) {
+    try {
+      new SNIHostName(name);
+      return true;
+    } catch (IllegalArgumentException e) {
+      return false;
+    }
+  }
+
+  static HttpClient copyOf(HttpClient original, String name) {
+    SSLContext tls = original.sslContext();
+    SSLParameters parameters = original.sslParameters();
+    parameters.setServerNames(List.of(new SNIHostName(name)));
+    var copy =
+        HttpClient.newBuilder()
+            .version(original.version())
+            .followRedirects(original.followRedirects())
+            .sslParameters(parameters)
+            .sslContext(
+                new SSLContext(new Engines(tls, name), tls.getProvider(), tls.getProtocol()) {});
+    original.authenticator().ifPresent(copy::authenticator);
+    original.connectTimeout().ifPresent(copy::connectTimeout);
+    original.cookieHandler().ifPresent(copy::cookieHandler);
+    original.executor().ifPresent(copy::executor);
+    original.proxy().ifPresent(copy::proxy);
+    return copy.build();
+  }
+
+  private static final class Engines extends SSLContextSpi {
+    private final SSLContext tls;
+    private final String name;
+
+    Engines(SSLContext tls, String name) {
+      this.tls = tls;
+      this.name = name;
+    }
+
+    @Override
+    protected SSLEngine engineCreateSSLEngine(String host, int port) {
+      return tls.createSSLEngine(name, port);
+    }
+
+    @Override
+    protected SSLEngine engineCreateSSLEngine() {
+      return tls.createSSLEngine(name, -1);
+    }
+
+    @Override
+    protected void engineInit(KeyManager[] keys, TrustManager[] trust, SecureRandom random) {
+      throw new UnsupportedOperationException("the context is already initialized");
+    }
+
+    @Override
+    protected SSLSocketFactory engineGetSocketFactory() {
+      return tls.getSocketFactory();
+    }
+
+    @Override
+    protected SSLServerSocketFactory engineGetServerSocketFactory() {
+      return tls.getServerSocketFactory();
+    }
+
+    @Override
+    protected SSLSessionContext engineGetServerSessionContext() {
+      return tls.getServerSessionContext();
+    }
+
+    @Override
+    protected SSLSessionContext engineGetClientSessionContext() {
+      return tls.getClientSessionContext();
+    }
+  }
+}

@@ -1,0 +1,16 @@
+<?xml version="1.0" encoding="UTF-8"?>
+<project xmlns="http://maven.apache.org/POM/4.0.0">
+  <modelVersion>4.0.0</modelVersion>
+  <parent>
+    <groupId>io.rollcall</groupId>
+    <artifactId>mvc</artifactId>
+    <version>${revision}</version>
+    <relativePath>pom.xml</relativePath>
+  </parent>
+  <artifactId>mvc-4.0</artifactId>
+
+  <properties>
+    <spring-boot.version>4.0.10</spring-boot.version>
+    <release-train.version>2025.1.5</release-train.version>
+  </properties>
+</project>

@@ -1,0 +1,67 @@
+package io.rollcall.spring;
+
+import io.rollcall.Outcome;
+import io.rollcall.Pick;
+import java.net.URI;
+import java.util.function.Predicate;
+import java.util.function.Supplier;
+import reactor.core.publisher.Mono;
+import reactor.util.retry.Retry;
+
+/**
+ * The picks of one call through Spring's load balancer. That has no argument for a retry, so {@link
+ * RollcallLoadBalancer} finds this object in Reactor's context or on the thread.
+ */
+final class Attempts {
+  static final ThreadLocal<Attempts> BLOCKING = new ThreadLocal<>();
+
+  private final boolean secure;
+  private volatile Pick current;
+  private volatile Pick planned;
+
+  Attempts(String url) {
+    secure = url.startsWith("https:");
+  }
+
+  Mono<Pick> next(RollcallDiscoveryClient discovery, String service) {
+    Pick retry = planned;
+    planned = null;
+    return (retry == null
+            ? Mono.fromFuture(discovery.pickAsync(service, secure))
+            : Mono.just(retry))
+        .doOnNext(pick -> current = pick);
+  }
+
+  /** Returns whether the request was not sent, and another instance can get it. */
+  boolean planRetry(Throwable error) {
+    Pick failed = current;
+    if (failed == null || !Failures.isUnsent(error)) {
+      return false;
+    }
+    current = null;
+    failed.done(Outcome.NO_RESPONSE);
+    planned = failed.retry().orElse(null);
+    return planned != null;
+  }
+
+  boolean isCalling(URI uri) {
+    Pick pick = current;
+    return pick != null && pick.destination().authority().equals(uri.getRawAuthority());
+  }
+
+  /** The predicate leaves out the errors of other requests, such as those that a filter makes. */
+  <T> Mono<T> retrying(Supplier<Mono<T>> attempt, Predicate<Throwable> isOwn) {
+    return Mono.defer(attempt)
+        .retryWhen(Retry.indefinitely().filter(error -> isOwn.test(error) && planRetry(error)))
+        .doOnCancel(this::abandon)
+        .contextWrite(context -> context.put(Attempts.class, this));
+  }
+
+  /** Spring reports no outcome if the caller gives up, so a hanging instance would go unnoticed. */
+  private void abandon() {
+    Pick pick = current;
+    if (pick != null) {
+      pick.done(Outcome.ABANDONED);
+    }
+  }
+}

@@ -1,0 +1,37 @@
+package io.rollcall.spring;
+
+import java.net.URI;
+import org.springframework.cloud.gateway.filter.GatewayFilterChain;
+import org.springframework.cloud.gateway.filter.GlobalFilter;
+import org.springframework.cloud.gateway.filter.ReactiveLoadBalancerClientFilter;
+import org.springframework.cloud.gateway.support.ServerWebExchangeUtils;
+import org.springframework.core.Ordered;
+import org.springframework.web.server.ServerWebExchange;
+import reactor.core.publisher.Mono;
+
+/** Moves the unsent requests of Spring Cloud Gateway to another instance. */
+final class GatewayRetries implements GlobalFilter, Ordered {
+  @Override
+  public int getOrder() {
+    return ReactiveLoadBalancerClientFilter.LOAD_BALANCER_CLIENT_FILTER_ORDER - 1;
+  }
+
+  @Override
+  public Mono<Void> filter(ServerWebExchange exchange, GatewayFilterChain chain) {
+    URI url = exchange.getAttribute(ServerWebExchangeUtils.GATEWAY_REQUEST_URL_ATTR);
+    // A WebSocket is accepted before the gateway connects, and cannot be accepted twice.
+    if (url == null
+        || ServerWebExchangeUtils.isAlreadyRouted(exchange)
+        || "websocket".equalsIgnoreCase(exchange.getRequest().getHeaders().getUpgrade())) {
+      return chain.filter(exchange);
+    }
+    return new Attempts(url.toString())
+        .retrying(
+            () -> {
+              exchange.getAttributes().put(ServerWebExchangeUtils.GATEWAY_REQUEST_URL_ATTR, url);
+              ServerWebExchangeUtils.removeAlreadyRouted(exchange);
+              return chain.filter(exchange);
+            },
+            error -> exchange.getAttribute(ServerWebExchangeUtils.CLIENT_RESPONSE_ATTR) == null);
+  }
+}

@@ -1,0 +1,82 @@
+package io.rollcall.spring;
+
+import io.rollcall.Check;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.stream.Stream;
+import org.springframework.core.env.Environment;
+
+/** Describes the main and management servers. Their ports are 0 until they listen. */
+record WebServers(Environment environment) {
+  private static final String DEFAULT_ACTUATOR_PATH = "/actuator";
+
+  int port() {
+    return portOf("local.server.port");
+  }
+
+  boolean hasTls() {
+    return hasTls("server.ssl.", false);
+  }
+
+  /**
+   * The keys by which Spring Boot Admin finds the actuator, where they differ from its defaults.
+   */
+  Map<String, String> metadata() {
+    Map<String, String> metadata = new HashMap<>();
+    if (hasManagementServer()) {
+      metadata.put("management.port", String.valueOf(managementPort()));
+      metadata.put("management.scheme", hasManagementTls() ? "https" : "http");
+    }
+    if (managementPort() != 0 && !DEFAULT_ACTUATOR_PATH.equals(actuatorPath())) {
+      metadata.put("management.context-path", actuatorPath());
+    }
+    return metadata;
+  }
+
+  /** A null port stands for the one that serves the path. */
+  Check check(String path, Integer port) {
+    Check check = Check.http(path);
+    String actuator = actuatorPath().isEmpty() ? "/health" : actuatorPath() + "/";
+    if (hasManagementServer() && path.startsWith(actuator)) {
+      check = check.port(managementPort()).tls(hasManagementTls());
+    }
+    return port == null ? check : check.port(port);
+  }
+
+  private int managementPort() {
+    return portOf("local.management.port");
+  }
+
+  private boolean hasManagementServer() {
+    return managementPort() != 0 && managementPort() != port();
+  }
+
+  private boolean hasManagementTls() {
+    return hasTls("management.server.ssl.", hasTls());
+  }
+
+  private String actuatorPath() {
+    String base =
+        hasManagementServer()
+            ? pathOf("management.server.base-path", "")
+            : pathOf("server.servlet.context-path", "")
+                + pathOf("spring.mvc.servlet.path", "")
+                + pathOf("spring.webflux.base-path", "");
+    return base + pathOf("management.endpoints.web.base-path", DEFAULT_ACTUATOR_PATH);
+  }
+
+  private String pathOf(String property, String unset) {
+    return environment.getProperty(property, unset).replaceFirst("/$", "");
+  }
+
+  private int portOf(String property) {
+    return Math.max(0, environment.getProperty(property, Integer.class, 0));
+  }
+
+  private boolean hasTls(String prefix, boolean inherited) {
+    boolean hasKey =
+        Stream.of("bundle", "key-store", "certificate")
+            .anyMatch(name -> environment.containsProperty(prefix + name));
+    return environment.getProperty(prefix + "enabled", Boolean.class, hasKey || inherited);
+  }
+}

@@ -1,0 +1,158 @@
+package io.rollcall.spring;
+
+import static io.rollcall.ScriptedMember.background;
+import static io.rollcall.ScriptedMember.entry;
+import static io.rollcall.ScriptedMember.eventually;
+import static io.rollcall.ScriptedMember.result;
+import static io.rollcall.ScriptedMember.snapshot;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+
+import io.rollcall.RollcallException;
+import io.rollcall.v1.ConfigGrpc;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.LongSupplier;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.springframework.beans.factory.InitializingBean;
+import org.springframework.boot.context.properties.ConfigurationProperties;
+import org.springframework.cloud.context.refresh.ContextRefresher;
+import org.springframework.core.env.PropertySource;
+
+class ImportsTest extends StarterFixture {
+  @Test
+  void refreshesImportsAndRollsBackAnInvalidValue() {
+    context = serving(() -> application("spring.config.import=rollcall:shop").run(), "1");
+    var pool = context.getBean(Pool.class);
+    assertEquals(1, pool.size);
+    List<String> seen = new CopyOnWriteArrayList<>();
+    context.addApplicationListener(
+        event -> {
+          if (event
+              instanceof
+              org.springframework.cloud.context.scope.refresh.RefreshScopeRefreshedEvent) {
+            seen.add(context.getEnvironment().getProperty("pool.size"));
+          }
+        });
+    serving(() -> until(() -> seen.contains("2")), "2");
+    assertEquals(2, pool.size);
+    assertEquals(2, context.getBean(LongSupplier.class).getAsLong());
+    seen.clear();
+    serving(() -> until(() -> seen.contains("2")), "many");
+    assertEquals(2, pool.size);
+    assertEquals(2, context.getBean(LongSupplier.class).getAsLong());
+    context.getBean(ContextRefresher.class).refresh();
+    assertEquals("2", context.getEnvironment().getProperty("pool.size"));
+    serving(() -> until(() -> seen.contains("3")), "3");
+    assertEquals(3, pool.size);
+  }
+
+  @Test
+  void importsTheDefaultPrefixesWithTheMostSpecificFirst() {
+    context =
+        serving(() -> application("spring.config.import=rollcall:").profiles("eu").run(), "1");
+    assertEquals(
+        List.of(
+            "rollcall:config/front,eu/",
+            "rollcall:config/front/",
+            "rollcall:config/application,eu/",
+            "rollcall:config/application/"),
+        context.getEnvironment().getPropertySources().stream()
+            .map(PropertySource::getName)
+            .filter(name -> name.startsWith("rollcall:"))
+            .toList());
+  }
+
+  @Test
+  void startsWithoutAMemberOnlyIfTheImportIsOptional() {
+    assertThrows(
+        RollcallException.class,
+        () -> application("spring.config.import=rollcall:", "rollcall.timeout=1ms").run());
+    context = application("spring.config.import=optional:rollcall:", "rollcall.timeout=1ms").run();
+    assertEquals(0, context.getBean(Pool.class).size);
+  }
+
+  @Test
+  void importsLikeSpringCloudConsulOnRequest(@TempDir Path folder) throws IOException {
+    Files.writeString(folder.resolve("application.properties"), "spring.config.import=rollcall:");
+    Files.writeString(folder.resolve("application-default.properties"), "pool.size=7");
+    context =
+        serving(
+            () ->
+                application(
+                        "spring.config.location=" + folder.toUri(), "rollcall.consul-prefixes=true")
+                    .run(),
+            "1");
+    assertEquals(
+        List.of(
+            "rollcall:config/Front,default/",
+            "rollcall:config/application,default/",
+            "profile file",
+            "rollcall:config/Front/",
+            "rollcall:config/application/"),
+        context.getEnvironment().getPropertySources().stream()
+            .map(PropertySource::getName)
+            .map(name -> name.contains("-default.properties") ? "profile file" : name)
+            .filter(name -> name.matches("rollcall:.*|profile file"))
+            .toList());
+  }
+
+  @Test
+  void skipsAnOptionalImportAsAWhole() {
+    var started =
+        background(
+            () ->
+                application(
+                        "spring.config.import=optional:rollcall:shop;silent", "rollcall.timeout=1s")
+                    .run());
+    eventually(
+        () -> {
+          if (member.hasCall(ConfigGrpc.getWatchMethod())) {
+            watches.add(member.next(ConfigGrpc.getWatchMethod()));
+          }
+          watches.stream()
+              .filter(watch -> watch.has(request -> "shop/".equals(request.getPrefix())))
+              .forEach(watch -> watch.send(snapshot(1, entry("pool/size", "1")).build()));
+          return started.isDone();
+        });
+    context = result(started);
+    assertEquals(0, context.getBean(Pool.class).size);
+  }
+
+  @Test
+  void keepsSlashesInBrackets() {
+    var resource = new SettingsLocation(Stream.of("a"), null, "", false).resources.get(0);
+    assertEquals(
+        Map.of("web.cors[/a/**].origins", "1", "routes[0].id", "2"),
+        resource.toSource(Map.of("web/cors[/a/**]/origins", "1", "routes[0]/id", "2")).getSource());
+  }
+
+  @Test
+  void appliesAChangeDespiteABeanThatCannotBeRebound() {
+    context =
+        serving(
+            () -> application("spring.config.import=rollcall:shop").sources(Sealed.class).run(),
+            "1");
+    serving(() -> until(() -> context.getBean(LongSupplier.class).getAsLong() == 2), "2");
+    assertEquals(2, context.getBean(Pool.class).size);
+  }
+
+  @ConfigurationProperties("sealed")
+  static class Sealed implements InitializingBean {
+    private boolean started;
+
+    @Override
+    public void afterPropertiesSet() {
+      if (started) {
+        throw new IllegalStateException("already started");
+      }
+      started = true;
+    }
+  }
+}
