@@ -60,6 +60,13 @@ final class BeanRefresh {
     return !skipped.isEmpty();
   }
 
+  /** Spring would report the application as DOWN until the next change. */
+  void clearErrors() {
+    if (rebinder != null) {
+      rebinder.getErrors().clear();
+    }
+  }
+
   private boolean isAffected(String name) {
     var annotation = context.findAnnotationOnBean(name, ConfigurationProperties.class);
     var prefix = ConfigurationPropertyName.of(annotation == null ? "" : annotation.prefix());

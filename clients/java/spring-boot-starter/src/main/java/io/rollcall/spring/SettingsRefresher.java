@@ -69,6 +69,7 @@ final class SettingsRefresher implements ApplicationListener<ContextRefreshedEve
       failure = apply(next, beans);
       failure.ifPresent(any -> apply(former, beans));
     }
+    beans.clearErrors();
     failure.ifPresentOrElse(
         cause ->
             Log.warn(

@@ -22,6 +22,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.springframework.beans.factory.InitializingBean;
 import org.springframework.boot.context.properties.ConfigurationProperties;
+import org.springframework.cloud.context.properties.ConfigurationPropertiesRebinder;
 import org.springframework.cloud.context.refresh.ContextRefresher;
 import org.springframework.core.env.PropertySource;
 
@@ -140,6 +141,7 @@ class ImportsTest extends StarterFixture {
             () -> application("spring.config.import=rollcall:shop").sources(Sealed.class).run(),
             "1");
     serving(() -> until(() -> context.getBean(LongSupplier.class).getAsLong() == 2), "2");
+    eventually(context.getBean(ConfigurationPropertiesRebinder.class).getErrors()::isEmpty);
     assertEquals(2, context.getBean(Pool.class).size);
   }
 
