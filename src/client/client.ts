@@ -19,14 +19,8 @@ import { fromStatus } from './convert.ts';
 import { discover, listNamespaces, listServices } from './calls/discovery.ts';
 import { FollowStream } from './follow/follow-stream.ts';
 import { grpcChannels } from './connection/grpc-channel.ts';
-import {
-  checkClusterId,
-  checkFilter,
-  checkNamespace,
-  checkService,
-  checkTimeout,
-  checkWithin,
-} from './input-checks.ts';
+import { checkTimeout, checkWithin } from './input-checks.ts';
+import { checkWatchOptions } from './watch/watch-checks.ts';
 import { fromActivity } from './admin/member-activity.ts';
 import { restoreInstances } from './calls/restore.ts';
 import { readHistory } from './calls/history.ts';
@@ -373,20 +367,7 @@ export class RollcallClient {
    */
   watch(options: types.WatchOptions = {}): Watch {
     this.#assertOpen();
-    checkArguments.watch('', options);
-    // Checked before sending: an invalid request would end the stream with all its watches.
-    checkNamespace('namespace', options.namespace ?? '');
-    checkService('service', options.service ?? '');
-    checkService('servicePrefix', options.servicePrefix ?? '');
-    if ((options.service ?? '') !== '' && (options.servicePrefix ?? '') !== '') {
-      throw ClientError.invalidField('servicePrefix', 'must not be given together with a service');
-    }
-    if (options.filter !== undefined) checkFilter(options.filter);
-    checkWithin('since', options.since ?? 0, 0, Number.MAX_SAFE_INTEGER);
-    checkClusterId('clusterId', options.clusterId ?? '');
-    const { progressIntervalMs, firstBatchTimeoutMs } = options;
-    if (firstBatchTimeoutMs !== undefined) checkTimeout('firstBatchTimeoutMs', firstBatchTimeoutMs);
-    if (progressIntervalMs !== undefined) checkWithin('progressIntervalMs', progressIntervalMs, 100, 86_400_000);
+    checkWatchOptions(options);
     const max = clientLimits.watchesMax;
     if (this.#watchStream.watches >= max) {
       throw new ClientError('RESOURCE_EXHAUSTED', 'TOO_MANY', `${max} watches are open, at most ${max} are allowed`);

@@ -59,7 +59,7 @@ it('keeps the instance until the last worker retires', async () => {
 
 it('starts and retires all workers at once', async () => {
   const { versions, worker } = await setUp();
-  const onLost = vi.fn();
+  const onLost = vi.fn<() => void>();
   const workers = await Promise.all([1, 2, 3].map(() => worker({ version: 'a', ttlMs: 600_000, onLost })));
   await expect.poll(versions).toEqual(['a up']);
   await Promise.all(workers.map(({ registration }) => registration.retire()));

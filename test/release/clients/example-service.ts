@@ -45,7 +45,7 @@ export class ExampleService {
       await sleep(200);
       assert.equal(started.#child.exitCode, null, `${service} has exited`);
       const { instances } = await client.discover({ service });
-      return instances.find(({ endpoints }) => endpoints[0]?.port === port);
+      return instances.find(({ callable, endpoints }) => callable && endpoints[0]?.port === port);
     });
     return started;
   }
