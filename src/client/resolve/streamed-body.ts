@@ -30,10 +30,18 @@ export class StreamedBody {
   }
 
   #read(): Promise<IteratorResult<Uint8Array>> {
-    const part = Promise.resolve(this.#source.next());
+    const part = this.#nextPart();
     part.catch(() => (this.hasFailed = true));
     if (this.#kept?.length === keptPartsMax) this.#kept = undefined;
     this.#kept?.push(part);
     return part;
+  }
+
+  /** Node.js 20 stops reading an iterable after an empty part. */
+  async #nextPart(): Promise<IteratorResult<Uint8Array>> {
+    for (;;) {
+      const part = await this.#source.next();
+      if (part.done === true || part.value.length !== 0) return part;
+    }
   }
 }

@@ -29,12 +29,12 @@ export class SharedRegistration {
   readonly #options: SharedRegistrationOptions;
   readonly #group: WorkerGroup;
   readonly #name: string;
-  /** Stays set after a loss, so that no other worker takes the id back. */
   #session: Session | undefined;
   #registered: Promise<unknown> = Promise.resolve();
   #poll: Timer | undefined;
   #retired: Promise<void> | undefined;
   #hasLeft = false;
+  #isLost = false;
 
   constructor(options: SharedRegistrationOptions) {
     this.#options = options;
@@ -42,6 +42,7 @@ export class SharedRegistration {
     this.#group = new WorkerGroup(options.group, options.clock, {
       holds: () => this.#session !== undefined && !this.#hasLeft,
       takeOver: () => this.#takeOver(),
+      giveUp: this.#leave,
     });
   }
 
@@ -93,7 +94,7 @@ export class SharedRegistration {
     const { drainTimeoutMs, instance } = this.#options;
     // A registration in flight could otherwise replace that of the next worker.
     await this.#within(retireLimits.lingerMs, this.#registered);
-    if ((await this.#group.handOver()) || session.state === 'ended') return;
+    if (this.#isLost || (await this.#group.handOver()) || session.state === 'ended') return;
     await session.retire(
       { namespace: instance.namespace, service: instance.service, id: instance.id },
       { drainTimeoutMs },
@@ -122,13 +123,18 @@ export class SharedRegistration {
 
   async #lost(lost: LostInstance): Promise<void> {
     const { onLost, warn } = this.#options;
+    this.#isLost = true;
     const isReplacedByWorker = lost.cause === 'superseded' && (await this.#group.hasHolder());
     if (this.#hasLeft) return;
     this.#session?.abandon();
     if (isReplacedByWorker) {
       this.#session = undefined;
-      this.#wait();
-    } else if (onLost) onLost(lost);
+      this.#isLost = false;
+      return this.#wait();
+    }
+    await this.#group.announceLoss();
+    this.#leave();
+    if (onLost) onLost(lost);
     else warn(`${this.#name} is no longer registered by this program (${lost.cause}); restart it to register again`);
   }
 

@@ -9,13 +9,15 @@ import type { Clock } from '../../base/clock.ts';
 const workersMax = 256;
 /** A worker whose event loop is blocked for longer does not count. */
 const responseMsMax = 2_000;
-const messages = { query: '?', takeOver: '!', holds: 'H', waits: 'W' } as const;
-type Question = (typeof messages)['query' | 'takeOver'];
+const messages = { query: '?', takeOver: '!', lost: 'X', holds: 'H', waits: 'W' } as const;
+type Question = (typeof messages)['query' | 'takeOver' | 'lost'];
 
 export interface GroupWorker {
   /** Whether this worker is responsible for the registration. */
   holds(): boolean;
   takeOver(): void;
+  /** Another worker has lost the instance, so this one must not register it. */
+  giveUp(): void;
 }
 
 /**
@@ -40,6 +42,7 @@ export class WorkerGroup {
     this.#server = createServer((socket) => {
       this.#limit(socket.unref()).once('data', (question) => {
         if (String(question) === messages.takeOver) worker.takeOver();
+        if (String(question) === messages.lost) worker.giveUp();
         socket.end(worker.holds() ? messages.holds : messages.waits);
       });
     });
@@ -85,6 +88,10 @@ export class WorkerGroup {
       if ((await this.#send(slot, messages.takeOver)) === messages.holds) return true;
     }
     return false;
+  }
+
+  async announceLoss(): Promise<void> {
+    await Promise.all(Array.from({ length: workersMax }, (_, slot) => this.#send(slot, messages.lost)));
   }
 
   #find(responses: readonly string[], except?: number): Promise<number | undefined> {

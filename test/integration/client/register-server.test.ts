@@ -70,9 +70,11 @@ it('starts and retires all workers at once', async () => {
 it('leaves the id to another program that has taken it', async () => {
   const { versions, warnings, worker } = await setUp();
   const { registration } = await worker({ id: 'x', version: 'a' });
+  const sibling = await worker({ id: 'x', version: 'a' });
   await worker({ id: 'x', version: 'b', port: 1 });
   await expect.poll(() => warnings.join()).toContain('web/x is no longer registered by this program (superseded)');
   await registration.retire();
+  await sibling.registration.retire();
   expect(await versions()).toEqual(['b up']);
 });
 

@@ -143,7 +143,7 @@ describe('an HTTP request to a service', () => {
   it('is retried with a streamed body only if nothing was sent', async () => {
     const echo = await serve((request, response) => request.pipe(response));
     const breaks = await serve((request) => request.socket.destroy());
-    const parts = Array.from({ length: 100 }, (_, i) => Buffer.from(`${i},`));
+    const parts = Array.from({ length: 100 }, (_, i) => Buffer.from(i % 7 === 1 ? '' : `${i},`));
     const put = () => ({ method: 'PUT', body: Readable.from(parts), duplex: 'half' }) as const;
     const response = await serviceAt(await closedPort(), echo).fetch.call('/', put());
     expect(await response.text()).toBe(parts.join(''));

@@ -109,6 +109,7 @@ describe('the memory budget', () => {
   it.each(['holdsTwoStates', 'isRestoring'])('keeps its capacity while it loads a state (%s)', (condition) => {
     const memory = { budgetBytes: 384 * mib, usedBytes: 100 * mib, measure: () => undefined };
     const capacities: number[] = [];
+    let isLoading = true;
     const guard = new MemoryGuard({
       memberId: 'b',
       tickMs: 1_000,
@@ -118,9 +119,12 @@ describe('the memory budget', () => {
       report: (_: string, report: { capacityBytes: number }) => capacities.push(report.capacityBytes / mib),
       holdsTwoStates: () => false,
       isRestoring: () => false,
-      [condition]: () => capacities.length > 0,
+      [condition]: () => isLoading,
     } as unknown as MemoryGuardOptions);
+    guard.tick(0);
+    isLoading = false;
     guard.tick(1);
+    isLoading = true;
     memory.usedBytes = 300 * mib;
     guard.tick(2);
     expect(capacities).toEqual([252, 252]);

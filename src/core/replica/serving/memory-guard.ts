@@ -79,8 +79,8 @@ export class MemoryGuard implements LeaderTask {
   /** The leader that knows `#own`. */
   #reportedTo: MemberId | undefined;
   #unlimitedReports = 0;
-  /** As last reported; 0: unknown or unlimited. */
-  #capacityBytes = 0;
+  /** As last reported; 0: unlimited. */
+  #capacityBytes: number | undefined;
   #leads = false;
   #isAnyShort = false;
   /** How much the state may grow until it fills another voter. */
@@ -198,16 +198,19 @@ export class MemoryGuard implements LeaderTask {
     this.#reportedTo = core.leader;
     this.#unlimitedReports += 1;
     const capacityBytes = this.#capacity(memory);
+    // The others would take an unknown capacity for an unlimited one, and forget that of before the restart.
+    if (capacityBytes === undefined && shortage !== 'full') return;
     for (const { levels, memberId } of peers) {
       const isLeader = memberId === core.leader;
       if (memberId === self || !(isLeader || voters().includes(memberId))) continue;
       // Older versions do not understand the report, or read each one as `full`.
       const feature = isLeader && shortage === 'full' ? 'memory-report' : 'history-limit';
-      if (levelAllows(levels?.max ?? 0, feature)) report(memberId, { shortage, capacityBytes });
+      if (levelAllows(levels?.max ?? 0, feature)) report(memberId, { shortage, capacityBytes: capacityBytes ?? 0 });
     }
   }
 
-  #capacity({ budgetBytes, usedBytes }: MemoryGauge): number {
+  #capacity({ budgetBytes, usedBytes }: MemoryGauge): number | undefined {
+    if (budgetBytes === Infinity) return 0;
     // A state that is being loaded takes memory before it counts as state.
     if (this.#options.holdsTwoStates() || this.#options.isRestoring()) return this.#capacityBytes;
     const freeBytes = this.#own === 'full' ? -1 : memoryThresholds(budgetBytes).fullBytes - usedBytes;
