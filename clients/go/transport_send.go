@@ -35,11 +35,16 @@ func (s *sender) send(base http.RoundTripper, target *routing.Target) (response 
 	s.repeated = true
 	var handshake *handshakeTrace
 	if outgoing.URL.Scheme == "https" {
+		// HTTP/2 would keep a connection that a NAT has forgotten. Pings are no remedy, since gRPC servers forbid them.
+		outgoing.Close = outgoing.Close || outgoing.Header.Get("Upgrade") == "" && target.TimedOut().Swap(false)
 		handshake = &handshakeTrace{}
 		outgoing = handshake.follow(outgoing)
 	}
 	if response, err = base.RoundTrip(outgoing); err != nil {
 		s.unsent = (isDialError(err) || handshake.hasFailed()) && (s.body == nil || s.body.withdraw())
+		if isLate(s.request) || isTimeout(err) {
+			target.TimedOut().Store(true)
+		}
 	}
 	return response, err
 }

@@ -143,3 +143,19 @@ func TestRedirectToTheInstanceKeepsCredentials(t *testing.T) {
 		Equal(t, fmt.Sprint(seen), "[http://a:80/1 t http://a:80/2?x t http://a:80//3 t http://a:81/4 ]")
 	})
 }
+
+func TestConnectionIsReplacedAfterATimeout(t *testing.T) {
+	scripted(t, Config{}, func(t *testing.T, n *Network, c *Client) {
+		var closes []bool
+		web := httpClient(n, c, func(r *http.Request) (*http.Response, error) {
+			if closes = append(closes, r.Close); len(closes) == 1 {
+				return nil, os.ErrDeadlineExceeded
+			}
+			return &http.Response{StatusCode: 200, Body: http.NoBody}, nil
+		}, Answer("one", 5, "a"), "https")
+		for range 3 {
+			_, _ = web.Get("https://web/")
+		}
+		Equal(t, fmt.Sprint(closes), "[false true false]")
+	})
+}

@@ -157,6 +157,25 @@ def test_workers_replace_each_other_and_the_last_one_retires(cluster: Cluster) -
         assert third.wait(TIMEOUT) == -signal.SIGTERM
 
 
+def test_no_worker_takes_a_lost_id_back(cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
+    with (
+        socket.create_server(("127.0.0.1", 0)) as listener,
+        running("worker", cluster, stdin=listener.fileno()) as first,
+    ):
+        call, _ = cluster.open_session()
+        written(call, incarnation=1)
+        with running("worker", cluster, stdin=listener.fileno()) as second:
+            assert second.stdout
+            assert second.stdout.readline() == "joined\n"
+            call.send(lost=wire.SessionLost(incarnation=2))
+            until(lambda: any(file.stat().st_size for file in tmp_path.glob("*.lock")))
+            for worker in first, second:
+                worker.terminate()
+                worker.wait(TIMEOUT)
+    assert cluster.calls["Session"].empty()
+
+
 def test_an_address_without_a_listener_is_reported(
     client: Client, cluster: Cluster, backend: Backend, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -42,7 +42,9 @@ export class SharedRegistration {
     this.#group = new WorkerGroup(options.group, options.clock, {
       holds: () => this.#session !== undefined && !this.#hasLeft,
       takeOver: () => this.#takeOver(),
-      giveUp: this.#leave,
+      giveUp: () => {
+        if (this.#session === undefined) this.#leave();
+      },
     });
   }
 

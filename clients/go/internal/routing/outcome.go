@@ -34,7 +34,7 @@ type health struct {
 	lastSuccess, failingSince uint64 // By Service.outcomes.
 	avoidUntil, trialUntil    time.Time
 	avoided                   bool
-	named                     atomic.Bool
+	named, timedOut           atomic.Bool
 }
 
 func (h *health) isProven() bool { return h.lastSuccess > 0 && h.errors == 0 }

@@ -82,6 +82,9 @@ func (t *Target) IsLastResort() bool { return t.Priority >= lastResort }
 // Named remembers across answers whether the target's certificate is for the service's name.
 func (t *Target) Named() *atomic.Bool { return &t.health.named }
 
+// TimedOut is set between a call that has timed out and the next one, which ends the use of its connection.
+func (t *Target) TimedOut() *atomic.Bool { return &t.health.timedOut }
+
 // Service holds the targets of one query.
 type Service struct {
 	selectsRole bool // A tag may name a role, such as primary, which two instances must not have at once.

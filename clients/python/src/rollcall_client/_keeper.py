@@ -89,12 +89,19 @@ class Keeper:
                 return None
 
     async def _register(self, workers: Workers, bound: Sequence[Address]) -> None:
+        def on_lost(error: LostError) -> None:
+            self.engine.soon(workers.record_loss)
+            self._on_lost(error)
+
         while not self._stopping.is_set():
+            if workers.has_lost():
+                workers.leave(Role.SERVING)
+                return
             if not workers.lead():
                 await asyncio.sleep(limits.WORKER_POLL)
                 continue
             workers.join(Role.REGISTERED)
-            session = self._session = Session(self.engine, self._spec, self._ttl, self._on_lost)
+            session = self._session = Session(self.engine, self._spec, self._ttl, on_lost)
             try:
                 await session.start()
             except ClosedError:

@@ -1,6 +1,6 @@
 """The processes of this machine that serve one instance.
 
-They coordinate through record locks on an empty file. That needs no member, a child inherits no lock, and the
+They coordinate through record locks on a file. That needs no member, a child inherits no lock, and the
 system releases the locks of a dead process.
 """
 
@@ -35,6 +35,7 @@ class Workers:
             self._file = _open(instance) if hasattr(os, "lockf") else None
         except OSError as error:
             log.warning("cannot find other workers (%s); if there are any, set TMPDIR to a writable directory", error)
+        self._losses_at_start = self._losses()
 
     def lead(self) -> bool:
         """Tries to become the one worker that registers."""
@@ -52,6 +53,15 @@ class Workers:
     def has_other(self, role: Role) -> bool:
         return not self._lockf("F_TEST", role * _SLOTS, _SLOTS)
 
+    def record_loss(self) -> None:
+        """Keeps the present workers from taking the id back. The size of the file counts the losses."""
+        if self._file is not None:
+            with suppress(OSError):
+                os.ftruncate(self._file, self._losses() + 1)
+
+    def has_lost(self) -> bool:
+        return self._losses() != self._losses_at_start
+
     def touch(self) -> None:
         """Keeps the file from being removed as unused."""
         if self._file is not None:
@@ -61,6 +71,10 @@ class Workers:
     def close(self) -> None:
         if self._file is not None:
             os.close(self._file)
+            self._file = None
+
+    def _losses(self) -> int:
+        return 0 if self._file is None else os.fstat(self._file).st_size
 
     def _lockf(self, command: str, start: int, length: int) -> bool:
         if self._file is not None:

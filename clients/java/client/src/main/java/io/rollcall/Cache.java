@@ -41,12 +41,17 @@ final class Cache {
 
   /** Passes a valid file to the consumer, on the loop. */
   <T> void read(Message request, Parser<T> parser, Consumer<T> consumer) {
+    read(request, request, parser, consumer);
+  }
+
+  /** Takes the file of the second request if the first has none. */
+  <T> void read(Message request, Message second, Parser<T> parser, Consumer<T> consumer) {
     if (directory == null) {
       return;
     }
-    Path file = fileOf(request);
     loop.offload(
         () -> {
+          Path file = fileOf(Files.exists(fileOf(request)) ? request : second);
           try {
             var bytes = ByteBuffer.wrap(Files.readAllBytes(file));
             if (bytes.remaining() <= Integer.BYTES || bytes.getInt() != checksum(bytes.slice())) {

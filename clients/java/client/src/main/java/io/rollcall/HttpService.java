@@ -43,7 +43,9 @@ final class HttpService {
 
   /** After a failed handshake, selects the other name. Returns false if there is none. */
   boolean switchName(Destination destination, HttpClient failed) {
-    if (options.serverName != null || !ServerNameClient.isValid(serverName)) {
+    if (options.serverName != null
+        || delegate.followRedirects() != HttpClient.Redirect.NEVER
+        || !ServerNameClient.isValid(serverName)) {
       return false;
     }
     if (verifiedByName.size() >= MAX_ADDRESSES) {
@@ -59,6 +61,11 @@ final class HttpService {
 
   private synchronized HttpClient named() {
     if (named == null) {
+      if (delegate.followRedirects() != HttpClient.Redirect.NEVER) {
+        Loop.LOG.log(
+            System.Logger.Level.WARNING,
+            "calls that verify the name " + serverName + " follow no redirects; handle status 3xx");
+      }
       named = ServerNameClient.copyOf(delegate, serverName);
     }
     return named;

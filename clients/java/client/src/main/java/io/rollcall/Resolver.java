@@ -60,7 +60,7 @@ final class Resolver {
     loop.unlessDone(
         ready,
         Math.min(Context.CACHE_AFTER_MS, context.timeoutMs() / 2),
-        () -> context.cache().read(request, FollowResponse.parser(), this::cached));
+        () -> context.cache().read(request, plainRequest(), FollowResponse.parser(), this::cached));
     limitWait();
   }
 
@@ -177,6 +177,15 @@ final class Resolver {
     if (isFinal && answer == null) {
       failStart(ready, error);
     }
+  }
+
+  /** Earlier versions cached the instances for HTTP calls under this request. */
+  private FollowOpen plainRequest() {
+    var plain = request.toBuilder().clearWithMetadata();
+    if (request.getPreferList().contains("https")) {
+      plain.clearPrefer().addPrefer("http").addPrefer("https");
+    }
+    return plain.build();
   }
 
   private void cached(FollowResponse cached) {

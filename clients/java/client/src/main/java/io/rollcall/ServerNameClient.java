@@ -37,7 +37,8 @@ final class ServerNameClient {
     var copy =
         HttpClient.newBuilder()
             .version(original.version())
-            .followRedirects(original.followRedirects())
+            // It would accept this name from any host that a redirect names.
+            .followRedirects(HttpClient.Redirect.NEVER)
             .sslParameters(parameters)
             .sslContext(
                 new SSLContext(new Engines(tls, name), tls.getProvider(), tls.getProtocol()) {});

@@ -40,5 +40,7 @@ class CacheTest {
       cache.read(Int32Value.of(1), Int32Value.parser(), read::add);
     }
     assertEquals(List.of(Int32Value.of(42)), read);
+    cache.read(Int32Value.of(2), Int32Value.of(1), Int32Value.parser(), read::add);
+    assertEquals(2, read.size());
   }
 }

@@ -44,6 +44,11 @@ final class Attempts {
     return planned != null;
   }
 
+  boolean isBeforeRedirect(Throwable error) {
+    Pick pick = current;
+    return pick != null && Failures.isBeforeRedirect(error, pick.destination().authority());
+  }
+
   boolean isCalling(URI uri) {
     Pick pick = current;
     return pick != null && pick.destination().authority().equals(uri.getRawAuthority());

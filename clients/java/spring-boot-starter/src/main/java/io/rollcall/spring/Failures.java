@@ -4,6 +4,7 @@ import java.net.ConnectException;
 import java.net.NoRouteToHostException;
 import java.net.UnknownHostException;
 import java.util.Objects;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import javax.net.ssl.SSLHandshakeException;
 
@@ -23,6 +24,18 @@ final class Failures {
                     || cause instanceof SSLHandshakeException
                     || cause.getClass().getSimpleName().endsWith("ConnectTimeoutException")
                     || "connect timed out".equalsIgnoreCase(cause.getMessage()));
+  }
+
+  /** Most clients name the address that failed. HttpURLConnection first connects for the body. */
+  static boolean isBeforeRedirect(Throwable error, String authority) {
+    var address = Pattern.compile("[/ ]" + Pattern.quote(authority) + "\\b");
+    return address.matcher(String.valueOf(error.getMessage())).find()
+        || Stream.of(error.getStackTrace())
+            .anyMatch(frame -> frame.getMethodName().equals("getOutputStream"));
+  }
+
+  static boolean isInHandshake(Throwable error) {
+    return causes(error).anyMatch(SSLHandshakeException.class::isInstance);
   }
 
   static boolean isTimeout(Throwable error) {

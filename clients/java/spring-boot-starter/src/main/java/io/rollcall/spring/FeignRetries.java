@@ -2,6 +2,7 @@ package io.rollcall.spring;
 
 import feign.Capability;
 import feign.Client;
+import feign.Request.HttpMethod;
 import java.io.IOException;
 
 /** Moves the unsent requests of Feign to another instance. Public only for Feign's reflection. */
@@ -17,7 +18,12 @@ public final class FeignRetries implements Capability {
         try {
           return client.execute(request, options);
         } catch (IOException e) {
-          if (!attempts.planRetry(e)) {
+          boolean isSafe =
+              !options.isFollowRedirects()
+                  || request.httpMethod() != HttpMethod.POST
+                      && request.httpMethod() != HttpMethod.PATCH
+                  || attempts.isBeforeRedirect(e);
+          if (!isSafe || !attempts.planRetry(e)) {
             throw e;
           }
         } finally {

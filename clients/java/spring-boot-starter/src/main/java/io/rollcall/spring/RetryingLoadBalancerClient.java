@@ -81,7 +81,9 @@ final class RetryingLoadBalancerClient extends BlockingLoadBalancerClient {
     boolean interrupted = Thread.currentThread().isInterrupted();
     failed.done(interrupted ? Outcome.ABANDONED : Outcome.NO_RESPONSE);
     // A retry after a read timeout would multiply the caller's timeout.
-    if (!interrupted && (Failures.isUnsent(error) || idempotent && !Failures.isTimeout(error))) {
+    // A failed handshake may be that of a redirect.
+    boolean unsent = Failures.isUnsent(error) && !Failures.isInHandshake(error);
+    if (!interrupted && (unsent || idempotent && !Failures.isTimeout(error))) {
       return failed.retry().orElseThrow(() -> error);
     }
     throw error;

@@ -104,6 +104,13 @@ class LoadBalancingTest extends StarterFixture {
   }
 
   @Test
+  void tellsAFailedRedirectFromAnUnsentRequest() {
+    var error = new Exception("Connect to http://127.0.0.1:8080 failed");
+    assertTrue(Failures.isBeforeRedirect(error, "127.0.0.1:8080"));
+    assertFalse(Failures.isBeforeRedirect(error, "127.0.0.1:80"));
+  }
+
+  @Test
   void callsStaticInstancesUntilOneRegisters() throws IOException {
     int port = member.backend(200).getEndpoint().getPort();
     context =
