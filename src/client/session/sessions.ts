@@ -28,6 +28,7 @@ export class Sessions {
   readonly #open = new Set<RegistrySession>();
   readonly #openSlots = new OpenSlots(clientLimits.sessionOpeningsMax);
   readonly #homeSlots = new OpenSlots(clientLimits.sessionHomecomingsMax);
+  #lastWarning = '';
 
   constructor(options: SessionsOptions) {
     this.#options = options;
@@ -36,7 +37,7 @@ export class Sessions {
   /** As RollcallClient.openSession. */
   open(options: SessionOptions): Session {
     checkArguments.openSession('', options);
-    const { callTimeoutMs, defaults, preferred, random, routes, spread } = this.#options;
+    const { callTimeoutMs, preferred, random, routes, spread } = this.#options;
     const { ttlMs = clientLimits.sessionTtlMs, signal } = options;
     const { sessionsMax: max, sessionTtlMsMin, sessionTtlMsMax } = clientLimits;
     checkWithin('ttlMs', ttlMs, sessionTtlMsMin, sessionTtlMsMax);
@@ -45,7 +46,7 @@ export class Sessions {
     }
     const session = new RegistrySession({
       ...this.#options,
-      session: defaults ? withWarnings(options, defaults.warn) : options,
+      session: withWarnings(options, this.#warn),
       openSlots: this.#openSlots,
       homeSlots: this.#homeSlots,
       start: spread ? random.below('first-member', preferred || routes.length) : 0,
@@ -63,6 +64,12 @@ export class Sessions {
     if (signal?.aborted === true) close();
     return session;
   }
+
+  /** An outage affects all sessions, and needs only one warning. */
+  readonly #warn = (message: string): void => {
+    if (message !== this.#lastWarning) this.#options.defaults?.warn(message);
+    this.#lastWarning = message;
+  };
 
   /** Closes the streams of all sessions, which then expire. */
   abandon(): void {

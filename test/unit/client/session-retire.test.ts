@@ -78,6 +78,16 @@ describe('retire', () => {
   });
 });
 
+it('sessions without listeners warn once about an outage', async () => {
+  const cluster = await VirtualCluster.start(h.net, ['a']);
+  const warnings: string[] = [];
+  const client = h.client(cluster.addresses, { onWarning: (text) => warnings.push(text) });
+  for (const id of ['x', 'y']) await client.openSession().register(web(id));
+  cluster.kill('a');
+  await h.net.elapse(11_000);
+  expect(warnings).toEqual([expect.stringContaining('no member renews the session')]);
+});
+
 describe('retire with an older member', () => {
   const listed = (count: number) => async () =>
     ({ watchers: Array.from({ length: count }), silentMembers: ['c'] }) as unknown as WatchersListed;

@@ -78,6 +78,8 @@ export class ClientProcess {
     });
     this.client = new RollcallClient({
       servers: world.addresses,
+      // These clients take each other's ids on purpose.
+      onWarning: () => undefined,
       clock: this.clock,
       random: new SeededRandom(seed),
       connect: this.sockets.connect,
