@@ -36,8 +36,9 @@ it("a gateway accepts a certificate for the service's name, or for its serverNam
   onTestFinished(() => gateway.kill());
 
   const get = async (path: string) => (await fetch(`http://127.0.0.1:${port}${path}`)).text();
-  for (const [service, text] of Object.entries({ pay: 'paid', alias: 'paid', stock: 'is for another name' })) {
+  for (const [service, text] of Object.entries({ pay: 'paid', alias: 'paid', stock: 'to stock has failed' })) {
     await expect.poll(() => get(`/${service}/`)).toContain(text);
     await expect.poll(() => get(`/dispatch?name=${service}`)).toContain(text);
   }
+  await gateway.says('is for another name');
 });

@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
 
@@ -70,7 +70,10 @@ it('restarts within its process if a snapshot does not fit beside its state', { 
   const client = new RollcallClient({ servers: cluster.clientAddresses.slice(0, 2), callTimeoutMs: 120_000 });
   onTestFinished(() => client.close());
   const write = async (prefix: string, count: number): Promise<void> => {
-    for (let i = 0; i < count; i++) await client.config.put(`${prefix}${i}`, Buffer.alloc(500_000, i));
+    for (let i = 0; i < count; i++) {
+      // The capacity of a stopped voter counts for a minute, which is longer than the client retries.
+      await vi.waitFor(() => client.config.put(`${prefix}${i}`, Buffer.alloc(500_000, i)), 180_000);
+    }
   };
   await write('a', 110);
   await cluster.whole(120_000);
