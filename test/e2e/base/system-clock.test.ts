@@ -84,7 +84,7 @@ describe('SystemClock', () => {
       new SystemClock().setTimer(600_000, () => {}, { unref: true });`;
     const run = spawnSync(process.execPath, ['--import', 'tsx', '--input-type=module', '-e', script], {
       cwd: root,
-      timeout: 100_000,
+      timeout: 15_000,
     });
     expect(run.status).toBe(0);
   });
