@@ -43,7 +43,8 @@ export class SharedRegistration {
       holds: () => this.#session !== undefined && !this.#hasLeft,
       takeOver: () => this.#takeOver(),
       giveUp: () => {
-        if (this.#session === undefined) this.#leave();
+        // A worker that is still starting is new, and may register.
+        if (this.#poll !== undefined && this.#session === undefined) this.#leave();
       },
     });
   }
