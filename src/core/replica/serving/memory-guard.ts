@@ -14,7 +14,7 @@ const everyMs = 1_000;
 const reportLasts = 3;
 /** A silent voter's report lasts this many intervals, so that the state cannot outgrow a restarting voter. */
 const silentReportLasts = 60;
-/** A member without a budget says so this often, since the others may remember its former capacity. */
+/** A member without a budget reports this many times, since the others may remember its former capacity. */
 const unlimitedReportsMax = 5;
 const measureEveryBytes = 2 * 1024 * 1024;
 
@@ -198,7 +198,7 @@ export class MemoryGuard implements LeaderTask {
     this.#reportedTo = core.leader;
     this.#unlimitedReports += 1;
     const capacityBytes = this.#capacity(memory);
-    // The others would take an unknown capacity for an unlimited one, and forget that of before the restart.
+    // The others would take an unknown capacity for an unlimited one, and forget the last known value.
     if (capacityBytes === undefined && shortage !== 'full') return;
     for (const { levels, memberId } of peers) {
       const isLeader = memberId === core.leader;
