@@ -7,7 +7,9 @@ import { forgive } from '../client/resolve/forgiving-socket.ts';
 export function setConnectTimer(clock: Clock, connection: { destroy(error: Error): unknown }): Timer {
   let timer = clock.setTimer(retryLimits.connectMsMax, () => {
     // After a process pause, timers run before the sockets are polled, so the connection may be established.
-    timer = clock.nextTurn(() => connection.destroy(new Error('no connection in time')));
+    timer = clock.nextTurn(() =>
+      connection.destroy(Object.assign(new Error('no connection in time'), { code: 'CONNECT_TIMEOUT' })),
+    );
   });
   return { cancel: () => timer.cancel() };
 }

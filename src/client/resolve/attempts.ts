@@ -25,6 +25,7 @@ export class Attempts {
   #last: PickedEndpoint | undefined;
   #count = 0;
   #beganMs = 0;
+  #hasRedialed = false;
 
   constructor(resolver: Picking, budget: RetryBudget, wish: Omit<PickOptions, 'except'> = {}, span?: CallSpan) {
     this.#span = span?.isRecording ? span : undefined;
@@ -57,7 +58,7 @@ export class Attempts {
    */
   takeRetry(why: string): boolean {
     const last = this.#last;
-    const isLeft = this.#tried.size < retryLimits.attemptsMax && this.#untried().length > 0;
+    const isLeft = this.#tried.size < retryLimits.attemptsMax && (this.#untried().length > 0 || this.#redials(why));
     // A partition fails seconds' worth of calls at once. They retry in another cluster, so there is no retry storm.
     if (!isLeft || !(last?.cut?.aborted === true || this.#budget.take())) return false;
     const failed = last && this.#span?.child('failed attempt', this.#beganMs);
@@ -69,6 +70,15 @@ export class Attempts {
   /** The instance has not seen the call, and may be tried again. */
   forget({ id }: PickedEndpoint): void {
     this.#tried.delete(id);
+  }
+
+  /** An only instance gets a second connection, since a lost SYN is repeated just after the connect timeout. */
+  #redials(why: string): boolean {
+    const isOnly = this.#tried.size === 1 && this.#last?.cluster === undefined;
+    if (!isOnly || this.#hasRedialed || !why.endsWith('CONNECT_TIMEOUT')) return false;
+    this.#hasRedialed = true;
+    this.#tried.clear();
+    return true;
   }
 
   #untried(): ResolvedEndpoint[] {
