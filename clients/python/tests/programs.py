@@ -113,6 +113,13 @@ def behind_proxy(client: Client) -> None:
         time.sleep(60)
 
 
+def under_pytest(client: Client) -> None:
+    """The listener may be a debugger's. The variables of pytest are inherited."""
+    __import__("pytest")
+    limits.LISTEN_WARNING = 0
+    behind_proxy(client)
+
+
 if __name__ == "__main__":
     limits.RESPONSE_TIMEOUT = limits.FOLLOW_SILENCE = limits.SETTINGS_SILENCE = limits.STALE_AFTER = 600
     limits.RESUME_WAIT = limits.STOP_GRACE = limits.CONNECT_TIMEOUT = 60

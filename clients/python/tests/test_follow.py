@@ -4,6 +4,7 @@ from concurrent.futures import Executor
 from pathlib import Path
 from typing import Any
 
+import httpx
 import pytest
 from scripted import TIMEOUT, Call, Cluster, header, status, target, until
 
@@ -160,3 +161,17 @@ def test_a_call_with_a_short_timeout_uses_the_cache(cluster: Cluster, cached: Pa
     limits.STALE_AFTER = 600
     with Client(cluster.addresses, cache=cached.parent, timeout=0.05) as client:
         assert client.pick("web").target.id == "cached"
+
+
+def test_https_starts_from_the_cache_of_http(cluster: Cluster, pool: Executor, tmp_path: Path) -> None:
+    def call(client: Client, scheme: str) -> str:
+        base = httpx.MockTransport(lambda request: httpx.Response(200, text=request.url.host))
+        return httpx.Client(transport=client.transport(base=base), timeout=TIMEOUT).get(f"{scheme}://web/").text
+
+    with Client(cluster.addresses, cache=tmp_path, timeout=TIMEOUT) as client:
+        first = pool.submit(call, client, "http")
+        cluster.answer(target("cached"))
+        address = first.result()
+    limits.STALE_AFTER = limits.CACHE_AFTER = 0.01
+    with Client(cluster.addresses, cache=tmp_path, timeout=TIMEOUT) as client:
+        assert call(client, "https") == address

@@ -118,8 +118,9 @@ def test_the_lifespan_starts_nothing_under_rollcall_run(
     asyncio.run(main())
 
 
-def test_a_test_client_does_not_register_the_port_of_another_process(cluster: Cluster) -> None:
-    with running("without_server", cluster) as process:
+@pytest.mark.parametrize("program", ["without_server", "under_pytest"])
+def test_a_test_does_not_register_the_port_of_another_process(cluster: Cluster, program: str) -> None:
+    with running(program, cluster) as process:
         assert any("nothing listens" in line for line in process.stderr or ())
     assert cluster.calls["Session"].empty()
 

@@ -226,3 +226,34 @@ def test_an_update_is_repeated_and_restored_unless_it_is_rejected(
     spec = written(cluster.open_session()[0], incarnation=20).operations[0].register.instance
     assert (spec.id, spec.status, spec.metadata, spec.tags) == ("filled", wire.INSTANCE_STATUS_DOWN, {"a": "b"}, [])
     until(lambda: registration.incarnation == 20)
+
+
+def test_metadata_that_a_full_cluster_rejects_holds_back_no_status(
+    client: Client, cluster: Cluster, pool: Executor
+) -> None:
+    registration, call = register(client, cluster, pool)
+    growing = pool.submit(registration.update, metadata={"a": "b"})
+    call.take()
+    down = pool.submit(registration.update, status="down")
+    call.fail("RESOURCE_EXHAUSTED", "OVERLOADED")
+    assert getattr(growing.exception(), "reason", "") == "OVERLOADED"
+    spec = written(cluster.open_session()[0]).operations[0].update.instance
+    assert (spec.status, spec.metadata) == (wire.INSTANCE_STATUS_DOWN, {})
+    down.result()
+
+
+def test_a_restore_has_the_unconfirmed_changes_unless_they_are_rejected(
+    client: Client, cluster: Cluster, pool: Executor
+) -> None:
+    registration, call = register(client, cluster, pool)
+    pending = pool.submit(registration.update, metadata={"role": "standby"})
+    call.take()
+    call.fail("NOT_FOUND", "UNKNOWN_SESSION")
+    call, _ = cluster.open_session()
+    assert call.take().write.operations[0].register.instance.metadata == {"role": "standby"}
+    call.fail("RESOURCE_EXHAUSTED", "OVERLOADED")
+    call, _ = cluster.open_session()
+    spec = written(call, incarnation=20).operations[0].register.instance
+    assert (spec.id, spec.metadata) == ("filled", {})
+    assert written(call).operations[0].update.instance.metadata == {"role": "standby"}
+    pending.result()

@@ -86,12 +86,15 @@ class Follower:
             self._runtime.spawn(self.reporter.run(self.feeds.values()))
         elif len(self.feeds) >= limits.FOLLOWS_MAX:
             self._cancel(self.feeds.pop(min(self.feeds, key=lambda key: self.feeds[key].used)))
-        follow = _Follow(service, query, self._cache.path("instances", service, *query.cache_key(), self._config.zone))
+        follow = _Follow(service, query, self._path(service, query))
         self.feeds[service, query] = follow
         self._reopen(follow)
         self._runtime.spawn(self._fall_back(follow))
         self.reporter.hurry()
         return follow
+
+    def _path(self, service: str, query: Query) -> Path | None:
+        return self._cache.path("instances", service, *query.cache_key(), self._config.zone)
 
     async def _fall_back(self, follow: _Follow) -> None:
         if follow.inherited is not None and not await wait(follow.settled, limits.RESUME_WAIT):
@@ -105,7 +108,13 @@ class Follower:
         await self._use_last_known(follow)
 
     async def _use_last_known(self, follow: _Follow) -> None:
-        cached = follow.inherited or await self._cache.read(follow.path, wire.FollowResponse)
+        cached = await self._cache.read(follow.path, wire.FollowResponse)
+        if cached is None and follow.query.prefer[:1] == ("https",):
+            # Former versions kept one file for both schemes.
+            former = follow.query._replace(prefer=follow.query.prefer[::-1])
+            cached = await self._cache.read(self._path(follow.service, former), wire.FollowResponse)
+        if follow.inherited and not (cached and is_older(follow.inherited.header, cached.header)):
+            cached = follow.inherited
         if cached is not None and not follow.settled.is_set():
             log.warning("no member responds; using the cached instances of %s", follow.service)
             follow.update(cached)

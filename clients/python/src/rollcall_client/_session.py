@@ -62,6 +62,7 @@ class _Pings:
 
 @dataclass
 class _Update:
+    may_grow: bool
     fields: dict[str, object] = field(default_factory=dict)
     done: asyncio.Event = field(default_factory=asyncio.Event)
     error: RollcallError | None = None
@@ -86,8 +87,9 @@ class Session:
         self._rejection: RollcallError | None = None
         self._retire_until: float | None = None
         self._retired = False
-        # Changes gather in the next update, since the one in flight must be repeated as it is.
-        self._next_update: _Update | None = None
+        # Changes gather here, since the update in flight must be repeated as it is. The key says whether they may
+        # grow the instance: a full cluster rejects those, which must not hold back a status.
+        self._waiting: dict[bool, _Update] = {}
         self._sent_update: _Update | None = None
         self._ending = False
         self._reset()
@@ -98,7 +100,9 @@ class Session:
         self._attachment = 1
         self._sequence = 1
         self._registered = False
-        self._registering = False
+        self._registering: wire.InstanceSpec | None = None
+        self._may_grow = True
+        self._dropped_write = False
         self._notices: list[wire.SessionLost] = []
 
     @property
@@ -120,13 +124,27 @@ class Session:
     async def update(self, fields: dict[str, object]) -> None:
         if self._ending or self._retire_until:
             raise self._ended()
-        update = self._next_update = self._next_update or _Update()
+        may_grow = "tags" in fields or "metadata" in fields
+        update = self._waiting.setdefault(may_grow, _Update(may_grow))
         update.fields.update(fields)
+        if last := self._waiting.get(True):  # It is sent last, and must not undo this change.
+            last.fields.update(fields)
         self._wake()
         if not await wait(update.done, self.engine.config.timeout):
             raise timed_out(f"update {self.spec.service}/{self.spec.id}", self._retries.cause, sent=True)
         if update.error:
             raise update.error
+
+    def _unsettled(self) -> list[_Update]:
+        return list(filter(None, (self._sent_update, self._waiting.get(False), self._waiting.get(True))))
+
+    def _current_spec(self) -> wire.InstanceSpec:
+        """A restored instance must not return with a status or role that the program has given up."""
+        spec = self.spec
+        for update in self._unsettled():
+            if self._may_grow or not update.may_grow:
+                spec = changed(spec, update.fields)
+        return spec
 
     def _ended(self) -> LostError:
         return LostError(f"{self.spec.service}/{self.spec.id} is retired or lost; register again", "UNKNOWN_INSTANCE")
@@ -183,7 +201,7 @@ class Session:
         self.engine.on_close.discard(self.end)
         self._started.set()
         self._gone.set()
-        for update in filter(None, (self._sent_update, self._next_update)):
+        for update in self._unsettled():
             self._settle(update, self._ended())
 
     async def _run(self) -> None:
@@ -207,8 +225,12 @@ class Session:
         if error.reason == "UNKNOWN_SESSION":
             self._reset()
             return limits.BACKOFF_MIN
-        if self._sent_update and not self._registering and isinstance(error, InvalidArgumentError):
-            self._settle(self._sent_update, error)  # An invalid write ends the stream, and uses no sequence number.
+        is_invalid, is_full = isinstance(error, InvalidArgumentError), error.reason == "OVERLOADED"
+        if not self._registered and (is_invalid or is_full):
+            self._may_grow = False
+        if (update := self._sent_update) and not self._registering and (is_invalid or (is_full and update.may_grow)):
+            self._settle(update, error)
+            self._dropped_write = is_full  # An earlier attempt may have used its sequence number.
             return limits.BACKOFF_MIN
         if not isinstance(error, UnavailableError) and error.reason != "SESSION_TAKEN" and not self._ending:
             if not self.incarnation:
@@ -233,6 +255,8 @@ class Session:
         if not response.HasField("opened"):
             raise stream.error("did not open the session")
         self._opened, self._stream = response.opened, stream
+        if self._dropped_write:
+            self._sequence, self._dropped_write = response.opened.last_sequence + 1, False
 
     async def _serve(self, stream: _SessionStream) -> None:
         pings = _Pings(stream, self._ttl)
@@ -260,15 +284,15 @@ class Session:
         await self._half_close(stream)
 
     def _write(self, stream: _SessionStream) -> float:
-        """Sends the due write, which is the same on each stream until its result arrives. Returns its deadline."""
+        """Sends the due write, which has the same number on each stream until its result. Returns its deadline."""
         duration = 0.0
         if not self._registered and not (self._retire_until and self.incarnation):
-            self._registering = True
+            self._registering = self._current_spec()
         elif not self._sent_update and not self._retire_until:
-            self._sent_update, self._next_update = self._next_update, None
+            self._sent_update = self._waiting.pop(False, None) or self._waiting.pop(True, None)
         if self._registering:
             mode = wire.SESSION_REGISTER_MODE_RESTORE if self.incarnation else wire.SESSION_REGISTER_MODE_START
-            register = wire.SessionRegister(instance=self.spec, mode=mode, own_incarnation=self.incarnation)
+            register = wire.SessionRegister(instance=self._registering, mode=mode, own_incarnation=self.incarnation)
             operation = wire.SessionOperation(register=register)
         elif self._sent_update:
             update = wire.SessionUpdate(instance=changed(self.spec, self._sent_update.fields))
@@ -291,18 +315,17 @@ class Session:
         self._sequence += 1
         # An older incarnation comes from a restored backup. The id is free again when that expires.
         is_older = 0 < result.incarnation < self.incarnation
-        was_registration, self._registering = self._registering, False
-        if not was_registration and self._sent_update:
+        registered, self._registering = self._registering, None
+        if not registered and self._sent_update:
             is_rejected = result.status == wire.SESSION_RESULT_STATUS_REFUSED
             error = from_status(result.error_status, message=result.error_message) if is_rejected else None
             self._settle(self._sent_update, error)
-        elif not was_registration:
+        elif not registered:
             self._retired = True
             self._gone.set()
             self.abandon()
         elif result.status != wire.SESSION_RESULT_STATUS_REFUSED:
-            if result.HasField("instance"):
-                self.spec = result.instance
+            self.spec = result.instance if result.HasField("instance") else registered
             self.incarnation, self._registered = result.incarnation, True
             self._started.set()
         elif self.incarnation and result.error_reason == "SUPERSEDED" and not is_older:
