@@ -6,6 +6,8 @@ import (
 	"maps"
 	"sync"
 
+	"google.golang.org/protobuf/proto"
+
 	"rollcall.example/rollcall/internal/pb"
 )
 
@@ -71,6 +73,19 @@ func (q *changeQueue) add(kind int, apply func(*pb.InstanceSpec)) *change {
 	q.waiting[kind].apply = apply
 	notify(q.added)
 	return q.waiting[kind]
+}
+
+// applied returns a copy of spec with the change in flight, which may be nil, and the waiting ones.
+func (q *changeQueue) applied(spec *pb.InstanceSpec, sent *change, mayGrow bool) *pb.InstanceSpec {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	spec = proto.CloneOf(spec)
+	for _, c := range append([]*change{sent}, q.waiting[:]...) {
+		if c != nil && (mayGrow || !c.mayGrow) {
+			c.apply(spec)
+		}
+	}
+	return spec
 }
 
 func (q *changeQueue) take() *change {

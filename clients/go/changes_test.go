@@ -1,6 +1,7 @@
 package rollcall
 
 import (
+	"context"
 	"fmt"
 	"testing"
 
@@ -37,5 +38,22 @@ func TestRejectedMetadataKeepsTheRegistration(t *testing.T) {
 		write := completeWrite(call, &pb.SessionResult{Incarnation: 7})
 		Equal(t, fmt.Sprint(write.Sequence, write.Operations[0].GetUpdate().Instance.Metadata), "2 map[]")
 		Check(t, errorOf(result()))
+	})
+}
+
+func TestRestoreHasTheUnconfirmedChangesUnlessRejected(t *testing.T) {
+	scripted(t, Config{}, func(t *testing.T, n *Network, c *Client) {
+		call, r := registerWeb(n, c)
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		Is(t, r.SetMetadata(ended, map[string]string{"role": "standby"}), ErrOutcomeUnknown)
+		Is(t, r.SetUp(ended, false), ErrOutcomeUnknown)
+		call.End(errExpired)
+		for _, metadata := range []string{"map[role:standby]", "map[]"} {
+			call, _ = openSession(n)
+			spec := nextWrite(call).Operations[0].GetRegister().Instance
+			Equal(t, fmt.Sprint(spec.Status, spec.Metadata), "INSTANCE_STATUS_DOWN "+metadata)
+			call.End(Failure(codes.InvalidArgument, "INVALID_FIELD", 0))
+		}
 	})
 }

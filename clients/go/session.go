@@ -1,6 +1,7 @@
 package rollcall
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -39,6 +40,7 @@ type sessionState struct {
 	held                            bool                 // The instance is registered in this session.
 	notice                          *pb.SessionLost      // A loss that has overtaken the response to the registration.
 	dropped                         bool                 // A write was given up, so only the member knows the last sequence.
+	keepsMetadata                   bool                 // A restore was rejected, perhaps for its new metadata.
 }
 
 func (s *session) run() {
@@ -65,6 +67,11 @@ func (s *session) run() {
 		case s.pending.GetUpdate() != nil && (err.Reason == ErrInvalidField || err.Reason == "OVERLOADED" && s.change.mayGrow):
 			s.pending, s.dropped = nil, true
 			s.endChange(err)
+		case !s.held && !s.keepsMetadata && s.Incarnation() != 0 && (err.Reason == ErrInvalidField || err.Reason == "OVERLOADED"):
+			s.keepsMetadata = true
+			if s.pending.GetRegister() != nil {
+				s.pending = s.registration()
+			}
 		case !err.Retryable && (s.Incarnation() == 0 || s.retiring.Err() != nil):
 			s.finish(err)
 		}
@@ -218,11 +225,7 @@ func (s *session) write(stream *stream[pb.SessionResponse]) <-chan time.Time {
 
 func (s *session) nextOperation() *pb.SessionOperation {
 	if !s.held && (s.retiring.Err() == nil || s.Incarnation() == 0) {
-		register := &pb.SessionRegister{Instance: s.spec, OwnIncarnation: s.Incarnation()}
-		if register.OwnIncarnation != 0 {
-			register.Mode = pb.SessionRegisterMode_SESSION_REGISTER_MODE_RESTORE
-		}
-		return &pb.SessionOperation{Operation: &pb.SessionOperation_Register{Register: register}}
+		return s.registration()
 	}
 	if s.retiring.Err() == nil {
 		return s.nextUpdate()
@@ -230,6 +233,16 @@ func (s *session) nextOperation() *pb.SessionOperation {
 	s.drainEnd = time.Now().Add(s.drainTimeout)
 	retire := &pb.SessionRetire{Key: s.key(), Incarnation: s.Incarnation()}
 	return &pb.SessionOperation{Operation: &pb.SessionOperation_Retire{Retire: retire}}
+}
+
+func (s *session) registration() *pb.SessionOperation {
+	// A restored instance must not return with a status or role that the program has given up.
+	spec := s.changes.applied(s.spec, s.change, !s.keepsMetadata)
+	register := &pb.SessionRegister{Instance: spec, OwnIncarnation: s.Incarnation()}
+	if register.OwnIncarnation != 0 {
+		register.Mode = pb.SessionRegisterMode_SESSION_REGISTER_MODE_RESTORE
+	}
+	return &pb.SessionOperation{Operation: &pb.SessionOperation_Register{Register: register}}
 }
 
 func (s *session) nextUpdate() *pb.SessionOperation {
@@ -254,6 +267,7 @@ func (s *session) written(m *member, written *pb.SessionWritten) *Error {
 		return m.unreachable("corrupt response to a write")
 	}
 	result, isRetire, update := written.Results[0], s.pending.GetRetire() != nil, s.pending.GetUpdate()
+	register := s.pending.GetRegister()
 	isRejected := result.Status == pb.SessionResultStatus_SESSION_RESULT_STATUS_REFUSED
 	s.pending = nil
 	switch {
@@ -278,6 +292,7 @@ func (s *session) written(m *member, written *pb.SessionWritten) *Error {
 	case result.Incarnation == 0:
 		return m.unreachable("registration without an incarnation")
 	default:
+		s.spec = cmp.Or(result.Instance, register.GetInstance(), s.spec)
 		s.hold(result)
 	}
 	return nil
@@ -286,9 +301,6 @@ func (s *session) written(m *member, written *pb.SessionWritten) *Error {
 func (s *session) hold(result *pb.SessionResult) {
 	s.held = true
 	s.recovered()
-	if result.Instance != nil {
-		s.spec = result.Instance
-	}
 	if s.incarnation.Swap(result.Incarnation) == 0 {
 		s.id = s.spec.Id
 		if s.client.name.CompareAndSwap(nil, &s.spec.Service) {

@@ -33,10 +33,10 @@ func (s *sender) send(base http.RoundTripper, target *routing.Target) (response 
 		}
 	}
 	s.repeated = true
+	// HTTP/2 would keep a connection that a NAT has forgotten. Pings are no remedy, since gRPC servers forbid them.
+	outgoing.Close = outgoing.Close || outgoing.Header.Get("Upgrade") == "" && target.TimedOut().Swap(false)
 	var handshake *handshakeTrace
 	if outgoing.URL.Scheme == "https" {
-		// HTTP/2 would keep a connection that a NAT has forgotten. Pings are no remedy, since gRPC servers forbid them.
-		outgoing.Close = outgoing.Close || outgoing.Header.Get("Upgrade") == "" && target.TimedOut().Swap(false)
 		handshake = &handshakeTrace{}
 		outgoing = handshake.follow(outgoing)
 	}

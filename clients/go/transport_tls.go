@@ -55,7 +55,8 @@ func (n *namedTransports) closeIdleConnections() {
 // namable returns base if the library can choose the name that it verifies, and otherwise nil.
 func namable(base http.RoundTripper) *http.Transport {
 	t, _ := base.(*http.Transport)
-	if t == nil || t.DialTLSContext != nil {
+	//lint:ignore SA1019 Programs still set DialTLS.
+	if t == nil || t.DialTLSContext != nil || t.DialTLS != nil {
 		return nil
 	}
 	// A transport writes its TLS settings at its first use. Clone waits for that.
