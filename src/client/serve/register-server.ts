@@ -87,6 +87,9 @@ async function defaultAddress(bound: string, { defaults, servers }: ServerParts)
   if (isWildcard) {
     // In a container, the names of members that are down may not resolve.
     const address = own ?? onlyAddress();
+    if (address !== undefined && isLoopback(address)) {
+      defaults.warn(`registering ${address}, from which the members are reached; for other machines, set address`);
+    }
     if (address !== undefined) return address;
     const problem = `no address of the server on ${bound} reaches ${servers.join(', ')}`;
     throw ClientError.invalidField('address', `${problem}; set the address at which callers reach it`);

@@ -22,6 +22,7 @@ interface SharedRegistrationOptions extends SharedRegistrationParts, Pick<Server
 }
 
 const pollMs = 500;
+const retryMs = 5_000;
 const startMsMax = 3_000;
 
 /** One worker's part in keeping an instance registered: it either has the session, or waits to replace that worker. */
@@ -35,6 +36,7 @@ export class SharedRegistration {
   #retired: Promise<void> | undefined;
   #hasLeft = false;
   #isLost = false;
+  #failure: string | undefined;
 
   constructor(options: SharedRegistrationOptions) {
     this.#options = options;
@@ -105,11 +107,11 @@ export class SharedRegistration {
     await session.close();
   }
 
-  #wait(): void {
+  #wait(ms = pollMs): void {
     if (this.#hasLeft || this.#session !== undefined) return;
     const check = async (): Promise<void> => ((await this.#group.hasHolder()) ? this.#wait() : this.#takeOver());
     this.#poll?.cancel();
-    this.#poll = this.#options.clock.setTimer(pollMs, () => void check(), { unref: true });
+    this.#poll = this.#options.clock.setTimer(ms, () => void check(), { unref: true });
   }
 
   #takeOver(): void {
@@ -118,7 +120,11 @@ export class SharedRegistration {
 
   async #register(): Promise<void> {
     const { instance, openSession, ttlMs } = this.#options;
-    const session = (this.#session = openSession({ ttlMs, onLost: (lost) => void this.#lost(lost) }));
+    const session = (this.#session = openSession({
+      ttlMs,
+      onLost: (lost) => void this.#lost(lost),
+      onEnded: (error) => error && this.#failed(error),
+    }));
     const registered = session.register(instance);
     this.#registered = registered.catch(() => undefined);
     await registered;
@@ -127,7 +133,7 @@ export class SharedRegistration {
   async #lost(lost: LostInstance): Promise<void> {
     const { onLost, warn } = this.#options;
     this.#isLost = true;
-    const isReplacedByWorker = lost.cause === 'superseded' && (await this.#group.hasHolder());
+    const isReplacedByWorker = lost.cause === 'superseded' && (await this.#group.mayHaveHolder());
     if (this.#hasLeft) return;
     this.#session?.abandon();
     if (isReplacedByWorker) {
@@ -141,8 +147,14 @@ export class SharedRegistration {
     else warn(`${this.#name} is no longer registered by this program (${lost.cause}); restart it to register again`);
   }
 
+  /** Lets any worker try again: a token may be renewed, or a full cluster may get room. */
   readonly #failed = ({ message }: Error): void => {
-    if (!this.#hasLeft) this.#options.warn(`cannot register ${this.#name}: ${message}`);
+    if (this.#hasLeft || this.#session === undefined) return;
+    if (message !== this.#failure) this.#options.warn(`cannot register ${this.#name}: ${message}`);
+    this.#failure = message;
+    this.#session.abandon();
+    this.#session = undefined;
+    this.#wait(retryMs);
   };
 
   readonly #leave = (): void => {

@@ -10,6 +10,7 @@ const workersMax = 256;
 /** A worker whose event loop is blocked for longer does not count. */
 const responseMsMax = 2_000;
 const messages = { query: '?', takeOver: '!', lost: 'X', holds: 'H', waits: 'W' } as const;
+const silence = '';
 type Question = (typeof messages)['query' | 'takeOver' | 'lost'];
 
 export interface GroupWorker {
@@ -79,6 +80,11 @@ export class WorkerGroup {
     return this.#holder !== undefined;
   }
 
+  /** Like `hasHolder`, but also counts a worker that does not respond. */
+  async mayHaveHolder(): Promise<boolean> {
+    return (await this.#find([messages.holds, silence])) !== undefined;
+  }
+
   /** Makes another worker responsible. False if none is left. */
   async handOver(): Promise<boolean> {
     // The chosen worker may be stopping too.
@@ -104,13 +110,13 @@ export class WorkerGroup {
     });
   }
 
-  /** Resolves with the response, an error's code, or ''. */
+  /** Resolves with the response, an error's code, or `silence`. */
   #send(slot: number, question: Question): Promise<string> {
     return new Promise((resolve) => {
       const socket = this.#limit(connect(`${this.#prefix}${slot}`, () => socket.write(question)));
       socket.once('data', (response) => resolve(String(response)));
       socket.once('error', ({ code = '' }: NodeJS.ErrnoException) => resolve(code));
-      socket.once('close', () => resolve(''));
+      socket.once('close', () => resolve(silence));
     });
   }
 
