@@ -9,6 +9,7 @@ export const answerHeadBytesMax: number = 32 * 1024;
 /** How long to keep reading from a connection after a write error. */
 const readOnMs = 1_000;
 const lengthLine = /\r\ncontent-length:[ \t]*(\d+)[ \t]*(?=\r\n|$)/gi;
+const twoLengths = /\ncontent-length:.*\ncontent-length:/is;
 
 /** The response head parser of each connection. */
 const heads = new WeakMap<object, ResponseHead>();
@@ -73,7 +74,7 @@ export function forgive(socket: Socket, clock: Clock): void {
 /** Normalises the head of each response on one connection. */
 class ResponseHead {
   #isDue = true;
-  #kept: Buffer = Buffer.alloc(0);
+  #kept: Buffer | undefined;
 
   expect(): void {
     this.#isDue = true;
@@ -82,8 +83,8 @@ class ResponseHead {
   /** Returns the bytes to deliver; undefined: none yet. */
   take(chunk: Buffer | null): Buffer | null | undefined {
     if (!this.#isDue || chunk === null) return chunk;
-    let bytes = this.#kept.length === 0 ? chunk : Buffer.concat([this.#kept, chunk]);
-    this.#kept = Buffer.alloc(0);
+    let bytes = this.#kept === undefined ? chunk : Buffer.concat([this.#kept, chunk]);
+    this.#kept = undefined;
     for (;;) {
       const end = bytes.indexOf('\r\n\r\n');
       const isPart = end === -1 && 'HTTP/'.startsWith(bytes.toString('latin1', 0, 5)) && !bytes.includes('\n\n');
@@ -105,6 +106,7 @@ class ResponseHead {
 }
 
 function withOneLength(head: string): string {
+  if (!twoLengths.test(head)) return head;
   const [first, ...others] = [...head.matchAll(lengthLine)].map(([, length]) => length);
   if (others.length === 0 || others.some((length) => length !== first)) return head;
   let isFirst = true;
