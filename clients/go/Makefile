@@ -5,10 +5,10 @@ PROTOS := $(patsubst %,rollcall/goclient/%.proto,instance registry traffic confi
 PB := rollcall.example/rollcall/internal/pb
 # Programs that use this module's dependencies. Each is one file, or one pattern in quotes.
 PROGRAMS := '$(ROOT)/scripts/bench/cluster/load/*.go' $(ROOT)/test/release/upgrade/names/main.go \
-  $(wildcard $(ROOT)/test/release/examples/gateway-clients/*.go)
+  $(ROOT)/test/release/clients/go/operations.go $(wildcard $(ROOT)/test/release/examples/gateway-clients/*.go)
 OUT ?= build
 
-.PHONY: check lint-modules generate generate-check build/pb programs package
+.PHONY: check lint-modules generate generate-check build/pb programs matrix package
 
 check: build/tools/staticcheck
 	gofmt -d *.go internal rollcallgrpc $(ROOT)/examples $(ROOT)/scripts $(ROOT)/test
@@ -51,6 +51,16 @@ programs:
 	chmod +x build/bin/driver
 	go build -o build/bin/bench ./internal/cmd/bench
 	go build -C $(EXAMPLE) -o "$(CURDIR)/build/bin/example" .
+
+matrix: build/go-oldest build/go-newest
+
+build/go-oldest:
+	micromamba create --quiet --yes --no-deps --prefix "$(CURDIR)/build/_oldest" --channel conda-forge go=1.25.10=h1a1113d_0
+	ln -sf _oldest/bin/go $@
+
+build/go-newest:
+	mkdir -p build
+	root="$$(GOTOOLCHAIN=go1.27.3 go env GOROOT)" && ln -sf "$$root/bin/go" $@
 
 package:
 	rm -rf build/_package

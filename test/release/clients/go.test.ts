@@ -1,11 +1,12 @@
-// Installs the Go module by the commands of its guide. `make programs` in clients/go has downloaded its dependencies.
+// Installs and uses the Go module by its guide. `make programs matrix` in clients/go has downloaded what it needs.
 import { execFile } from 'node:child_process';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { testDirectory } from './example-service.ts';
 import { expectWorkingService } from './installed-service.ts';
+import { expectWorkingApplication, startShop } from './matrix.ts';
 
 const root = join(import.meta.dirname, '../../..');
 const timeout = 600_000;
@@ -25,11 +26,11 @@ function guideBlock(text: string): string {
   return block;
 }
 
-/** Unpacks the package, runs the commands in a new module beside it, and checks the guide's service. */
+/** Unpacks the package, runs the commands in a new module beside it, and checks the example. */
 async function checkInstallation(directory: string, commands: readonly string[]): Promise<void> {
   const cwd = join(directory, 'shop');
   mkdirSync(cwd);
-  writeFileSync(join(cwd, 'main.go'), guideBlock('package main'));
+  copyFileSync(join(root, 'examples/go/main.go'), join(cwd, 'main.go'));
   writeFileSync(join(directory, 'gitconfig'), gitConfiguration);
   const env = { ...process.env, GOPROXY: 'off', GOSUMDB: 'off', GIT_CONFIG_GLOBAL: join(directory, 'gitconfig') };
   const run = (file: string, ...args: string[]) => promisify(execFile)(file, args, { cwd, env, timeout });
@@ -38,10 +39,6 @@ async function checkInstallation(directory: string, commands: readonly string[])
   await run('sh', '-ec', script.join('\n'));
   await expectWorkingService({ command: [join(cwd, 'service')], cwd });
 }
-
-it('the Go guide shows the example', () => {
-  expect(guideBlock('package main')).toBe(readFileSync(join(root, 'examples/go/main.go'), 'utf8'));
-});
 
 it('the Go module works when installed from its package', { timeout }, async () => {
   const directory = testDirectory();
@@ -59,4 +56,38 @@ it('the Go module works when installed from a git URL', { timeout }, async () =>
     guideBlock('GOPRIVATE'),
   ]);
   expect(readFileSync(join(directory, 'shop/go.mod'), 'utf8')).toMatch(/clients\/go v0\.0\.0-\d{14}-[0-9a-f]{12}/);
+});
+
+describe.each(['oldest', 'newest'])('with the %s Go', { timeout }, (age) => {
+  const cwd = join(root, 'clients/go');
+  const env = { ...process.env, CGO_ENABLED: '0', GOPROXY: 'off', GOROOT: '', GOTOOLCHAIN: 'local' };
+  const go = (...args: string[]) => promisify(execFile)(join(cwd, `build/go-${age}`), args, { cwd, env, timeout });
+
+  it("the library's tests pass", async () => {
+    const { stdout } = await go('test', '-vet=off', './...').catch((error: { stdout: string }) => error);
+    expect(stdout).toMatch(/^ok/m);
+    expect(stdout).not.toContain('FAIL');
+  });
+
+  it("the guide's service works, also without a member", async () => {
+    const service = join(testDirectory(), 'service');
+    const source = guideBlock('package main')
+      .replace('"io"', '"io"; "os"')
+      .replace(':8081"', ':" + os.Getenv("PORT")')
+      .replace('orders', 'front')
+      .replace('stock', 'back');
+    writeFileSync(`${service}.go`, source);
+    await go('build', '-o', service, `${service}.go`);
+    await expectWorkingApplication('"$SERVICE"', { SERVICE: service });
+  });
+
+  it('lists, watches, updates, checks and writes work at a real member', async () => {
+    const file = join(testDirectory(), 'operations');
+    await go('build', '-o', file, join(import.meta.dirname, 'go/operations.go'));
+    const shop = await startShop({ PROGRAM: file });
+    const program = shop.start('"$PROGRAM"');
+    await program.ended();
+    expect(program.output()).toContain('ending open requests');
+    expect(await shop.registered()).toBe(0);
+  });
 });

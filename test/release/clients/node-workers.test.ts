@@ -7,6 +7,7 @@ import { RollcallClient } from '../../../src/client/client.ts';
 import { startRegistry } from '../../../src/testkit/index.ts';
 import { freePorts } from '../../kit/processes/free-ports.ts';
 import { root } from '../../kit/project/project.ts';
+import { expectWorkingApplication, polling, slow, startShop } from './matrix.ts';
 
 it('workers on one port keep their instance while any of them serves', async () => {
   const registry = await startRegistry();
@@ -40,4 +41,19 @@ it('workers on one port keep their instance while any of them serves', async () 
   expect(new Set(changes.map(({ instance }) => instance?.status))).toEqual(new Set(['up']));
   holder.kill('SIGTERM');
   await expect.poll(versions).toEqual([]);
+});
+
+const application = { LOADER: import.meta.resolve('tsx'), PROGRAM: join(import.meta.dirname, 'node/workers.ts') };
+const command = '"$NODE" --import "$LOADER" "$PROGRAM"';
+
+it('two workers serve and stop under load, also without a member', slow, async () => {
+  await expectWorkingApplication(command, application);
+});
+
+it('no call is lost while the workers are replaced in turn', slow, async () => {
+  const shop = await startShop({ ...application, REPLACEMENTS: '4' });
+  const program = shop.start(command);
+  await expect.poll(shop.callByName, polling).toBe('hello back');
+  while (!program.output().includes('all replaced')) expect(await shop.callByName()).toBe('hello back');
+  await program.stop();
 });
