@@ -19,6 +19,7 @@ from rollcall_client import (
 from rollcall_client import _limits as limits
 from rollcall_client import _wire as wire
 from rollcall_client._config import Address
+from rollcall_client._keeper import _accepts
 from rollcall_client._listeners import default_address, own_listeners, reaches
 
 GEVENT = "from gevent import monkey; monkey.patch_all()"
@@ -123,6 +124,23 @@ def test_a_test_does_not_register_the_port_of_another_process(cluster: Cluster, 
     with running(program, cluster) as process:
         assert any("nothing listens" in line for line in process.stderr or ())
     assert cluster.calls["Session"].empty()
+
+
+def test_the_probe_of_the_port_ends_although_a_fork_has_copied_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    connect = asyncio.open_connection
+
+    async def connect_and_copy(host: str, port: int) -> object:
+        reader, writer = await connect(host, port)
+        stack.enter_context(writer.get_extra_info("socket").dup())
+        return reader, writer
+
+    monkeypatch.setattr(asyncio, "open_connection", connect_and_copy)
+    limits.CONNECT_TIMEOUT = TIMEOUT
+    with socket.create_server(("127.0.0.1", 0)) as listener, ExitStack() as stack:
+        assert asyncio.run(_accepts([Address(*listener.getsockname())]))
+        probe = stack.enter_context(listener.accept()[0])
+        probe.settimeout(TIMEOUT)
+        assert probe.recv(1) == b""
 
 
 def test_a_server_registers_the_port_of_its_proxy(cluster: Cluster) -> None:

@@ -12,7 +12,7 @@ from ._errors import ClosedError
 from ._follow import Follower
 from ._members import Members
 from ._runtime import Runtime, log
-from ._threads import mutex
+from ._threads import has_eventlet, mutex
 
 # By process id, because a lock that another thread holds during a fork stays locked in the child.
 _mutexes: dict[int, AbstractContextManager[object]] = {}
@@ -87,5 +87,5 @@ class Core:
 def _warn_if_untested() -> None:
     if sys.implementation.name != "cpython":
         log.warning("this library is not tested on %s; use CPython", sys.implementation.name)
-    if (patcher := sys.modules.get("eventlet.patcher")) and patcher.is_monkey_patched("thread"):
-        log.warning("this library is not tested under eventlet; use gevent or threads")
+    if has_eventlet():
+        log.warning("under eventlet, a second client, asyncio and Django's queries fail; use gevent or threads")

@@ -174,6 +174,8 @@ async def _accepts(addresses: Sequence[Address]) -> bool:
     for address in addresses:
         with suppress(OSError, UnicodeError, asyncio.TimeoutError):
             _, writer = await asyncio.wait_for(asyncio.open_connection(*address), limits.CONNECT_TIMEOUT)
-            writer.close()
+            with closing(writer):
+                # A worker that was forked meanwhile keeps the socket open, and the server would wait for a request.
+                writer.write_eof()
             return True
     return False

@@ -28,9 +28,14 @@ def gevent_hub() -> Any:
     return None if time.sleep is original("time", "sleep") else sys.modules["gevent"].get_hub()
 
 
+def has_eventlet() -> bool:
+    """There, the library's threads are green threads."""
+    return bool((patcher := sys.modules.get("eventlet.patcher")) and patcher.is_monkey_patched("thread"))
+
+
 def mutex() -> AbstractContextManager[object]:
     """It is reentrant, for signal handlers. Its holder must not wait for I/O."""
-    lock: AbstractContextManager[object] = original("_thread", "RLock")()
+    lock: AbstractContextManager[object] = threading.RLock() if has_eventlet() else original("_thread", "RLock")()
     return lock
 
 
