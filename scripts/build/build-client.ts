@@ -23,6 +23,10 @@ export async function buildClient(
     format: 'cjs',
     platform: 'node',
     target: 'node20.19',
+    // Jest has no `import()` by default.
+    supported: { 'dynamic-import': false },
+    // webpack would run the AMD branch of a bundled package, and replace the exports of the whole file.
+    define: { define: 'undefined' },
     external: ['@grpc/grpc-js', 'undici'],
     metafile: true,
     logLevel: 'warning',

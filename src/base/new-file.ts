@@ -1,6 +1,7 @@
 import type { FileHandle } from 'node:fs/promises';
 import { link, open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { isError } from './is-error.ts';
 
 /** Only the user may read it. */
 const mode = 0o600;
@@ -82,6 +83,6 @@ async function withPathInErrors<T>(path: string, work: Promise<T>): Promise<T> {
   try {
     return await work;
   } catch (error) {
-    throw error instanceof Error ? Object.assign(error, { path }) : error;
+    throw isError(error) ? Object.assign(error, { path }) : error;
   }
 }

@@ -1,6 +1,8 @@
+import { isError } from '../is-error.ts';
+
 /** Whether a server could not listen at its address. */
 export function isListenError(error: unknown): error is NodeJS.ErrnoException {
-  return error instanceof Error && 'syscall' in error && error.syscall === 'listen';
+  return isError(error) && 'syscall' in error && error.syscall === 'listen';
 }
 
 /** Describes the error and its likely cause. */

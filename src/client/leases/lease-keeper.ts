@@ -1,3 +1,4 @@
+import { isError } from '../../base/is-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { rollcall } from '../../gen/rollcall.js';
@@ -173,7 +174,7 @@ export class LeaseKeeper {
       if (request === undefined || results.length !== request.ids.length) throw new Error('request mismatch');
       this.#take(request, results);
     } catch (cause) {
-      if (!(cause instanceof Error)) throw cause;
+      if (!isError(cause)) throw cause;
       if (request !== undefined) this.#reschedule(request);
       this.#stream.fail(connection, ClientError.badAnswer(connection.member.address, 'no answer to a renewal', cause));
       return;

@@ -1,5 +1,6 @@
 import { subscribe } from 'node:diagnostics_channel';
 import type { Agent } from 'undici';
+import { isError } from '../../base/is-error.ts';
 import { isUnavailable } from '../../domain/balance/retries.ts';
 import { callFailure } from '../../domain/call-failure.ts';
 import type { FetchOptions, PickedEndpoint } from './resolver-types.ts';
@@ -34,12 +35,20 @@ function dispatcherFor(call: FetchCall, origin: string, shownOrigin: string, ori
   const inner = request.dispatcher as unknown as Agent & { readonly isMockActive?: boolean };
   const renamed = (host ?? servername) === undefined ? undefined : new URL(shownOrigin).origin;
   const dispatch: Agent['dispatch'] = (options, handler) => {
+    removeRepeatedLength(options.headers as Record<string, string>);
     origins.push(String(options.origin));
     if (origins.at(-1) !== renamed) return inner.dispatch(options, handler);
     const headers = { ...(options.headers as Record<string, string>), ...(host && { host }) };
     return inner.dispatch({ ...options, origin, headers, servername } as typeof options, handler);
   };
   return { dispatch, isMockActive: inner.isMockActive };
+}
+
+/** The `fetch` of Node.js appends the body's length to the program's header, and a newer undici rejects the list. */
+function removeRepeatedLength(headers: Record<string, string>): void {
+  for (const name in headers) {
+    if (name.toLowerCase() === 'content-length') headers[name] = String(headers[name]).replace(/^(\d+), \1$/, '$1');
+  }
 }
 
 /** Sends the call to one instance. */
@@ -80,9 +89,9 @@ export function report({ done }: PickedEndpoint, { request }: FetchCall, { faile
 
 /** Adds an explanation to the cause. Programs compare the message, and the class and fields of the cause, so these stay. */
 export function named({ error, redirect }: Attempt, { address, id, port }: PickedEndpoint, service: string): unknown {
-  if (!(error instanceof TypeError) || error.message !== 'fetch failed') return error;
+  if (!isError(error) || error.message !== 'fetch failed') return error;
   const original = error.cause;
-  if (!(original instanceof Error) || original instanceof DOMException) return error;
+  if (!isError(original) || original instanceof DOMException) return error;
   const { next, what } = callFailure(original);
   const problem =
     redirect === undefined

@@ -1,5 +1,6 @@
 import { connect, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
+import { isError } from '../../base/is-error.ts';
 import type { Clock } from '../../base/clock.ts';
 import { SharedLookups } from './shared-lookups.ts';
 import type { ProbeResult } from './types.ts';
@@ -92,7 +93,7 @@ function whileDialed(error: Error): ProbeResult {
 }
 
 function codeOf(error: unknown): string {
-  return error instanceof Error && 'code' in error ? String(error.code) : '';
+  return isError(error) && 'code' in error ? String(error.code) : '';
 }
 
 /** Parses host:port, with IPv6 addresses in brackets. Returns undefined for anything else. */

@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
 import { type Server, status } from '@grpc/grpc-js';
+import { isError } from '../../base/is-error.ts';
 import { assert } from '../../base/assert.ts';
 
 type StreamHandler = (extraInterceptors: unknown, stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void;
@@ -101,7 +102,7 @@ function reject(stream: ServerHttp2Stream, { code, message }: StreamRejection): 
 }
 
 function isOfHttp2(error: unknown): boolean {
-  return error instanceof Error && 'code' in error && String(error.code).startsWith('ERR_HTTP2_');
+  return isError(error) && 'code' in error && String(error.code).startsWith('ERR_HTTP2_');
 }
 
 function ignore(): void {

@@ -52,6 +52,15 @@ describe('an HTTP request to a service', () => {
     expect(failed).toEqual([`${dead}`]);
   });
 
+  it('may have its own Content-Length', async () => {
+    const { failed, fetch } = serviceAt(await serve((request, response) => request.pipe(response)));
+    const post = (length: string) =>
+      fetch.call('/', { method: 'POST', body: 'pay', headers: { 'Content-Length': length } });
+    expect(await (await post('3')).text()).toBe('pay');
+    await expect(post('4')).rejects.toThrow('fetch failed');
+    expect(failed).toEqual([]);
+  });
+
   it("fails with Node's message, and explains the failure in a cause that keeps Node's fields", async () => {
     const port = await closedPort();
     const message = expect.stringContaining(`of web at 127.0.0.1:${port}: nothing listens at its port`);

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { readText, root } from '../../kit/project/project.ts';
+import { blockStarting } from '../../kit/support/docs/page-blocks.ts';
 
 const nodes = readText('test/release/packages/node-versions.txt').trim().split('\n');
 
@@ -126,6 +127,59 @@ it('has types for TypeScript 5.0, whose default resolution ignores `exports`', (
   expect(String(stderr)).toBe('');
   // The types of other packages may need a newer compiler.
   expect(String(stdout)).not.toMatch(/^(?:error|old\.ts|node_modules\/rollcall\/dist)/m);
+});
+
+describe("among a user's tools", () => {
+  /** Posts to an instance of its own with a given function, and then with plain `fetch`. */
+  const caller = `
+    const { RollcallClient } = require('rollcall');
+    const options = { method: 'POST', body: 'pay', headers: { 'content-length': '3' } };
+    const direct = async (client) => (await client.fetch('echo', '/', options)).text();
+    module.exports = async (servers, post = direct) => {
+      const client = new RollcallClient({ servers });
+      const server = require('node:http').createServer((request, response) => request.pipe(response));
+      const registration = await client.registerServer(server.listen(0, '127.0.0.1'), { service: 'echo' });
+      const texts = [await post(client), await (await fetch('http://' + registration.id, options)).text()];
+      await registration.retire();
+      server.close();
+      client.close();
+      return JSON.stringify(texts);
+    };`;
+  let path: string;
+  const write = (name: string, text: string): void => writeFileSync(join(path, name), text);
+  beforeAll(() => {
+    path = project('tools', join(folder, tarball));
+    const tools = readText('test/release/packages/user-tools.txt').trim().split('\n');
+    run('npm', ['install', '--no-audit', '--no-fund', '--ignore-scripts', ...tools], path);
+    write('caller.js', caller);
+    write('main.js', "require('./caller.js')().then(console.log);");
+  }, 600_000);
+
+  it.each(nodes)("it leaves the program's fetch alone, and works with axios, with Node %s", (version) => {
+    expect(outputOf(path, 'main.js', version)).toEqual(['pay', 'pay']);
+    const use = `
+      import call from './caller.js';
+      console.log(await call(undefined, async (client) => (await axiosFor(client, 'echo').post('a', { n: 1 })).data));`;
+    write('axios.mjs', blockStarting('docs/guides/typescript.md', 'import axios') + use);
+    expect(outputOf(path, 'axios.mjs', version)).toEqual([{ n: 1 }, 'pay']);
+  });
+
+  it('it works in a bundle of webpack', () => {
+    const build = "require('webpack')({ entry: './main.js', target: 'node', mode: 'development' }, () => {})";
+    run(process.execPath, ['--eval', build], path);
+    expect(outputOf(path, 'dist/main.js', nodes[0] ?? '')).toEqual(['pay', 'pay']);
+  });
+
+  it('it works under Jest, with the test kit', () => {
+    const test = `test('calls', async () => {
+      const registry = await require('rollcall/testkit').startRegistry();
+      expect(await require('./caller.js')(registry.address)).toBe('["pay","pay"]');
+      await registry.stop();
+    }, 60_000);`;
+    write('caller.test.js', test);
+    const report = run(process.execPath, ['node_modules/jest/bin/jest.js', '--json', '--no-cache'], path);
+    expect(JSON.parse(report)).toMatchObject({ numPassedTests: 1 });
+  });
 });
 
 describe.each(['tarball', 'git'])('the package from its %s', (source) => {

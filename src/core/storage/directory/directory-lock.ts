@@ -1,6 +1,7 @@
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Level } from 'level';
+import { isError } from '../../../base/is-error.ts';
 import { StorageError } from '../../../domain/errors.ts';
 import { makeDataDirectory, makeDirectories } from '../disk/make-directories.ts';
 
@@ -38,7 +39,7 @@ export async function lockDirectory(root: string): Promise<DirectoryLock> {
 
 /** Includes causes: LevelDB reports "Database failed to open", and only the cause mentions a full disk. */
 function textOf(error: unknown): string {
-  if (!(error instanceof Error)) return String(error);
+  if (!isError(error)) return String(error);
   return error.cause === undefined ? error.message : `${error.message}: ${textOf(error.cause)}`;
 }
 
@@ -64,6 +65,6 @@ async function opened(path: string): Promise<Level> {
 }
 
 function isLocked(error: unknown): boolean {
-  if (!(error instanceof Error)) return false;
+  if (!isError(error)) return false;
   return ('code' in error && error.code === 'LEVEL_LOCKED') || isLocked(error.cause);
 }

@@ -1,3 +1,4 @@
+import { isError } from '../../../base/is-error.ts';
 import { StorageError } from '../../../domain/errors.ts';
 import type { Disk } from './disk.ts';
 
@@ -20,7 +21,7 @@ export function isDiskFullError(error: unknown): boolean {
   if (!(error instanceof StorageError)) return false;
   const { cause, message } = error;
   // LevelDB reports a full disk only in its message.
-  return (cause instanceof Error && 'code' in cause && cause.code === 'ENOSPC') || message.endsWith(levelText);
+  return (isError(cause) && 'code' in cause && cause.code === 'ENOSPC') || message.endsWith(levelText);
 }
 
 export interface SpaceReading {

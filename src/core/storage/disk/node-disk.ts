@@ -2,6 +2,7 @@ import { constants, write } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
 import { access, open, readdir, rename, rm, statfs, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isError } from '../../../base/is-error.ts';
 import { assert, assertEqual } from '../../../base/assert.ts';
 import { StorageError } from '../../../domain/errors.ts';
 import { awaitPool } from '../../../base/system-pool.ts';
@@ -225,7 +226,7 @@ async function attempt<T>(file: string, action: string, work: () => Promise<T>):
   try {
     return await awaitPool(work());
   } catch (error) {
-    const text = error instanceof Error ? error.message : String(error);
+    const text = isError(error) ? error.message : String(error);
     throw new StorageError('io', file, `could not ${action}: ${text}`, { cause: error });
   }
 }
@@ -241,7 +242,7 @@ function falseWhereAbsent(error: unknown): false {
 }
 
 function undefinedWhereAbsent(error: unknown): undefined {
-  if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined;
+  if (isError(error) && 'code' in error && error.code === 'ENOENT') return undefined;
   throw error;
 }
 

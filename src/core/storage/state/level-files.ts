@@ -1,6 +1,7 @@
 import { open, readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Level } from 'level';
+import { isError } from '../../../base/is-error.ts';
 import { assert } from '../../../base/assert.ts';
 import { StorageError } from '../../../domain/errors.ts';
 import { awaitPool } from '../../../base/system-pool.ts';
@@ -59,7 +60,7 @@ export async function bytesOfFiles(path: string): Promise<number> {
 export function levelError(path: string, action: string, error: unknown): StorageError {
   if (error instanceof StorageError) return error;
   const codes = [error, causeOf(error)].map((one) => codeOf(one));
-  const texts = [error, causeOf(error)].map((one) => (one instanceof Error ? one.message : ''));
+  const texts = [error, causeOf(error)].map((one) => (isError(one) ? one.message : ''));
   const message = `LevelDB could not ${action}: ${texts.filter((text) => text !== '').join(': ')}`;
   const options = { cause: error };
   if (codes.includes('LEVEL_CORRUPTION')) return new StorageError('damaged', path, message, options);
@@ -126,7 +127,7 @@ async function attempt<T>(path: string, action: string, work: () => Promise<T>):
   try {
     return await awaitPool(work());
   } catch (error) {
-    assert(error instanceof Error, 'the file system threw a value that is not an Error');
+    assert(isError(error), 'the file system threw a value that is not an Error');
     throw new StorageError('io', path, `could not ${action}: ${error.message}`, { cause: error });
   }
 }
@@ -136,5 +137,5 @@ function codeOf(error: unknown): unknown {
 }
 
 function causeOf(error: unknown): unknown {
-  return error instanceof Error ? error.cause : undefined;
+  return isError(error) ? error.cause : undefined;
 }
