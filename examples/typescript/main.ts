@@ -21,8 +21,8 @@ const id = process.env['ROLLCALL_ID'] ?? `${service}-${PORT}`;
 const registration = await client.registerServer(server, { service, id, version });
 process.stdout.write(`registered ${service}/${id}\n`);
 
-// Retire before you stop listening.
-await Promise.race([once(process, 'SIGINT'), once(process, 'SIGTERM')]);
+// Retire before you stop listening. The listeners stay, since npm and nodemon repeat a signal.
+await new Promise((stop) => process.on('SIGINT', stop).on('SIGTERM', stop));
 await registration.retire();
 await once(server.close(), 'close');
 client.close();
