@@ -20,10 +20,6 @@ final class Credentials {
   private static final Metadata.Key<String> AUTHORIZATION =
       Metadata.Key.of("authorization", Metadata.ASCII_STRING_MARSHALLER);
 
-  /** At the level FINE, it prints all headers. The field keeps the level from being collected. */
-  private static final java.util.logging.Logger FRAME_LOG =
-      java.util.logging.Logger.getLogger("io.grpc.netty.shaded.io.grpc.netty.NettyClientHandler");
-
   private final String ca;
   private final String certificate;
   private final String key;
@@ -47,8 +43,8 @@ final class Credentials {
     } else if (!token.isEmpty()) {
       this.token = checkedToken("token", token);
     }
-    if (this.token != null && FRAME_LOG.getLevel() == null) {
-      FRAME_LOG.setLevel(java.util.logging.Level.INFO);
+    if (this.token != null) {
+      hideTokenInLogs();
     }
   }
 
@@ -89,6 +85,15 @@ final class Credentials {
       headers.put(AUTHORIZATION, "Bearer " + token);
     }
     return headers;
+  }
+
+  private static void hideTokenInLogs() {
+    try {
+      RedactingLoggers.install();
+    } catch (NoSuchMethodException | LinkageError e) {
+      // The program has replaced grpc-netty-shaded with another transport.
+      Loop.LOG.log(Level.DEBUG, "gRPC's debug log may contain the token; keep io.grpc at INFO");
+    }
   }
 
   private boolean isPlaintext() {

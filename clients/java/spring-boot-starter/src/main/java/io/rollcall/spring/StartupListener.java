@@ -53,8 +53,8 @@ final class StartupListener implements ApplicationListener<SpringApplicationEven
     Map<String, Object> defaults = new HashMap<>();
     // The application's health must not wait for the members.
     defaults.put("spring.cloud.discovery.client.health-indicator.use-services-query", "false");
-    // At the level DEBUG, gRPC would print the token.
-    defaults.put("logging.level.io.grpc.netty.shaded.io.grpc.netty.NettyClientHandler", "info");
+    // At the level DEBUG, the unshaded transport would print the token.
+    defaults.put("logging.level.io.grpc.netty.NettyClientHandler", "info");
     // The gateway enables this filter if it finds gRPC, but fails without the unshaded transport.
     if (!ClassUtils.isPresent("io.grpc.netty.NettyChannelBuilder", null)) {
       defaults.put("spring.cloud.gateway.server.webflux.filter.json-to-grpc.enabled", "false");
