@@ -121,6 +121,16 @@ final class Balancer {
     return next;
   }
 
+  /** Returns null if the target has left, or the budget is exhausted. */
+  synchronized Node reconnect(Node failed) {
+    Node current = nodes.get(failed.authority);
+    if (current == null || budget < CALLS_PER_RETRY) {
+      return null;
+    }
+    budget -= CALLS_PER_RETRY;
+    return current;
+  }
+
   /** Returns the ticket for {@link #ended}. */
   synchronized int started(Node node, boolean isFirstAttempt) {
     if (isFirstAttempt) {

@@ -144,7 +144,7 @@ final class HttpCall<T> {
       var outcome = Outcome.ofHttpStatus(response.statusCode());
       pick.done(outcome);
       if (outcome == Outcome.UNAVAILABLE && isRepeatable()) {
-        planRetry();
+        planRetry(false);
       }
       return next == null ? handler.apply(response) : new UnreadBody<>();
     }
@@ -175,7 +175,7 @@ final class HttpCall<T> {
       }
       pick.done(Outcome.NO_RESPONSE);
       if (mayRetry) {
-        planRetry();
+        planRetry(error instanceof HttpConnectTimeoutException);
       }
     }
 
@@ -215,9 +215,10 @@ final class HttpCall<T> {
       }
     }
 
-    private void planRetry() {
+    private void planRetry(boolean connectTimedOut) {
       if (!timeLeft().map(Duration::isNegative).orElse(false)) {
-        next = pick.retry().map(Attempt::new).orElse(null);
+        var retry = connectTimedOut ? pick.retryAfterConnectTimeout() : pick.retry();
+        next = retry.map(Attempt::new).orElse(null);
       }
     }
   }

@@ -1,6 +1,7 @@
 package io.rollcall;
 
-import java.util.HashSet;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
@@ -52,13 +53,26 @@ public final class Pick {
    *     are retried
    */
   public Optional<Pick> retry() {
-    Set<String> tried = new HashSet<>();
+    return next(false);
+  }
+
+  /**
+   * Like {@link #retry}, but gives the last instance a second connection. TCP repeats a lost SYN
+   * only after 1 s, when a short connect timeout has expired.
+   */
+  public Optional<Pick> retryAfterConnectTimeout() {
+    return next(previous == null || !previous.node.authority().equals(node.authority()));
+  }
+
+  private Optional<Pick> next(boolean mayReconnect) {
+    List<String> tried = new ArrayList<>();
     for (Pick pick = this; pick != null; pick = pick.previous) {
       tried.add(pick.node.authority());
     }
     return tried.size() >= MAX_ATTEMPTS
         ? Optional.empty()
-        : Optional.ofNullable(resolver.balancer().retry(node, tried))
+        : Optional.ofNullable(resolver.balancer().retry(node, Set.copyOf(tried)))
+            .or(() -> Optional.ofNullable(mayReconnect ? resolver.balancer().reconnect(node) : null))
             .map(next -> new Pick(resolver, next, this));
   }
 }

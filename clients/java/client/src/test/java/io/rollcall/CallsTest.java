@@ -1,5 +1,9 @@
 package io.rollcall;
 
+import java.net.CookieManager;
+import java.util.Map;
+import java.net.http.HttpConnectTimeoutException;
+import java.util.concurrent.atomic.AtomicInteger;
 import static io.rollcall.ScriptedMember.background;
 import static io.rollcall.ScriptedMember.result;
 import static io.rollcall.ScriptedMember.target;
@@ -51,6 +55,28 @@ class CallsTest extends ClientFixture {
     assertEquals("body " + expected, result(response).body());
     assertEquals(first + " /a%2Fb?q=%26", member.arrivals().get(0));
   }
+
+  @Test
+void connectsTwiceToTheLastInstance() throws IOException {
+  var attempts = new AtomicInteger();
+  // The JDK asks for cookies once in each attempt, before it connects.
+  var losing = new CookieManager() {
+    @Override
+    public Map<String, List<String>> get(URI uri, Map<String, List<String>> headers) throws IOException {
+      if (attempts.incrementAndGet() <= 3) {
+        throw new HttpConnectTimeoutException("lost SYN");
+      }
+      return Map.of();
+    }
+  };
+  var http = client.httpClient(HttpClient.newBuilder().cookieHandler(losing).build(), Query::of);
+  var post = request("POST").build();
+  var failing = http.sendAsync(post, BodyHandlers.ofString());
+  member.resolve(member.backend(200));
+  assertThrows(CompletionException.class, () -> result(failing));
+  assertEquals(2, attempts.get());
+  assertEquals("body 200", result(http.sendAsync(post, BodyHandlers.ofString())).body());
+}
 
   @Test
   void retriesAPostOnlyUntilItIsSent() throws IOException {

@@ -40,7 +40,7 @@ final class Attempts {
     }
     current = null;
     failed.done(Outcome.NO_RESPONSE);
-    planned = failed.retry().orElse(null);
+    planned = Failures.retry(failed, error).orElse(null);
     return planned != null;
   }
 

@@ -1,5 +1,7 @@
 package io.rollcall.spring;
 
+import io.rollcall.Pick;
+import java.util.Optional;
 import java.net.ConnectException;
 import java.net.NoRouteToHostException;
 import java.net.UnknownHostException;
@@ -22,8 +24,11 @@ final class Failures {
                     || cause instanceof NoRouteToHostException
                     || cause instanceof UnknownHostException
                     || cause instanceof SSLHandshakeException
-                    || cause.getClass().getSimpleName().endsWith("ConnectTimeoutException")
-                    || "connect timed out".equalsIgnoreCase(cause.getMessage()));
+                    || isConnectTimeout(cause));
+  }
+
+  static Optional<Pick> retry(Pick failed, Throwable error) {
+    return causes(error).anyMatch(Failures::isConnectTimeout) ? failed.retryAfterConnectTimeout() : failed.retry();
   }
 
   /** Most clients name the address that failed. HttpURLConnection first connects for the body. */
@@ -41,6 +46,11 @@ final class Failures {
   static boolean isTimeout(Throwable error) {
     return causes(error)
         .anyMatch(cause -> cause.getClass().getSimpleName().endsWith("TimeoutException"));
+  }
+
+  private static boolean isConnectTimeout(Throwable cause) {
+    return cause.getClass().getSimpleName().endsWith("ConnectTimeoutException")
+        || "connect timed out".equalsIgnoreCase(cause.getMessage());
   }
 
   private static Stream<Throwable> causes(Throwable error) {

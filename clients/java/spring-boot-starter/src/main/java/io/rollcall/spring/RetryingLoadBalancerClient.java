@@ -84,7 +84,7 @@ final class RetryingLoadBalancerClient extends BlockingLoadBalancerClient {
     // A failed handshake may be that of a redirect.
     boolean unsent = Failures.isUnsent(error) && !Failures.isInHandshake(error);
     if (!interrupted && (unsent || idempotent && !Failures.isTimeout(error))) {
-      return failed.retry().orElseThrow(() -> error);
+      return Failures.retry(failed, error).orElseThrow(() -> error);
     }
     throw error;
   }

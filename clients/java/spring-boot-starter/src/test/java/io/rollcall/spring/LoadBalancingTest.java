@@ -1,5 +1,9 @@
 package io.rollcall.spring;
 
+import java.net.http.HttpConnectTimeoutException;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.springframework.http.client.SimpleClientHttpRequestFactory;
+import org.springframework.http.client.reactive.JdkClientHttpConnector;
 import static io.rollcall.ScriptedMember.answer;
 import static io.rollcall.ScriptedMember.background;
 import static io.rollcall.ScriptedMember.eventually;
@@ -31,6 +35,29 @@ import reactor.core.publisher.Mono;
 
 @SuppressWarnings("removal") // Many applications still use RestTemplate.
 class LoadBalancingTest extends StarterFixture {
+  @Test
+void connectsTwiceToTheLastInstance() throws IOException {
+  context = withScriptedClient();
+  var lost = new AtomicBoolean(true);
+  var timeout = new HttpConnectTimeoutException("lost SYN");
+  var template = context.getBean(RestTemplate.class);
+  template.setRequestFactory((uri, method) -> {
+    if (lost.getAndSet(false)) {
+      throw timeout;
+    }
+    return new SimpleClientHttpRequestFactory().createRequest(uri, method);
+  });
+  var body = background(() -> template.postForObject("http://web/", "", String.class));
+  member.resolve(member.backend(200));
+  assertEquals("body 200", result(body));
+
+  lost.set(true);
+  var web = context.getBean(WebClient.Builder.class);
+  web.clientConnector((method, uri, write) -> lost.getAndSet(false) ? Mono.error(timeout) : new JdkClientHttpConnector().connect(method, uri, write));
+  var response = web.build().post().uri("http://web/").retrieve();
+  assertEquals("body 200", result(response.bodyToMono(String.class).toFuture()));
+}
+
   @Test
   void restTemplateRetriesAPostOnlyUntilItIsSent() throws IOException {
     context =
