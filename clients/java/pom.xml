@@ -119,6 +119,7 @@
             <directory>${project.basedir}/../matrix/admin/src</directory>
             <directory>${project.basedir}/../matrix/gateway/src</directory>
             <directory>${project.basedir}/../matrix/mvc/src</directory>
+            <directory>${project.basedir}/../matrix/proxy/src</directory>
             <directory>${project.basedir}/../programs/src</directory>
             <directory>${project.basedir}/../spring-boot-starter/src</directory>
             <directory>${project.basedir}/../spring-driver/src</directory>

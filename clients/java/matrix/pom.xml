@@ -14,6 +14,7 @@
     <module>admin</module>
     <module>gateway</module>
     <module>mvc</module>
+    <module>proxy</module>
   </modules>
 
   <properties>

@@ -1,15 +1,18 @@
 // Runs the applications of clients/java/matrix. Needs `make -C clients/java matrix` first.
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readFileSync } from 'node:fs';
-import { createServer } from 'node:http';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer, type RequestListener } from 'node:http';
+import { createServer as createTlsServer, type ServerOptions } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { RollcallClient } from '../../../src/client/client.ts';
+import { runCommand } from '../../kit/processes/command.ts';
 import { freePorts } from '../../kit/processes/free-ports.ts';
 import { planMembers, ProcessCluster, sleep } from '../../kit/processes/process-cluster.ts';
-import { root } from '../../kit/project/project.ts';
+import { readText, root } from '../../kit/project/project.ts';
 import { ExampleService, testDirectory, timeout } from './example-service.ts';
 
 const built = join(root, 'clients/java/matrix/target');
@@ -18,6 +21,7 @@ const polling = { timeout, interval: 500 };
 const commonProperties = [
   'server.address=127.0.0.1',
   'spring.config.import=rollcall:',
+  'spring.profiles.active=dev',
   'spring.cloud.gateway.server.webflux.discovery.locator.enabled=true',
   'management.server.address=127.0.0.1',
   'management.server.port=0',
@@ -26,10 +30,28 @@ const commonProperties = [
   'rollcall.timeout=1m',
 ];
 /** A POST to /NAME/ calls the service NAME, each through another client. */
-const upstreams = { Mvc: ['rest-client', 'feign'], Gateway: ['web-client', 'routed'] };
+const upstreams = { Mvc: ['rest-client', 'feign'], Gateway: ['web-client', 'routed'], Proxy: ['filtered', 'routed'] };
+const settings = `
+greeting: base
+spring.cloud.gateway.server.webmvc.routes:
+  - { id: routed, uri: 'lb://routed', predicates: [Path=/routed/**] }
+  - { id: filtered, uri: 'lb://filtered', predicates: [Path=/filtered/**], filters: [StripPrefix=1] }
+  - { id: buffered, uri: 'lb://buffered', predicates: [Path=/buffered/**] }
+  - { id: pay, uri: 'https://pay', predicates: [Path=/pay/**] }
+  - { id: billing, uri: 'https://billing', predicates: [Path=/billing/**] }
+---
+spring.config.activate.on-profile: dev
+greeting: imported
+---
+spring.config.activate.on-profile: prod
+greeting: inactive
+`;
+const passphrase = 'password';
 
 let cluster: ProcessCluster;
 let client: RollcallClient;
+/** Has a certificate for the name pay, which the applications trust. */
+let keyStore: string;
 
 beforeEach(async (context) => {
   context.skip(!existsSync(built), 'needs `.ci/install clients`');
@@ -39,13 +61,24 @@ beforeEach(async (context) => {
   await cluster.leader(timeout);
   client = new RollcallClient({ servers: cluster.clientAddresses.join() });
   onTestFinished(() => client.close());
+  keyStore = join(testDirectory(), 'pay.p12');
+  const certificate = ['-genkeypair', '-keyalg', 'EC', '-dname', 'CN=pay', '-ext', 'san=dns:pay'];
+  execFileSync('keytool', [...certificate, '-keystore', keyStore, '-storepass', passphrase], { stdio: 'pipe' });
 });
+
+async function importSettings(): Promise<void> {
+  const file = join(testDirectory(), 'application.yml');
+  writeFileSync(file, settings);
+  const options = ['--format', 'spring', '--prefix', 'config/application/', '--server', cluster.clientAddresses.join()];
+  await runCommand(['config', 'import', file, ...options], timeout);
+}
 
 async function start(main: string, boot: string) {
   const service = main.toLowerCase();
   const folder = join(built, `${service}-${boot}`);
   const classpath = `${folder}/classes:${readFileSync(join(folder, 'classpath'), 'utf8')}`;
-  const jvm = ['java', '-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-cp', classpath];
+  const trust = [`-Djavax.net.ssl.trustStore=${keyStore}`, `-Djavax.net.ssl.trustStorePassword=${passphrase}`];
+  const jvm = ['java', '-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', ...trust, '-cp', classpath];
   const command = [...jvm, `matrix.${main}`, `--server.port=\${PORT}`, ...commonProperties.map((each) => `--${each}`)];
   const variables = { ROLLCALL_SERVER: cluster.clientAddresses.join(), ROLLCALL_SERVICE: service };
   const program = await ExampleService.start(client, { command }, variables);
@@ -62,17 +95,18 @@ async function start(main: string, boot: string) {
   };
 }
 
-async function register(service: string, port: number, weight: number): Promise<void> {
-  const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port }];
+async function register(service: string, port: number, weight: number, protocol = 'http'): Promise<void> {
+  const endpoints = [{ name: 'main', protocol, address: '127.0.0.1', port }];
   await client.register({ instance: { service, id: `${port}`, endpoints, weight }, lifetime: { persistent: true } });
 }
 
 /** Echoes each body, but holds back the response to "hold". */
-async function startBackend() {
+async function startBackend(tls?: ServerOptions) {
   const held: (() => void)[] = [];
-  const server = createServer((request, response) => {
+  const echo: RequestListener = (request, response) => {
     void text(request).then((body) => (body === 'hold' ? held.push(() => response.end(body)) : response.end(body)));
-  });
+  };
+  const server = tls ? createTlsServer(tls, echo) : createServer(echo);
   server.keepAliveTimeout = 0;
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => server.close().closeAllConnections());
@@ -97,10 +131,12 @@ async function stopUnderLoad(program: ExampleService, service: string, path: str
 it.each([
   ['Mvc', '3.5'],
   ['Gateway', '3.5'],
+  ['Proxy', '3.5'],
   ['Mvc', '4.0'],
   ['Gateway', '4.1'],
   ['Mvc', '4.2'],
   ['Gateway', '4.2'],
+  ['Proxy', '4.2'],
 ] as const)(
   '%s on Spring Boot %s registers, calls, follows a setting and stops, also without a member',
   async (main, boot) => {
@@ -108,14 +144,26 @@ it.each([
     const names = upstreams[main];
     const backend = await startBackend();
     const [closedPort = 0] = await freePorts(1);
-    for (const name of names) {
+    for (const name of [...names, 'buffered']) {
       // The weights send the first attempt to the closed port.
       await register(name, closedPort, 1_000_000);
       await register(name, backend.port, 1);
     }
+    const secure = await startBackend({ pfx: readFileSync(keyStore), passphrase });
+    for (const name of ['pay', 'billing']) await register(name, secure.port, 1, 'https');
+    await importSettings();
 
     let app = await start(main, boot);
+    expect(await app.program.get()).toBe('imported');
     for (const name of names) expect(await app.post(name, 'first')).toBe('first');
+    // A retry would send this request without its body.
+    if (main === 'Proxy') expect(await app.post('buffered', 'whole')).toMatch(/^whole$|"status":5/);
+    for (const name of names) {
+      // On a busy machine, a JVM's first handshakes can outlast the connect timeout.
+      await expect.poll(() => app.post(`pay/${name}`, 'secret'), polling).toBe('secret');
+      expect(await app.post(`billing/${name}`, 'secret')).toContain('"status":5');
+    }
+    await expect.poll(() => app.program.output, polling).toContain('No subject alternative');
     await expect.poll(app.health, polling).toMatchObject({ status: 'UP', components: { rollcall: { status: 'UP' } } });
     await client.config.put(`config/${service}/greeting`, 'welcome');
     await expect.poll(() => app.program.get(), polling).toBe('welcome');
@@ -151,4 +199,15 @@ it('Spring Boot Admin finds a later service at its management port', { timeout: 
   const applications = async () =>
     (await fetch(`${url}/applications`, { headers: { accept: 'application/json' } })).json();
   await expect.poll(applications, polling).toContainEqual(expect.objectContaining({ name: 'mvc', status: 'UP' }));
+});
+
+it('the guide shows the recipes for HTTPS that the applications use', () => {
+  const compact = (code: string) => code.replaceAll(/\s/g, '');
+  const sources = ['mvc/ByName', 'gateway/ByName', 'proxy/Proxy'].map((name) =>
+    readText(`clients/java/matrix/${name.replace('/', '/src/main/java/matrix/')}.java`),
+  );
+  const section = readText('docs/guides/spring-boot.md').split('\n## ').find((each) => each.startsWith('HTTPS'));
+  const recipes = section?.match(/(?<=```java)[^`]+/g) ?? [];
+  expect(recipes).toHaveLength(sources.length);
+  for (const recipe of recipes) expect(compact(sources.join())).toContain(compact(recipe));
 });

@@ -32,6 +32,7 @@ import org.junit.jupiter.api.io.TempDir;
 class HttpsTest extends ClientFixture {
   private static SSLContext forName;
   private static SSLContext forAddress;
+  private final HttpClient.Builder own = HttpClient.newBuilder();
   private HttpsServer server;
 
   @BeforeAll
@@ -71,6 +72,36 @@ class HttpsTest extends ClientFixture {
     assertThrows(IOException.class, () -> post(http, "pay"));
   }
 
+  @Test
+  void returnsARedirectIfANameIsGiven() throws Exception {
+    own.followRedirects(HttpClient.Redirect.ALWAYS);
+    assertEquals(307, redirected(serve(forName, HttpOptions.defaults().serverName("pay"), "pay")));
+  }
+
+  @Test
+  void followsARedirectWithACertificateForTheAddress() throws Exception {
+    own.followRedirects(HttpClient.Redirect.ALWAYS);
+    assertEquals(200, redirected(serve(forAddress, HttpOptions.defaults(), "pay")));
+  }
+
+  @Test
+  void rejectsTheNameIfItFollowsRedirects() throws Exception {
+    own.followRedirects(HttpClient.Redirect.ALWAYS);
+    var http = serve(forName, HttpOptions.defaults(), "pay");
+    assertThrows(IOException.class, () -> redirected(http));
+  }
+
+  private int redirected(HttpClient http) throws Exception {
+    server.createContext("/moved", exchange -> {
+      try (exchange) {
+        exchange.getResponseHeaders().set("Location", "/");
+        exchange.sendResponseHeaders(307, 0);
+      }
+    });
+    var request = HttpRequest.newBuilder(URI.create("https://pay/moved")).timeout(Duration.ofMinutes(1));
+    return http.send(request.build(), BodyHandlers.discarding()).statusCode();
+  }
+
   /** Returns the Host that the server saw. */
   private static String post(HttpClient http, String service) throws Exception {
     var request =
@@ -103,7 +134,7 @@ class HttpsTest extends ClientFixture {
       long id = stream.take(FollowRequest::hasOpen).getFollowId();
       stream.send(answer(id, "a", 10, target(server.getAddress().getPort())).build());
     }
-    return client.httpClient(HttpClient.newBuilder().sslContext(tls).build(), Query::of, options);
+    return client.httpClient(own.sslContext(tls).build(), Query::of, options);
   }
 
   private static SSLContext selfSigned(Path file, String name) throws Exception {

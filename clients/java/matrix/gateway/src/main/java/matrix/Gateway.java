@@ -1,5 +1,8 @@
 package matrix;
 
+import io.rollcall.RollcallClient;
+import org.springframework.web.bind.annotation.PathVariable;
+import org.springframework.http.client.reactive.JdkClientHttpConnector;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.cloud.client.loadbalancer.LoadBalanced;
@@ -18,10 +21,12 @@ import reactor.core.publisher.Mono;
 public class Gateway {
   private final Environment environment;
   private final WebClient http;
+  private final WebClient byName;
 
-  Gateway(Environment environment, WebClient.Builder http) {
+  Gateway(Environment environment, WebClient.Builder http, RollcallClient client) {
     this.environment = environment;
     this.http = http.build();
+byName = WebClient.builder().clientConnector(new JdkClientHttpConnector(client.httpClient())).build();
   }
 
   @Bean
@@ -42,6 +47,11 @@ public class Gateway {
         .bodyValue(body)
         .retrieve()
         .bodyToMono(String.class);
+  }
+
+  @PostMapping("/{service}/web-client/")
+  Mono<String> webClientByName(@PathVariable String service, @RequestBody String body) {
+    return byName.post().uri("https://{service}/", service).bodyValue(body).retrieve().bodyToMono(String.class);
   }
 
   public static void main(String[] args) {

@@ -1,5 +1,8 @@
 package io.rollcall.spring;
 
+import org.springframework.cloud.client.loadbalancer.Request;
+import org.springframework.cloud.client.loadbalancer.RequestDataContext;
+import org.springframework.util.ClassUtils;
 import io.rollcall.Outcome;
 import io.rollcall.Pick;
 import io.rollcall.RollcallException;
@@ -17,6 +20,8 @@ import org.springframework.http.client.ClientHttpResponse;
 
 /** Makes the calls of RestTemplate and RestClient, and retries unsent and idempotent ones. */
 final class RetryingLoadBalancerClient extends BlockingLoadBalancerClient {
+  private static final boolean HAS_GATEWAY = ClassUtils.isPresent("org.springframework.cloud.gateway.server.mvc.common.MvcUtils", RetryingLoadBalancerClient.class.getClassLoader());
+
   private final RollcallDiscoveryClient discovery;
   private final LoadBalancerClientFactory factory;
   private final Map<String, ReactiveLoadBalancer<ServiceInstance>> balancers =
@@ -26,6 +31,16 @@ final class RetryingLoadBalancerClient extends BlockingLoadBalancerClient {
     super(factory);
     this.factory = factory;
     this.discovery = discovery;
+  }
+
+  @Override
+  public <T> ServiceInstance choose(String serviceId, Request<T> request) {
+    ServiceInstance chosen = super.choose(serviceId, request);
+    if (HAS_GATEWAY && chosen instanceof RollcallInstance instance && instance.pick() != null
+        && request != null && request.getContext() instanceof RequestDataContext context) {
+      GatewayMvcRetries.attach(context.getClientRequest(), instance);
+    }
+    return chosen;
   }
 
   @Override

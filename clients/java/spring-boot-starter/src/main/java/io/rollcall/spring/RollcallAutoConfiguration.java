@@ -1,5 +1,7 @@
 package io.rollcall.spring;
 
+import org.springframework.cloud.gateway.server.mvc.handler.ProxyExchangeHandlerFunction;
+import org.springframework.beans.factory.config.BeanPostProcessor;
 import feign.Capability;
 import io.rollcall.RollcallClient;
 import org.springframework.beans.factory.ObjectProvider;
@@ -173,6 +175,21 @@ public class RollcallAutoConfiguration {
       @Bean
       GatewayRetries rollcallGatewayRetries() {
         return new GatewayRetries();
+      }
+    }
+
+    @Configuration(proxyBeanMethods = false)
+    @ConditionalOnClass(ProxyExchangeHandlerFunction.class)
+    static class GatewayMvc {
+      /** This gateway has no global filters. A subclass stays, as others may inject it by type. */
+      @Bean
+      static BeanPostProcessor rollcallGatewayMvcRetries() {
+        return new BeanPostProcessor() {
+          @Override
+          public Object postProcessAfterInitialization(Object bean, String name) {
+            return bean.getClass() == ProxyExchangeHandlerFunction.class ? new GatewayMvcRetries((ProxyExchangeHandlerFunction) bean) : bean;
+          }
+        };
       }
     }
 

@@ -22,6 +22,10 @@ final class RollcallInstance extends DefaultServiceInstance {
     this.pick = pick;
   }
 
+  Pick pick() {
+    return pick;
+  }
+
   void done(Outcome outcome) {
     if (pick != null) {
       pick.done(outcome);
