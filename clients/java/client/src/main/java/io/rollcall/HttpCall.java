@@ -1,5 +1,6 @@
 package io.rollcall;
 
+import java.net.URISyntaxException;
 import java.io.IOException;
 import java.net.ConnectException;
 import java.net.URI;
@@ -30,7 +31,7 @@ final class HttpCall<T> {
 
   HttpCall(HttpService service, HttpRequest request, BodyHandler<T> handler) {
     this.service = service;
-    this.request = request;
+    this.request = service.withHostHeader(request);
     this.handler = Objects.requireNonNull(handler, "handler");
   }
 
@@ -119,22 +120,14 @@ final class HttpCall<T> {
 
     HttpRequest request() throws ConnectException {
       URI uri = request.uri();
-      Destination destination = pick.destination();
       String query = uri.getRawQuery() == null ? "" : "?" + uri.getRawQuery();
-      var copy = HttpRequest.newBuilder(request, (name, value) -> true);
-      if (service.options.hostHeader != null) {
-        copy.version(HttpClient.Version.HTTP_1_1).setHeader("Host", service.options.hostHeader);
-      }
-      timeLeft()
-          .ifPresent(
-              left ->
-                  copy.timeout(left.isNegative() || left.isZero() ? Duration.ofMillis(1) : left));
       try {
-        return copy.uri(
-                URI.create(scheme + "://" + destination.authority() + uri.getRawPath() + query))
-            .build();
-      } catch (IllegalArgumentException e) {
-        throw new ConnectException("Java cannot call the address " + destination.authority());
+        return new AttemptRequest(
+            request,
+            new URI(scheme + "://" + pick.authority() + uri.getRawPath() + query).parseServerAuthority(),
+            timeLeft().map(left -> left.isNegative() || left.isZero() ? Duration.ofMillis(1) : left));
+      } catch (URISyntaxException e) {
+        throw new ConnectException("Java cannot call the address " + pick.authority());
       }
     }
 

@@ -1,5 +1,6 @@
 package io.rollcall;
 
+import java.net.http.HttpRequest;
 import java.net.http.HttpClient;
 import java.util.Objects;
 import java.util.Set;
@@ -13,8 +14,7 @@ import java.util.concurrent.ConcurrentHashMap;
 final class HttpService {
   private static final int MAX_ADDRESSES = 10_000;
 
-  final HttpOptions options;
-
+  private final HttpOptions options;
   private final HttpClient delegate;
   private final Query plainQuery;
   private final Query tlsQuery;
@@ -32,6 +32,10 @@ final class HttpService {
 
   Query query(String scheme) {
     return "https".equalsIgnoreCase(scheme) ? tlsQuery : plainQuery;
+  }
+
+  HttpRequest withHostHeader(HttpRequest request) {
+    return options.hostHeader == null ? request : HttpRequest.newBuilder(request, (name, value) -> true).version(HttpClient.Version.HTTP_1_1).setHeader("Host", options.hostHeader).build();
   }
 
   HttpClient client(String scheme, Destination destination) {

@@ -64,6 +64,10 @@ public final class Pick {
     return next(previous == null || !previous.node.authority().equals(node.authority()));
   }
 
+  String authority() {
+    return node.authority();
+  }
+
   private Optional<Pick> next(boolean mayReconnect) {
     List<String> tried = new ArrayList<>();
     for (Pick pick = this; pick != null; pick = pick.previous) {

@@ -50,6 +50,9 @@ final class Resolvers {
   CompletableFuture<Pick> pick(Query query) {
     try {
       Resolver resolver = get(query);
+      if (resolver.hasAnswer()) {
+        return CompletableFuture.completedFuture(resolver.pick());
+      }
       return context.loop().exposed(resolver.ready()).thenApply(ready -> resolver.pick());
     } catch (RollcallException e) {
       return CompletableFuture.failedFuture(e);
