@@ -167,6 +167,9 @@ final class Resolver {
     // Otherwise the file keeps the former cluster's answer, which knows more.
     if (kept.isEmpty()) {
       context.cache().write(request, next.getTargetsCount() == 0 ? null : next);
+      if (next.getTargetsCount() == 0) {
+ context.cache().write(plainRequest(), null);
+}
     }
     return true;
   }

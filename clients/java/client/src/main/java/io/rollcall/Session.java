@@ -30,6 +30,7 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
   private static final long DRAIN_MS = 5_000;
   private static final long RETIRE_MS = DRAIN_MS + 1_000;
   private static final long PING_AGAIN_MS = 200;
+  private static final long METADATA_AGAIN_MS = 2_000;
 
   final CompletableFuture<Void> registered = loop.promise();
   final CompletableFuture<RollcallException> lost = new CompletableFuture<>();
@@ -58,6 +59,8 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
   /** Metadata that the members have yet to confirm, or null. */
   private Map<String, String> newMetadata;
 
+  private boolean metadataPostponed;
+  private boolean writeDropped;
   private boolean open;
   private boolean up;
   private boolean retiring;
@@ -178,9 +181,14 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
       opening = null;
       pending = null;
       sequence = 0;
+      writeDropped = false;
       holding = false;
       earlyNotices.clear();
       writeNext();
+    } else if (error.is("OVERLOADED") && isUpdatingMetadata()) {
+      // A full cluster rejects larger metadata, but accepts the writes that wait behind it.
+      pending = null;
+      writeDropped = true;
     } else if (incarnation == 0 && isFinal(error) && !error.is("SESSION_TAKEN")) {
       reject(error);
     }
@@ -195,6 +203,11 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
               .setAttachment(1)
               .build();
       renewedAt = requestedAt;
+    }
+    if (writeDropped) {
+      writeDropped = false;
+      sequence = opened.getLastSequence();
+      postponeMetadata();
     }
     open = true;
     expectNothing();
@@ -259,6 +272,9 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
         spec.toBuilder()
             .setStatus(
                 up ? InstanceStatus.INSTANCE_STATUS_UP : InstanceStatus.INSTANCE_STATUS_DOWN);
+    if (incarnation != 0 && isMetadataDue()) {
+      wanted.clearMetadata().putAllMetadata(newMetadata);
+    }
     var operation = SessionOperation.newBuilder();
     if (retiring) {
       operation
@@ -270,9 +286,6 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
           .setService(spec.getService())
           .setId(spec.getId());
     } else if (holding) {
-      if (newMetadata != null) {
-        wanted.clearMetadata().putAllMetadata(newMetadata);
-      }
       operation.getUpdateBuilder().setInstance(wanted);
     } else {
       operation
@@ -289,7 +302,24 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
   }
 
   private boolean hasChanges() {
-    return newMetadata != null || up == (spec.getStatus() == InstanceStatus.INSTANCE_STATUS_DOWN);
+    return isMetadataDue() || up == (spec.getStatus() == InstanceStatus.INSTANCE_STATUS_DOWN);
+  }
+
+  private boolean isMetadataDue() {
+    return newMetadata != null && !metadataPostponed;
+  }
+
+  private void postponeMetadata() {
+    metadataPostponed = true;
+    loop.after(METADATA_AGAIN_MS, () -> {
+      metadataPostponed = false;
+      writeNext();
+    });
+  }
+
+  private boolean isUpdatingMetadata() {
+    return pending != null && pending.getOperations(0).hasUpdate()
+        && !pending.getOperations(0).getUpdate().getInstance().getMetadataMap().equals(spec.getMetadataMap());
   }
 
   private boolean writesNewMetadata(SessionOperation operation) {
@@ -348,6 +378,10 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
       // Repeating it would hold back changes of the status.
       Loop.LOG.log(Level.ERROR, "keeping the former metadata: " + error.getMessage());
       newMetadata = null;
+      writeNext();
+    } else if (operation.hasRegister() && isMetadataDue() && !isTemporary && !error.isRetryable()) {
+      // The new metadata may be the cause, and must not keep the instance unregistered.
+      postponeMetadata();
       writeNext();
     } else {
       fail(error);
