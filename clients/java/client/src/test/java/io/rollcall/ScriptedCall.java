@@ -62,7 +62,7 @@ public final class ScriptedCall<Q, R> extends ServerCall.Listener<Q> {
     }
   }
 
-  void fail(com.google.rpc.Status status) {
+  public void fail(com.google.rpc.Status status) {
     var error = StatusProto.toStatusRuntimeException(status);
     close(error.getStatus(), error.getTrailers());
   }

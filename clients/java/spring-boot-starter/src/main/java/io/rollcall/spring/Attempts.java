@@ -1,5 +1,6 @@
 package io.rollcall.spring;
 
+import java.util.regex.Pattern;
 import io.rollcall.Outcome;
 import io.rollcall.Pick;
 import java.net.URI;
@@ -15,12 +16,22 @@ import reactor.util.retry.Retry;
 final class Attempts {
   static final ThreadLocal<Attempts> BLOCKING = new ThreadLocal<>();
 
+  private static final Pattern HOST = Pattern.compile("//(?:[^/?#@]*@)?([^/?#:]*)");
+
+  private final String host;
   private final boolean secure;
   private volatile Pick current;
   private volatile Pick planned;
 
   Attempts(String url) {
+    var found = HOST.matcher(url);
+    host = found.find() ? found.group(1) : "";
     secure = url.startsWith("https:");
+  }
+
+  /** Calls that a filter makes to other services have the same context. */
+  boolean isFor(String service) {
+    return host.equalsIgnoreCase(service);
   }
 
   Mono<Pick> next(RollcallDiscoveryClient discovery, String service) {

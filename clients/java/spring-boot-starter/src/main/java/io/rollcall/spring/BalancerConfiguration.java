@@ -1,5 +1,10 @@
 package io.rollcall.spring;
 
+import java.util.List;
+import org.springframework.context.ApplicationContext;
+import org.springframework.beans.factory.BeanFactoryUtils;
+import org.springframework.cloud.client.discovery.DiscoveryClient;
+import org.springframework.cloud.client.discovery.ReactiveDiscoveryClient;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
@@ -29,11 +34,9 @@ class BalancerConfiguration {
     Environment environment = context.getEnvironment();
     String service = environment.getRequiredProperty(LoadBalancerClientFactory.PROPERTY_NAME);
     String policy =
-        environment.getProperty(
-            "spring.cloud.loadbalancer.clients." + service + ".configurations",
-            environment.getProperty("spring.cloud.loadbalancer.configurations", "default"));
+policyOf(environment, service);
     boolean replaced = REPLACED_POLICIES.contains(policy);
-    if (hasCustomSupplier(context.getBeanFactory()) || !replaced && !"default".equals(policy)) {
+    if (hasCustomSupplier(context.getBeanFactory()) || hasBean(context.getParent(), ServiceInstanceListSupplier.class) || !replaced && !"default".equals(policy)) {
       Log.warn(
           "calls to "
               + service
@@ -56,6 +59,37 @@ class BalancerConfiguration {
         simple == null || simple.getInstances(service).isEmpty()
             ? null
             : new StaticInstances(discovery, service, () -> simple.getInstances(service)));
+  }
+
+  /** Returns whether the main context has nothing that could affect the service's balancer. */
+  static boolean isDefault(ApplicationContext main, LoadBalancerClientFactory factory, String service) {
+    var simple = main.getBeanProvider(SimpleDiscoveryClient.class).getIfUnique();
+    return "default".equals(policyOf(main.getEnvironment(), service))
+        && (simple == null || simple.getInstances(service).isEmpty())
+        && !hasBean(main, ServiceInstanceListSupplier.class)
+        && !hasBean(main, ReactorLoadBalancer.class)
+        && factory.getConfigurations().values().stream()
+            .filter(client -> client.getName().equals(service) || client.getName().startsWith("default."))
+            .flatMap(client -> Stream.of(client.getConfiguration()))
+            .allMatch(BalancerConfiguration.class::equals);
+  }
+
+  /** Returns the names of the discovery clients whose instances get no calls. */
+  static List<String> unusedSources(ApplicationContext main) {
+    return Stream.of(DiscoveryClient.class, ReactiveDiscoveryClient.class)
+        .flatMap(type -> Stream.of(main.getBeanNamesForType(type)))
+        .filter(name -> !name.matches("(?:rollcall|simple|composite|reactiveComposite)(?:Reactive)?DiscoveryClient"))
+        .toList();
+  }
+
+  private static String policyOf(Environment environment, String service) {
+    return         environment.getProperty(
+            "spring.cloud.loadbalancer.clients." + service + ".configurations",
+            environment.getProperty("spring.cloud.loadbalancer.configurations", "default"));
+  }
+
+  private static boolean hasBean(ApplicationContext context, Class<?> type) {
+    return BeanFactoryUtils.beanNamesForTypeIncludingAncestors(context, type).length > 0;
   }
 
   private static boolean hasCustomSupplier(ConfigurableListableBeanFactory beans) {

@@ -4,7 +4,7 @@ import io.rollcall.Query;
 import io.rollcall.RollcallClient;
 import io.rollcall.RollcallException;
 import io.rollcall.Watch;
-import java.util.LinkedHashMap;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -30,13 +30,15 @@ final class Catalog implements AutoCloseable {
   /** One thread may wait for the members while the other publishes. */
   private final ScheduledThreadPoolExecutor threads;
 
-  private final Map<Query, Watch> watches = new LinkedHashMap<>(16, 0.75f, true);
+  private final Map<Query, Watch> watches = new HashMap<>();
   private final CompletableFuture<Void> polled = new CompletableFuture<>();
   private final AtomicBoolean polling = new AtomicBoolean();
   private final AtomicBoolean announcing = new AtomicBoolean();
   private final AtomicLong heartbeats = new AtomicLong();
   private volatile List<String> services = List.of();
+  private volatile RollcallException rejection;
   private boolean failing;
+  private boolean overflowed;
 
   Catalog(RollcallClient client, ApplicationEventPublisher events) {
     this.client = client;
@@ -46,19 +48,32 @@ final class Catalog implements AutoCloseable {
     threads = new ScheduledThreadPoolExecutor(2, factory, new ThreadPoolExecutor.DiscardPolicy());
   }
 
-  /** Completes with the last known names once the first poll has ended, even in a failure. */
+  /** Completes with the last known names after the first poll. Only a rejection without names fails it. */
   CompletableFuture<List<String>> lastServices() {
     if (!polling.getAndSet(true)) {
       threads.scheduleWithFixedDelay(this::poll, 0, POLL_SECONDS, TimeUnit.SECONDS);
     }
-    return polled.thenApply(any -> services);
+    return polled.thenApply(any -> {
+ RollcallException error = rejection;
+ if (error != null && services.isEmpty()) {
+ throw error;
+ }
+ return services;
+});
   }
 
+  /** Evicting a watch would never end: listeners list again, and each new watch announces. */
   synchronized void watch(Query query) {
-    watches.computeIfAbsent(query, key -> client.watch(key, instances -> announce()));
-    if (watches.size() > MAX_WATCHES) {
-      watches.remove(watches.keySet().iterator().next()).close();
+    if (watches.size() < MAX_WATCHES) {
+      watches.computeIfAbsent(query, key -> client.watch(key, instances -> announce()));
+    } else if (!overflowed && !watches.containsKey(query)) {
+      overflowed = true;
+      threads.scheduleWithFixedDelay(this::announce, POLL_SECONDS, POLL_SECONDS, TimeUnit.SECONDS);
     }
+  }
+
+  synchronized boolean isWatching(Query query) {
+    return watches.containsKey(query);
   }
 
   @Override
@@ -73,6 +88,7 @@ final class Catalog implements AutoCloseable {
       List<String> former = services;
       services = List.copyOf(client.services());
       failing = false;
+rejection = null;
       if (!services.equals(former)) {
         announce();
       }
@@ -81,6 +97,7 @@ final class Catalog implements AutoCloseable {
         Log.warn("keeping the last list of services: " + e.getMessage());
       }
       failing = true;
+rejection = e.isRetryable() || threads.isShutdown() ? null : e;
     } finally {
       polled.complete(null);
     }

@@ -1,5 +1,7 @@
 package io.rollcall.spring;
 
+import org.springframework.context.ApplicationContext;
+import java.util.function.BooleanSupplier;
 import org.springframework.cloud.client.loadbalancer.Request;
 import org.springframework.cloud.client.loadbalancer.RequestDataContext;
 import org.springframework.util.ClassUtils;
@@ -24,13 +26,16 @@ final class RetryingLoadBalancerClient extends BlockingLoadBalancerClient {
 
   private final RollcallDiscoveryClient discovery;
   private final LoadBalancerClientFactory factory;
-  private final Map<String, ReactiveLoadBalancer<ServiceInstance>> balancers =
+  private final ApplicationContext application;
+  private final ThreadLocal<Boolean> creatingBalancer = new ThreadLocal<>();
+  private final Map<String, BooleanSupplier> onlyRollcall =
       new ConcurrentHashMap<>();
 
-  RetryingLoadBalancerClient(LoadBalancerClientFactory factory, RollcallDiscoveryClient discovery) {
+  RetryingLoadBalancerClient(LoadBalancerClientFactory factory, RollcallDiscoveryClient discovery, ApplicationContext application) {
     super(factory);
     this.factory = factory;
     this.discovery = discovery;
+this.application = application;
   }
 
   @Override
@@ -79,9 +84,28 @@ final class RetryingLoadBalancerClient extends BlockingLoadBalancerClient {
   }
 
   private boolean usesOnlyRollcall(String serviceId) {
-    return balancers.computeIfAbsent(serviceId, factory::getInstance)
-            instanceof RollcallLoadBalancer balancer
-        && balancer.usesOnlyRollcall();
+    BooleanSupplier known = onlyRollcall.get(serviceId);
+    if (known == null) {
+      if (creatingBalancer.get() != null) {
+        return true;
+      }
+      known = inspectBalancer(serviceId);
+      onlyRollcall.put(serviceId, known);
+    }
+    return known.getAsBoolean();
+  }
+
+  /** A balancer's child context notifies the application's listeners, which may call the service. */
+  private BooleanSupplier inspectBalancer(String serviceId) {
+    if (BalancerConfiguration.isDefault(application, factory, serviceId)) {
+      return () -> true;
+    }
+    creatingBalancer.set(true);
+    try {
+      return factory.getInstance(serviceId) instanceof RollcallLoadBalancer balancer ? balancer::usesOnlyRollcall : () -> false;
+    } finally {
+      creatingBalancer.remove();
+    }
   }
 
   private Pick firstPick(String serviceId, boolean secure) throws IOException {

@@ -120,8 +120,11 @@ public class RollcallAutoConfiguration {
     @ConditionalOnMissingBean
     @ConditionalOnBean(LoadBalancerClientFactory.class)
     LoadBalancerClient rollcallLoadBalancerClient(
-        LoadBalancerClientFactory factory, RollcallDiscoveryClient discovery) {
-      return new RetryingLoadBalancerClient(factory, discovery);
+        LoadBalancerClientFactory factory, RollcallDiscoveryClient discovery, ApplicationContext context) {
+      for (String name : BalancerConfiguration.unusedSources(context)) {
+        Log.warn("calls ignore the instances of " + name + ", unless a ServiceInstanceListSupplier lists them");
+      }
+      return new RetryingLoadBalancerClient(factory, discovery, context);
     }
 
     @Configuration(proxyBeanMethods = false)

@@ -1,5 +1,7 @@
 package io.rollcall.spring;
 
+import io.rollcall.RollcallException;
+import java.util.concurrent.CompletionException;
 import io.rollcall.Destination;
 import io.rollcall.Pick;
 import io.rollcall.Query;
@@ -40,7 +42,11 @@ final class RollcallDiscoveryClient implements DiscoveryClient {
 
   @Override
   public List<String> getServices() {
-    return new ArrayList<>(catalog.lastServices().join());
+    try {
+return new ArrayList<>(catalog.lastServices().join());
+} catch (CompletionException e) {
+throw e.getCause() instanceof RollcallException rejection ? rejection : e;
+}
   }
 
   /** The application's health must not wait for the members. */

@@ -58,7 +58,7 @@ final class RollcallLoadBalancer
     return Mono.deferContextual(
             context -> {
               Attempts attempts = context.getOrDefault(Attempts.class, blocking);
-              return attempts == null
+              return attempts == null || !attempts.isFor(service)
                   ? Mono.fromFuture(discovery.pickAsync(service, false))
                   : attempts.next(discovery, service);
             })

@@ -1,5 +1,14 @@
 package io.rollcall.spring;
 
+import java.net.ConnectException;
+import java.util.ArrayList;
+import org.springframework.cloud.client.discovery.DiscoveryClient;
+import org.springframework.cloud.client.discovery.composite.CompositeDiscoveryClient;
+import org.springframework.context.support.GenericApplicationContext;
+import org.springframework.context.event.EventListener;
+import org.springframework.context.event.ContextRefreshedEvent;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import java.net.http.HttpConnectTimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.springframework.http.client.SimpleClientHttpRequestFactory;
@@ -35,6 +44,37 @@ import reactor.core.publisher.Mono;
 
 @SuppressWarnings("removal") // Many applications still use RestTemplate.
 class LoadBalancingTest extends StarterFixture {
+  @Test
+void obeysASupplierOfTheMainContextAndFindsUnusedSources() {
+ context = scripted().sources(CustomSupplier.class).initializers((GenericApplicationContext beans) -> beans.registerBean("other", DiscoveryClient.class, () -> new CompositeDiscoveryClient(new ArrayList<>()))).run();
+ var balancer = context.getBean(LoadBalancerClient.class);
+ assertEquals(99, result(background(() -> balancer.choose("custom"))).getPort());
+ assertEquals(List.of("other"), BalancerConfiguration.unusedSources(context));
+}
+
+@ParameterizedTest
+@CsvSource({"default,1", "weighted,2"})
+void letsARefreshListenerCall(String policy, int calls) throws IOException {
+ var application = scripted("spring.cloud.loadbalancer.configurations=" + policy).sources(WarmUp.class);
+ var started = background(application::run);
+ member.resolve(member.backend(200));
+ context = result(started);
+ assertEquals(calls, member.arrivals().size());
+}
+
+@Test
+void keepsAttemptsFromCallsToOtherServices() {
+ try (var client = ScriptedMember.scriptedClient(address)) {
+  var discovery = new RollcallDiscoveryClient(client, Query::of, null);
+  var balancer = new RollcallLoadBalancer(discovery, "web", null);
+  var attempts = new Attempts("lb://other");
+  var nested = attempts.retrying(balancer::choose, error -> true).toFuture();
+  member.resolve(target(81), target(82));
+  result(nested);
+  assertFalse(attempts.planRetry(new ConnectException()));
+ }
+}
+
   @Test
 void connectsTwiceToTheLastInstance() throws IOException {
   context = withScriptedClient();
@@ -183,6 +223,13 @@ void connectsTwiceToTheLastInstance() throws IOException {
       name = "custom",
       configuration = CustomSupplier.class)
   static class CustomClient {}
+
+  static class WarmUp {
+    @EventListener
+    void call(ContextRefreshedEvent event) {
+      event.getApplicationContext().getBean(RestTemplate.class).getForObject("http://web/", String.class);
+    }
+  }
 
   static class CustomSupplier {
     @Bean

@@ -1,5 +1,10 @@
 package io.rollcall.spring;
 
+import com.google.rpc.Status;
+import com.google.rpc.Code;
+import io.rollcall.RollcallException;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static io.rollcall.ScriptedMember.apply;
 import static io.rollcall.ScriptedMember.background;
 import static io.rollcall.ScriptedMember.eventually;
@@ -31,6 +36,33 @@ import org.springframework.cloud.client.discovery.DiscoveryClient;
 import org.springframework.context.support.GenericApplicationContext;
 
 class RegistrationTest extends StarterFixture {
+  @Test
+void leavesAFixedIdAloneInATest() {
+ context = withScriptedClient("local.server.port=8080", "rollcall.id=front-1", "org.springframework.boot.test.context.SpringBootTestContextBootstrapper=true");
+ assertTrue(context.getBean(RollcallRegistration.class).active().isEmpty());
+}
+
+@Test
+void keepsItsWatchesAtTheLimit() {
+ try (var client = ScriptedMember.scriptedClient(address); var catalog = new Catalog(client, event -> {})) {
+  for (int i = 0; i <= 500; i++) {
+   catalog.watch(Query.of("web" + i));
+  }
+  assertTrue(catalog.isWatching(Query.of("web0")));
+  assertFalse(catalog.isWatching(Query.of("web500")));
+ }
+}
+
+@Test
+void reportsARejectedListOfServices() {
+ try (var client = ScriptedMember.scriptedClient(address); var catalog = new Catalog(client, event -> {})) {
+  catalog.lastServices();
+  var denied = Status.newBuilder().setCode(Code.PERMISSION_DENIED_VALUE);
+  member.next(RegistryGrpc.getListServicesMethod()).fail(denied.build());
+  assertThrows(RollcallException.class, new RollcallDiscoveryClient(client, Query::of, catalog)::getServices);
+ }
+}
+
   @Test
   void registersChangesItsStatusAndRetires() {
     var runner = new CompletableFuture<Void>();
