@@ -1,9 +1,9 @@
 package io.rollcall;
 
-import java.net.URISyntaxException;
 import java.io.IOException;
 import java.net.ConnectException;
 import java.net.URI;
+import java.net.URISyntaxException;
 import java.net.http.HttpClient;
 import java.net.http.HttpConnectTimeoutException;
 import java.net.http.HttpRequest;
@@ -124,8 +124,10 @@ final class HttpCall<T> {
       try {
         return new AttemptRequest(
             request,
-            new URI(scheme + "://" + pick.authority() + uri.getRawPath() + query).parseServerAuthority(),
-            timeLeft().map(left -> left.isNegative() || left.isZero() ? Duration.ofMillis(1) : left));
+            new URI(scheme + "://" + pick.authority() + uri.getRawPath() + query)
+                .parseServerAuthority(),
+            timeLeft()
+                .map(left -> left.isNegative() || left.isZero() ? Duration.ofMillis(1) : left));
       } catch (URISyntaxException e) {
         throw new ConnectException("Java cannot call the address " + pick.authority());
       }

@@ -1,7 +1,7 @@
 package io.rollcall;
 
-import java.net.http.HttpRequest;
 import java.net.http.HttpClient;
+import java.net.http.HttpRequest;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -35,7 +35,12 @@ final class HttpService {
   }
 
   HttpRequest withHostHeader(HttpRequest request) {
-    return options.hostHeader == null ? request : HttpRequest.newBuilder(request, (name, value) -> true).version(HttpClient.Version.HTTP_1_1).setHeader("Host", options.hostHeader).build();
+    return options.hostHeader == null
+        ? request
+        : HttpRequest.newBuilder(request, (name, value) -> true)
+            .version(HttpClient.Version.HTTP_1_1)
+            .setHeader("Host", options.hostHeader)
+            .build();
   }
 
   HttpClient client(String scheme, Destination destination) {

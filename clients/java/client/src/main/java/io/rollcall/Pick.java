@@ -76,7 +76,9 @@ public final class Pick {
     return tried.size() >= MAX_ATTEMPTS
         ? Optional.empty()
         : Optional.ofNullable(resolver.balancer().retry(node, Set.copyOf(tried)))
-            .or(() -> Optional.ofNullable(mayReconnect ? resolver.balancer().reconnect(node) : null))
+            .or(
+                () ->
+                    Optional.ofNullable(mayReconnect ? resolver.balancer().reconnect(node) : null))
             .map(next -> new Pick(resolver, next, this));
   }
 }

@@ -38,14 +38,22 @@ final class RedactingLoggers extends InternalLoggerFactory {
   }
 
   private static InternalLogger redacting(InternalLogger logger) {
-    return (InternalLogger) Proxy.newProxyInstance(InternalLogger.class.getClassLoader(), new Class<?>[] {InternalLogger.class},
-        (proxy, method, arguments) -> method.invoke(logger, "log".equals(method.getName()) ? (Object[]) redacted(arguments) : arguments));
+    return (InternalLogger)
+        Proxy.newProxyInstance(
+            InternalLogger.class.getClassLoader(),
+            new Class<?>[] {InternalLogger.class},
+            (proxy, method, arguments) ->
+                method.invoke(
+                    logger,
+                    "log".equals(method.getName()) ? (Object[]) redacted(arguments) : arguments));
   }
 
   private static Object redacted(Object value) {
     if (value instanceof Object[] values) {
       return Stream.of(values).map(RedactingLoggers::redacted).toArray();
     }
-    return value instanceof Http2Headers ? value.toString().replaceAll("Bearer \\S+([,\\]])", "Bearer (hidden)$1") : value;
+    return value instanceof Http2Headers
+        ? value.toString().replaceAll("Bearer \\S+([,\\]])", "Bearer (hidden)$1")
+        : value;
   }
 }

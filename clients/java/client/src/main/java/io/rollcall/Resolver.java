@@ -168,8 +168,8 @@ final class Resolver {
     if (kept.isEmpty()) {
       context.cache().write(request, next.getTargetsCount() == 0 ? null : next);
       if (next.getTargetsCount() == 0) {
- context.cache().write(plainRequest(), null);
-}
+        context.cache().write(plainRequest(), null);
+      }
     }
     return true;
   }

@@ -311,15 +311,23 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
 
   private void postponeMetadata() {
     metadataPostponed = true;
-    loop.after(METADATA_AGAIN_MS, () -> {
-      metadataPostponed = false;
-      writeNext();
-    });
+    loop.after(
+        METADATA_AGAIN_MS,
+        () -> {
+          metadataPostponed = false;
+          writeNext();
+        });
   }
 
   private boolean isUpdatingMetadata() {
-    return pending != null && pending.getOperations(0).hasUpdate()
-        && !pending.getOperations(0).getUpdate().getInstance().getMetadataMap().equals(spec.getMetadataMap());
+    return pending != null
+        && pending.getOperations(0).hasUpdate()
+        && !pending
+            .getOperations(0)
+            .getUpdate()
+            .getInstance()
+            .getMetadataMap()
+            .equals(spec.getMetadataMap());
   }
 
   private boolean writesNewMetadata(SessionOperation operation) {

@@ -1,9 +1,5 @@
 package io.rollcall;
 
-import java.net.CookieManager;
-import java.util.Map;
-import java.net.http.HttpConnectTimeoutException;
-import java.util.concurrent.atomic.AtomicInteger;
 import static io.rollcall.ScriptedMember.background;
 import static io.rollcall.ScriptedMember.result;
 import static io.rollcall.ScriptedMember.target;
@@ -20,9 +16,17 @@ import io.grpc.InsecureChannelCredentials;
 import io.grpc.InsecureServerCredentials;
 import io.grpc.NameResolverRegistry;
 import io.grpc.stub.ClientCalls;
+import io.opentelemetry.api.common.AttributeKey;
+import io.opentelemetry.instrumentation.javahttpclient.JavaHttpClientTelemetry;
+import io.opentelemetry.sdk.OpenTelemetrySdk;
+import io.opentelemetry.sdk.testing.exporter.InMemorySpanExporter;
+import io.opentelemetry.sdk.trace.SdkTracerProvider;
+import io.opentelemetry.sdk.trace.export.SimpleSpanProcessor;
 import java.io.IOException;
+import java.net.CookieManager;
 import java.net.URI;
 import java.net.http.HttpClient;
+import java.net.http.HttpConnectTimeoutException;
 import java.net.http.HttpRequest;
 import java.net.http.HttpRequest.BodyPublishers;
 import java.net.http.HttpResponse;
@@ -30,8 +34,10 @@ import java.net.http.HttpResponse.BodyHandlers;
 import java.net.http.HttpTimeoutException;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -57,26 +63,42 @@ class CallsTest extends ClientFixture {
   }
 
   @Test
-void connectsTwiceToTheLastInstance() throws IOException {
-  var attempts = new AtomicInteger();
-  // The JDK asks for cookies once in each attempt, before it connects.
-  var losing = new CookieManager() {
-    @Override
-    public Map<String, List<String>> get(URI uri, Map<String, List<String>> headers) throws IOException {
-      if (attempts.incrementAndGet() <= 3) {
-        throw new HttpConnectTimeoutException("lost SYN");
-      }
-      return Map.of();
+  void aTracingWrapperRecordsTheServiceAndThePath() throws Exception {
+    client.pickAsync(WEB.prefer("http", "https"));
+    member.resolve(member.backend(200));
+    var spans = InMemorySpanExporter.create();
+    var tracers = SdkTracerProvider.builder().addSpanProcessor(SimpleSpanProcessor.create(spans));
+    try (var telemetry = OpenTelemetrySdk.builder().setTracerProvider(tracers.build()).build()) {
+      var http = JavaHttpClientTelemetry.create(telemetry).newHttpClient(client.httpClient(HTTP, Query::of));
+      http.send(request("GET").build(), BodyHandlers.discarding());
+      var attributes = spans.getFinishedSpanItems().get(0).getAttributes();
+      assertEquals("http://web/a%2Fb?q=%26", attributes.get(AttributeKey.stringKey("url.full")));
     }
-  };
-  var http = client.httpClient(HttpClient.newBuilder().cookieHandler(losing).build(), Query::of);
-  var post = request("POST").build();
-  var failing = http.sendAsync(post, BodyHandlers.ofString());
-  member.resolve(member.backend(200));
-  assertThrows(CompletionException.class, () -> result(failing));
-  assertEquals(2, attempts.get());
-  assertEquals("body 200", result(http.sendAsync(post, BodyHandlers.ofString())).body());
-}
+  }
+
+  @Test
+  void connectsTwiceToTheLastInstance() throws IOException {
+    var attempts = new AtomicInteger();
+    // The JDK asks for cookies once in each attempt, before it connects.
+    var losing =
+        new CookieManager() {
+          @Override
+          public Map<String, List<String>> get(URI uri, Map<String, List<String>> headers)
+              throws IOException {
+            if (attempts.incrementAndGet() <= 3) {
+              throw new HttpConnectTimeoutException("lost SYN");
+            }
+            return Map.of();
+          }
+        };
+    var http = client.httpClient(HttpClient.newBuilder().cookieHandler(losing).build(), Query::of);
+    var post = request("POST").build();
+    var failing = http.sendAsync(post, BodyHandlers.ofString());
+    member.resolve(member.backend(200));
+    assertThrows(CompletionException.class, () -> result(failing));
+    assertEquals(2, attempts.get());
+    assertEquals("body 200", result(http.sendAsync(post, BodyHandlers.ofString())).body());
+  }
 
   @Test
   void retriesAPostOnlyUntilItIsSent() throws IOException {

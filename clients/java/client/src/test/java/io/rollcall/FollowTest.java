@@ -31,16 +31,16 @@ class FollowTest extends ClientFixture {
   private long id;
 
   @Test
-void removesTheFallbackCacheFileAfterAnEmptyAnswer() {
-  restart(builder.cacheDirectory(directory));
-  follow();
-  restart(builder);
-  assertEquals(1, directory.toFile().list().length);
-  client.pickAsync(WEB.withMetadata());
-  member.resolve();
-  client.close();
-  assertEquals(0, directory.toFile().list().length);
-}
+  void removesTheFallbackCacheFileAfterAnEmptyAnswer() {
+    restart(builder.cacheDirectory(directory));
+    follow();
+    restart(builder);
+    assertEquals(1, directory.toFile().list().length);
+    client.pickAsync(WEB.withMetadata());
+    member.resolve();
+    client.close();
+    assertEquals(0, directory.toFile().list().length);
+  }
 
   @Test
   void acknowledgesAnAnswerThatIsInForce() {

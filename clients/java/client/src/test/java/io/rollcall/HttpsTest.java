@@ -92,13 +92,16 @@ class HttpsTest extends ClientFixture {
   }
 
   private int redirected(HttpClient http) throws Exception {
-    server.createContext("/moved", exchange -> {
-      try (exchange) {
-        exchange.getResponseHeaders().set("Location", "/");
-        exchange.sendResponseHeaders(307, 0);
-      }
-    });
-    var request = HttpRequest.newBuilder(URI.create("https://pay/moved")).timeout(Duration.ofMinutes(1));
+    server.createContext(
+        "/moved",
+        exchange -> {
+          try (exchange) {
+            exchange.getResponseHeaders().set("Location", "/");
+            exchange.sendResponseHeaders(307, 0);
+          }
+        });
+    var request =
+        HttpRequest.newBuilder(URI.create("https://pay/moved")).timeout(Duration.ofMinutes(1));
     return http.send(request.build(), BodyHandlers.discarding()).statusCode();
   }
 

@@ -42,36 +42,36 @@ class SessionTest extends ClientFixture {
   }
 
   @Test
-void postponesMetadataWhileTheClusterIsFull() {
-  register();
-  registration.setMetadata(Map.of("role", "large"));
-  stream.take(SessionRequest::hasWrite);
-  registration.setUp(false);
-  stream.fail(error(Status.RESOURCE_EXHAUSTED, "OVERLOADED"));
-  moved();
-  var resumed = opened(7).toBuilder();
-  resumed.getOpenedBuilder().setLastSequence(1);
-  stream.send(resumed.build());
-  var down = apply(stream, incarnation(5)).getUpdate().getInstance();
-  assertEquals(InstanceStatus.INSTANCE_STATUS_DOWN, down.getStatus());
-  assertEquals(Map.of(), down.getMetadataMap());
-  clock.advance(2_000);
-  var again = stream.take(SessionRequest::hasWrite).getWrite();
-  assertEquals(3, again.getSequence());
-  assertTrue(again.getOperations(0).getUpdate().getInstance().containsMetadata("role"));
-}
+  void postponesMetadataWhileTheClusterIsFull() {
+    register();
+    registration.setMetadata(Map.of("role", "large"));
+    stream.take(SessionRequest::hasWrite);
+    registration.setUp(false);
+    stream.fail(error(Status.RESOURCE_EXHAUSTED, "OVERLOADED"));
+    moved();
+    var resumed = opened(7).toBuilder();
+    resumed.getOpenedBuilder().setLastSequence(1);
+    stream.send(resumed.build());
+    var down = apply(stream, incarnation(5)).getUpdate().getInstance();
+    assertEquals(InstanceStatus.INSTANCE_STATUS_DOWN, down.getStatus());
+    assertEquals(Map.of(), down.getMetadataMap());
+    clock.advance(2_000);
+    var again = stream.take(SessionRequest::hasWrite).getWrite();
+    assertEquals(3, again.getSequence());
+    assertTrue(again.getOperations(0).getUpdate().getInstance().containsMetadata("role"));
+  }
 
-@Test
-void restoresWithTheLatestMetadataUnlessRejected() {
-  register();
-  registration.setMetadata(Map.of("role", "standby"));
-  stream.fail(error(Status.NOT_FOUND, "UNKNOWN_SESSION"));
-  stream = member.next(RegistryGrpc.getSessionMethod());
-  stream.send(opened(8));
-  assertTrue(apply(stream, refused(DENIED)).getRegister().getInstance().containsMetadata("role"));
-  assertEquals(0, apply(stream, incarnation(9)).getRegister().getInstance().getMetadataCount());
-  eventually(() -> registration.incarnation() == 9);
-}
+  @Test
+  void restoresWithTheLatestMetadataUnlessRejected() {
+    register();
+    registration.setMetadata(Map.of("role", "standby"));
+    stream.fail(error(Status.NOT_FOUND, "UNKNOWN_SESSION"));
+    stream = member.next(RegistryGrpc.getSessionMethod());
+    stream.send(opened(8));
+    assertTrue(apply(stream, refused(DENIED)).getRegister().getInstance().containsMetadata("role"));
+    assertEquals(0, apply(stream, incarnation(9)).getRegister().getInstance().getMetadataCount());
+    eventually(() -> registration.incarnation() == 9);
+  }
 
   @Test
   void repeatsALostOpenAndALostWrite() {

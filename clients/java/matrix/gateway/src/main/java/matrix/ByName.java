@@ -1,5 +1,6 @@
 package matrix;
 
+import io.netty.handler.ssl.SslContext;
 import io.netty.handler.ssl.SslContextBuilder;
 import java.util.HashMap;
 import java.util.List;
@@ -14,7 +15,6 @@ import org.springframework.cloud.gateway.route.Route;
 import org.springframework.stereotype.Component;
 import org.springframework.web.server.ServerWebExchange;
 import reactor.netty.http.client.HttpClient;
-import io.netty.handler.ssl.SslContext;
 
 /** The guide's recipe for HTTPS with the gateway. */
 @Component
@@ -22,7 +22,11 @@ class ByName extends NettyRoutingFilter {
   // A shared context would let one service resume the TLS sessions of another.
   private final Map<String, SslContext> contexts = new HashMap<>();
 
-  ByName(HttpClient http, ObjectProvider<List<HttpHeadersFilter>> filters, HttpClientProperties options) throws SSLException {
+  ByName(
+      HttpClient http,
+      ObjectProvider<List<HttpHeadersFilter>> filters,
+      HttpClientProperties options)
+      throws SSLException {
     super(http, filters, options);
     for (String name : List.of("pay", "billing")) {
       contexts.put(name, SslContextBuilder.forClient().build());
@@ -38,6 +42,8 @@ class ByName extends NettyRoutingFilter {
   protected HttpClient getHttpClient(Route route, ServerWebExchange exchange) {
     var http = super.getHttpClient(route, exchange);
     var name = route.getUri().getHost();
-    return contexts.containsKey(name) ? http.secure(tls -> tls.sslContext(contexts.get(name)).serverNames(new SNIHostName(name))) : http;
+    return contexts.containsKey(name)
+        ? http.secure(tls -> tls.sslContext(contexts.get(name)).serverNames(new SNIHostName(name)))
+        : http;
   }
 }

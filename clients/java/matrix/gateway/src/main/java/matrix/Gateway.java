@@ -1,14 +1,14 @@
 package matrix;
 
 import io.rollcall.RollcallClient;
-import org.springframework.web.bind.annotation.PathVariable;
-import org.springframework.http.client.reactive.JdkClientHttpConnector;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.cloud.client.loadbalancer.LoadBalanced;
 import org.springframework.context.annotation.Bean;
 import org.springframework.core.env.Environment;
+import org.springframework.http.client.reactive.JdkClientHttpConnector;
 import org.springframework.web.bind.annotation.GetMapping;
+import org.springframework.web.bind.annotation.PathVariable;
 import org.springframework.web.bind.annotation.PostMapping;
 import org.springframework.web.bind.annotation.RequestBody;
 import org.springframework.web.bind.annotation.RestController;
@@ -26,7 +26,10 @@ public class Gateway {
   Gateway(Environment environment, WebClient.Builder http, RollcallClient client) {
     this.environment = environment;
     this.http = http.build();
-byName = WebClient.builder().clientConnector(new JdkClientHttpConnector(client.httpClient())).build();
+    byName =
+        WebClient.builder()
+            .clientConnector(new JdkClientHttpConnector(client.httpClient()))
+            .build();
   }
 
   @Bean
@@ -51,7 +54,12 @@ byName = WebClient.builder().clientConnector(new JdkClientHttpConnector(client.h
 
   @PostMapping("/{service}/web-client/")
   Mono<String> webClientByName(@PathVariable String service, @RequestBody String body) {
-    return byName.post().uri("https://{service}/", service).bodyValue(body).retrieve().bodyToMono(String.class);
+    return byName
+        .post()
+        .uri("https://{service}/", service)
+        .bodyValue(body)
+        .retrieve()
+        .bodyToMono(String.class);
   }
 
   public static void main(String[] args) {

@@ -1,21 +1,34 @@
 package matrix;
 
 import feign.Client;
-import feign.Request;
-import feign.http2client.Http2Client;
+import feign.Response;
 import io.rollcall.RollcallClient;
-import java.time.Duration;
+import java.net.URI;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.List;
 import org.springframework.context.annotation.Bean;
+import org.springframework.http.HttpMethod;
+import org.springframework.http.client.JdkClientHttpRequestFactory;
 
 /** The guide's recipe for HTTPS with Feign. */
 class ByName {
   @Bean
   Client feignClient(RollcallClient client) {
-    var http = new Http2Client(client.httpClient());
     return (request, options) -> {
-      var readTimeout = Duration.ofMillis(options.readTimeoutMillis());
-      // With another connect timeout or with redirects, Feign would replace the client.
-      return http.execute(request, new Request.Options(Duration.ofSeconds(1), readTimeout, false));
+      var factory = new JdkClientHttpRequestFactory(client.httpClient());
+      factory.setReadTimeout(options.readTimeoutMillis());
+      var method = HttpMethod.valueOf(request.httpMethod().name());
+      var call = factory.createRequest(URI.create(request.url()), method);
+      request.headers().forEach((name, values) -> call.getHeaders().put(name, List.copyOf(values)));
+      if (request.body() != null) {
+        call.getBody().write(request.body());
+      }
+      var response = call.execute();
+      var headers = new HashMap<String, Collection<String>>();
+      response.getHeaders().forEach(headers::put);
+      var result = Response.builder().request(request).status(response.getStatusCode().value());
+      return result.headers(headers).body(response.getBody(), null).build();
     };
   }
 }

@@ -1,9 +1,7 @@
 package matrix;
 
-import java.net.URI;
 import io.rollcall.RollcallClient;
-import org.springframework.web.bind.annotation.PathVariable;
-import org.springframework.http.client.JdkClientHttpRequestFactory;
+import java.net.URI;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.cloud.client.loadbalancer.LoadBalanced;
@@ -11,7 +9,9 @@ import org.springframework.cloud.openfeign.EnableFeignClients;
 import org.springframework.cloud.openfeign.FeignClient;
 import org.springframework.context.annotation.Bean;
 import org.springframework.core.env.Environment;
+import org.springframework.http.client.JdkClientHttpRequestFactory;
 import org.springframework.web.bind.annotation.GetMapping;
+import org.springframework.web.bind.annotation.PathVariable;
 import org.springframework.web.bind.annotation.PostMapping;
 import org.springframework.web.bind.annotation.RequestBody;
 import org.springframework.web.bind.annotation.RestController;
@@ -44,8 +44,11 @@ public class Mvc {
     this.environment = environment;
     this.http = http.build();
     this.back = back;
-this.pay = pay;
-byName = RestClient.builder().requestFactory(new JdkClientHttpRequestFactory(client.httpClient())).build();
+    this.pay = pay;
+    byName =
+        RestClient.builder()
+            .requestFactory(new JdkClientHttpRequestFactory(client.httpClient()))
+            .build();
   }
 
   @Bean
@@ -71,7 +74,12 @@ byName = RestClient.builder().requestFactory(new JdkClientHttpRequestFactory(cli
 
   @PostMapping("/{service}/rest-client/")
   String restClientByName(@PathVariable String service, @RequestBody String body) {
-    return byName.post().uri("https://{service}/", service).body(body).retrieve().body(String.class);
+    return byName
+        .post()
+        .uri("https://{service}/", service)
+        .body(body)
+        .retrieve()
+        .body(String.class);
   }
 
   @PostMapping("/{service}/feign/")

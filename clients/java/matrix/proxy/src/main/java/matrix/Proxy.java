@@ -2,16 +2,16 @@ package matrix;
 
 import io.rollcall.RollcallClient;
 import java.util.Set;
-import org.springframework.context.annotation.Bean;
-import org.springframework.context.annotation.Primary;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Primary;
 import org.springframework.core.env.Environment;
-import org.springframework.web.bind.annotation.GetMapping;
-import org.springframework.web.bind.annotation.RestController;
+import org.springframework.http.client.BufferingClientHttpRequestFactory;
 import org.springframework.http.client.ClientHttpRequestFactory;
 import org.springframework.http.client.JdkClientHttpRequestFactory;
-import org.springframework.http.client.BufferingClientHttpRequestFactory;
+import org.springframework.web.bind.annotation.GetMapping;
+import org.springframework.web.bind.annotation.RestController;
 
 /** Spring Cloud Gateway for MVC. Its routes are imported settings. */
 @SpringBootApplication
@@ -38,7 +38,8 @@ public class Proxy {
   ClientHttpRequestFactory partlyBuffering(RollcallClient client) {
     var streaming = requests(client);
     var buffering = new BufferingClientHttpRequestFactory(streaming);
-    return (uri, method) -> ("/buffered/".equals(uri.getPath()) ? buffering : streaming).createRequest(uri, method);
+    return (uri, method) ->
+        ("/buffered/".equals(uri.getPath()) ? buffering : streaming).createRequest(uri, method);
   }
 
   @GetMapping("/")

@@ -1,11 +1,11 @@
 package io.rollcall.spring;
 
-import java.util.regex.Pattern;
 import io.rollcall.Outcome;
 import io.rollcall.Pick;
 import java.net.URI;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
+import java.util.regex.Pattern;
 import reactor.core.publisher.Mono;
 import reactor.util.retry.Retry;
 

@@ -95,9 +95,11 @@ final class AutoRegistration
       return false;
     }
     // The test would take over the id of a running service, and then deregister it.
-    boolean mayShareId = port != servers.port() || !environment.getProperty("rollcall.id", "").isEmpty();
+    boolean mayShareId =
+        port != servers.port() || !environment.getProperty("rollcall.id", "").isEmpty();
     if (inTest && mayShareId && !environment.containsProperty("rollcall.register")) {
-      Log.warn("not registered, as a running service may have the id or port of this test"
+      Log.warn(
+          "not registered, as a running service may have the id or port of this test"
               + "; set rollcall.register=true to register anyway");
       return false;
     }

@@ -1,20 +1,20 @@
 package io.rollcall.spring;
 
 import java.util.List;
-import org.springframework.context.ApplicationContext;
-import org.springframework.beans.factory.BeanFactoryUtils;
-import org.springframework.cloud.client.discovery.DiscoveryClient;
-import org.springframework.cloud.client.discovery.ReactiveDiscoveryClient;
 import java.util.Set;
 import java.util.stream.Stream;
+import org.springframework.beans.factory.BeanFactoryUtils;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
+import org.springframework.cloud.client.discovery.DiscoveryClient;
+import org.springframework.cloud.client.discovery.ReactiveDiscoveryClient;
 import org.springframework.cloud.client.discovery.simple.SimpleDiscoveryClient;
 import org.springframework.cloud.loadbalancer.core.ReactorLoadBalancer;
 import org.springframework.cloud.loadbalancer.core.ReactorServiceInstanceLoadBalancer;
 import org.springframework.cloud.loadbalancer.core.RoundRobinLoadBalancer;
 import org.springframework.cloud.loadbalancer.core.ServiceInstanceListSupplier;
 import org.springframework.cloud.loadbalancer.support.LoadBalancerClientFactory;
+import org.springframework.context.ApplicationContext;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Fallback;
@@ -33,10 +33,11 @@ class BalancerConfiguration {
       RollcallDiscoveryClient discovery, ConfigurableApplicationContext context) {
     Environment environment = context.getEnvironment();
     String service = environment.getRequiredProperty(LoadBalancerClientFactory.PROPERTY_NAME);
-    String policy =
-policyOf(environment, service);
+    String policy = policyOf(environment, service);
     boolean replaced = REPLACED_POLICIES.contains(policy);
-    if (hasCustomSupplier(context.getBeanFactory()) || hasBean(context.getParent(), ServiceInstanceListSupplier.class) || !replaced && !"default".equals(policy)) {
+    if (hasCustomSupplier(context.getBeanFactory())
+        || hasBean(context.getParent(), ServiceInstanceListSupplier.class)
+        || !replaced && !"default".equals(policy)) {
       Log.warn(
           "calls to "
               + service
@@ -62,14 +63,17 @@ policyOf(environment, service);
   }
 
   /** Returns whether the main context has nothing that could affect the service's balancer. */
-  static boolean isDefault(ApplicationContext main, LoadBalancerClientFactory factory, String service) {
+  static boolean isDefault(
+      ApplicationContext main, LoadBalancerClientFactory factory, String service) {
     var simple = main.getBeanProvider(SimpleDiscoveryClient.class).getIfUnique();
     return "default".equals(policyOf(main.getEnvironment(), service))
         && (simple == null || simple.getInstances(service).isEmpty())
         && !hasBean(main, ServiceInstanceListSupplier.class)
         && !hasBean(main, ReactorLoadBalancer.class)
         && factory.getConfigurations().values().stream()
-            .filter(client -> client.getName().equals(service) || client.getName().startsWith("default."))
+            .filter(
+                client ->
+                    client.getName().equals(service) || client.getName().startsWith("default."))
             .flatMap(client -> Stream.of(client.getConfiguration()))
             .allMatch(BalancerConfiguration.class::equals);
   }
@@ -78,14 +82,17 @@ policyOf(environment, service);
   static List<String> unusedSources(ApplicationContext main) {
     return Stream.of(DiscoveryClient.class, ReactiveDiscoveryClient.class)
         .flatMap(type -> Stream.of(main.getBeanNamesForType(type)))
-        .filter(name -> !name.matches("(?:rollcall|simple|composite|reactiveComposite)(?:Reactive)?DiscoveryClient"))
+        .filter(
+            name ->
+                !name.matches(
+                    "(?:rollcall|simple|composite|reactiveComposite)(?:Reactive)?DiscoveryClient"))
         .toList();
   }
 
   private static String policyOf(Environment environment, String service) {
-    return         environment.getProperty(
-            "spring.cloud.loadbalancer.clients." + service + ".configurations",
-            environment.getProperty("spring.cloud.loadbalancer.configurations", "default"));
+    return environment.getProperty(
+        "spring.cloud.loadbalancer.clients." + service + ".configurations",
+        environment.getProperty("spring.cloud.loadbalancer.configurations", "default"));
   }
 
   private static boolean hasBean(ApplicationContext context, Class<?> type) {

@@ -48,18 +48,22 @@ final class Catalog implements AutoCloseable {
     threads = new ScheduledThreadPoolExecutor(2, factory, new ThreadPoolExecutor.DiscardPolicy());
   }
 
-  /** Completes with the last known names after the first poll. Only a rejection without names fails it. */
+  /**
+   * Completes with the last known names after the first poll. Only a rejection without names fails
+   * it.
+   */
   CompletableFuture<List<String>> lastServices() {
     if (!polling.getAndSet(true)) {
       threads.scheduleWithFixedDelay(this::poll, 0, POLL_SECONDS, TimeUnit.SECONDS);
     }
-    return polled.thenApply(any -> {
- RollcallException error = rejection;
- if (error != null && services.isEmpty()) {
- throw error;
- }
- return services;
-});
+    return polled.thenApply(
+        any -> {
+          RollcallException error = rejection;
+          if (error != null && services.isEmpty()) {
+            throw error;
+          }
+          return services;
+        });
   }
 
   /** Evicting a watch would never end: listeners list again, and each new watch announces. */
@@ -88,7 +92,7 @@ final class Catalog implements AutoCloseable {
       List<String> former = services;
       services = List.copyOf(client.services());
       failing = false;
-rejection = null;
+      rejection = null;
       if (!services.equals(former)) {
         announce();
       }
@@ -97,7 +101,7 @@ rejection = null;
         Log.warn("keeping the last list of services: " + e.getMessage());
       }
       failing = true;
-rejection = e.isRetryable() || threads.isShutdown() ? null : e;
+      rejection = e.isRetryable() || threads.isShutdown() ? null : e;
     } finally {
       polled.complete(null);
     }

@@ -1,11 +1,11 @@
 package io.rollcall.spring;
 
 import io.rollcall.Pick;
-import java.util.Optional;
 import java.net.ConnectException;
 import java.net.NoRouteToHostException;
 import java.net.UnknownHostException;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import javax.net.ssl.SSLHandshakeException;
@@ -28,7 +28,9 @@ final class Failures {
   }
 
   static Optional<Pick> retry(Pick failed, Throwable error) {
-    return causes(error).anyMatch(Failures::isConnectTimeout) ? failed.retryAfterConnectTimeout() : failed.retry();
+    return causes(error).anyMatch(Failures::isConnectTimeout)
+        ? failed.retryAfterConnectTimeout()
+        : failed.retry();
   }
 
   /** Most clients name the address that failed. HttpURLConnection first connects for the body. */

@@ -2,15 +2,15 @@ package io.rollcall.spring;
 
 import io.rollcall.Outcome;
 import io.rollcall.Pick;
-import java.net.URI;
 import java.io.UncheckedIOException;
-import org.springframework.web.client.ResourceAccessException;
+import java.net.URI;
+import org.springframework.cloud.client.loadbalancer.RequestData;
 import org.springframework.cloud.gateway.server.mvc.common.MvcUtils;
 import org.springframework.cloud.gateway.server.mvc.handler.ProxyExchangeHandlerFunction;
+import org.springframework.context.event.ContextRefreshedEvent;
+import org.springframework.web.client.ResourceAccessException;
 import org.springframework.web.servlet.function.ServerRequest;
 import org.springframework.web.servlet.function.ServerResponse;
-import org.springframework.cloud.client.loadbalancer.RequestData;
-import org.springframework.context.event.ContextRefreshedEvent;
 
 /**
  * Moves the unsent requests of Spring Cloud Gateway for MVC to another instance. It also reports

@@ -1,12 +1,12 @@
 package io.rollcall.spring;
 
-import org.springframework.web.reactive.function.client.WebClientException;
 import java.net.URI;
 import org.springframework.cloud.gateway.filter.GatewayFilterChain;
 import org.springframework.cloud.gateway.filter.GlobalFilter;
 import org.springframework.cloud.gateway.filter.ReactiveLoadBalancerClientFilter;
 import org.springframework.cloud.gateway.support.ServerWebExchangeUtils;
 import org.springframework.core.Ordered;
+import org.springframework.web.reactive.function.client.WebClientException;
 import org.springframework.web.server.ServerWebExchange;
 import reactor.core.publisher.Mono;
 
@@ -21,7 +21,10 @@ final class GatewayRetries implements GlobalFilter, Ordered {
   public Mono<Void> filter(ServerWebExchange exchange, GatewayFilterChain chain) {
     URI url = exchange.getAttribute(ServerWebExchangeUtils.GATEWAY_REQUEST_URL_ATTR);
     // A WebSocket is accepted before the gateway connects, and cannot be accepted twice.
-    if (url == null || !"lb".equals(url.getScheme()) && !"lb".equals(exchange.getAttribute(ServerWebExchangeUtils.GATEWAY_SCHEME_PREFIX_ATTR))
+    if (url == null
+        || !"lb".equals(url.getScheme())
+            && !"lb"
+                .equals(exchange.getAttribute(ServerWebExchangeUtils.GATEWAY_SCHEME_PREFIX_ATTR))
         || ServerWebExchangeUtils.isAlreadyRouted(exchange)
         || "websocket".equalsIgnoreCase(exchange.getRequest().getHeaders().getUpgrade())) {
       return chain.filter(exchange);
@@ -33,6 +36,8 @@ final class GatewayRetries implements GlobalFilter, Ordered {
               ServerWebExchangeUtils.removeAlreadyRouted(exchange);
               return chain.filter(exchange);
             },
-            error -> !(error instanceof WebClientException) && exchange.getAttribute(ServerWebExchangeUtils.CLIENT_RESPONSE_ATTR) == null);
+            error ->
+                !(error instanceof WebClientException)
+                    && exchange.getAttribute(ServerWebExchangeUtils.CLIENT_RESPONSE_ATTR) == null);
   }
 }

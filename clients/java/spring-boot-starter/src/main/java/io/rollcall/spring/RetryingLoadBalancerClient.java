@@ -1,10 +1,5 @@
 package io.rollcall.spring;
 
-import org.springframework.context.ApplicationContext;
-import java.util.function.BooleanSupplier;
-import org.springframework.cloud.client.loadbalancer.Request;
-import org.springframework.cloud.client.loadbalancer.RequestDataContext;
-import org.springframework.util.ClassUtils;
 import io.rollcall.Outcome;
 import io.rollcall.Pick;
 import io.rollcall.RollcallException;
@@ -12,37 +7,49 @@ import java.io.IOException;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BooleanSupplier;
 import org.springframework.cloud.client.ServiceInstance;
 import org.springframework.cloud.client.loadbalancer.HttpRequestLoadBalancerRequest;
 import org.springframework.cloud.client.loadbalancer.LoadBalancerRequest;
-import org.springframework.cloud.client.loadbalancer.reactive.ReactiveLoadBalancer;
+import org.springframework.cloud.client.loadbalancer.Request;
+import org.springframework.cloud.client.loadbalancer.RequestDataContext;
 import org.springframework.cloud.loadbalancer.blocking.client.BlockingLoadBalancerClient;
 import org.springframework.cloud.loadbalancer.support.LoadBalancerClientFactory;
+import org.springframework.context.ApplicationContext;
 import org.springframework.http.client.ClientHttpResponse;
+import org.springframework.util.ClassUtils;
 
 /** Makes the calls of RestTemplate and RestClient, and retries unsent and idempotent ones. */
 final class RetryingLoadBalancerClient extends BlockingLoadBalancerClient {
-  private static final boolean HAS_GATEWAY = ClassUtils.isPresent("org.springframework.cloud.gateway.server.mvc.common.MvcUtils", RetryingLoadBalancerClient.class.getClassLoader());
+  private static final boolean HAS_GATEWAY =
+      ClassUtils.isPresent(
+          "org.springframework.cloud.gateway.server.mvc.common.MvcUtils",
+          RetryingLoadBalancerClient.class.getClassLoader());
 
   private final RollcallDiscoveryClient discovery;
   private final LoadBalancerClientFactory factory;
   private final ApplicationContext application;
   private final ThreadLocal<Boolean> creatingBalancer = new ThreadLocal<>();
-  private final Map<String, BooleanSupplier> onlyRollcall =
-      new ConcurrentHashMap<>();
+  private final Map<String, BooleanSupplier> onlyRollcall = new ConcurrentHashMap<>();
 
-  RetryingLoadBalancerClient(LoadBalancerClientFactory factory, RollcallDiscoveryClient discovery, ApplicationContext application) {
+  RetryingLoadBalancerClient(
+      LoadBalancerClientFactory factory,
+      RollcallDiscoveryClient discovery,
+      ApplicationContext application) {
     super(factory);
     this.factory = factory;
     this.discovery = discovery;
-this.application = application;
+    this.application = application;
   }
 
   @Override
   public <T> ServiceInstance choose(String serviceId, Request<T> request) {
     ServiceInstance chosen = super.choose(serviceId, request);
-    if (HAS_GATEWAY && chosen instanceof RollcallInstance instance && instance.pick() != null
-        && request != null && request.getContext() instanceof RequestDataContext context) {
+    if (HAS_GATEWAY
+        && chosen instanceof RollcallInstance instance
+        && instance.pick() != null
+        && request != null
+        && request.getContext() instanceof RequestDataContext context) {
       GatewayMvcRetries.attach(context.getClientRequest(), instance);
     }
     return chosen;
@@ -95,14 +102,18 @@ this.application = application;
     return known.getAsBoolean();
   }
 
-  /** A balancer's child context notifies the application's listeners, which may call the service. */
+  /**
+   * A balancer's child context notifies the application's listeners, which may call the service.
+   */
   private BooleanSupplier inspectBalancer(String serviceId) {
     if (BalancerConfiguration.isDefault(application, factory, serviceId)) {
       return () -> true;
     }
     creatingBalancer.set(true);
     try {
-      return factory.getInstance(serviceId) instanceof RollcallLoadBalancer balancer ? balancer::usesOnlyRollcall : () -> false;
+      return factory.getInstance(serviceId) instanceof RollcallLoadBalancer balancer
+          ? balancer::usesOnlyRollcall
+          : () -> false;
     } finally {
       creatingBalancer.remove();
     }

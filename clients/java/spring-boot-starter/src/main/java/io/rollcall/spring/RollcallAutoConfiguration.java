@@ -1,10 +1,9 @@
 package io.rollcall.spring;
 
-import org.springframework.cloud.gateway.server.mvc.handler.ProxyExchangeHandlerFunction;
-import org.springframework.beans.factory.config.BeanPostProcessor;
 import feign.Capability;
 import io.rollcall.RollcallClient;
 import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnBooleanProperty;
@@ -21,6 +20,7 @@ import org.springframework.cloud.client.loadbalancer.reactive.LoadBalancerClient
 import org.springframework.cloud.client.loadbalancer.reactive.ReactorLoadBalancerClientAutoConfiguration;
 import org.springframework.cloud.client.serviceregistry.ServiceRegistryAutoConfiguration;
 import org.springframework.cloud.gateway.filter.GlobalFilter;
+import org.springframework.cloud.gateway.server.mvc.handler.ProxyExchangeHandlerFunction;
 import org.springframework.cloud.loadbalancer.annotation.LoadBalancerClients;
 import org.springframework.cloud.loadbalancer.cache.LoadBalancerCacheManager;
 import org.springframework.cloud.loadbalancer.config.BlockingLoadBalancerClientAutoConfiguration;
@@ -120,9 +120,14 @@ public class RollcallAutoConfiguration {
     @ConditionalOnMissingBean
     @ConditionalOnBean(LoadBalancerClientFactory.class)
     LoadBalancerClient rollcallLoadBalancerClient(
-        LoadBalancerClientFactory factory, RollcallDiscoveryClient discovery, ApplicationContext context) {
+        LoadBalancerClientFactory factory,
+        RollcallDiscoveryClient discovery,
+        ApplicationContext context) {
       for (String name : BalancerConfiguration.unusedSources(context)) {
-        Log.warn("calls ignore the instances of " + name + ", unless a ServiceInstanceListSupplier lists them");
+        Log.warn(
+            "calls ignore the instances of "
+                + name
+                + ", unless a ServiceInstanceListSupplier lists them");
       }
       return new RetryingLoadBalancerClient(factory, discovery, context);
     }
@@ -190,7 +195,9 @@ public class RollcallAutoConfiguration {
         return new BeanPostProcessor() {
           @Override
           public Object postProcessAfterInitialization(Object bean, String name) {
-            return bean.getClass() == ProxyExchangeHandlerFunction.class ? new GatewayMvcRetries((ProxyExchangeHandlerFunction) bean) : bean;
+            return bean.getClass() == ProxyExchangeHandlerFunction.class
+                ? new GatewayMvcRetries((ProxyExchangeHandlerFunction) bean)
+                : bean;
           }
         };
       }

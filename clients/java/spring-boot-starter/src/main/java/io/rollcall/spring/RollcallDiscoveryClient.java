@@ -1,15 +1,15 @@
 package io.rollcall.spring;
 
-import io.rollcall.RollcallException;
-import java.util.concurrent.CompletionException;
 import io.rollcall.Destination;
 import io.rollcall.Pick;
 import io.rollcall.Query;
 import io.rollcall.RollcallClient;
+import io.rollcall.RollcallException;
 import io.rollcall.Watch;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.function.Consumer;
 import org.springframework.cloud.client.ServiceInstance;
 import org.springframework.cloud.client.discovery.DiscoveryClient;
@@ -43,10 +43,10 @@ final class RollcallDiscoveryClient implements DiscoveryClient {
   @Override
   public List<String> getServices() {
     try {
-return new ArrayList<>(catalog.lastServices().join());
-} catch (CompletionException e) {
-throw e.getCause() instanceof RollcallException rejection ? rejection : e;
-}
+      return new ArrayList<>(catalog.lastServices().join());
+    } catch (CompletionException e) {
+      throw e.getCause() instanceof RollcallException rejection ? rejection : e;
+    }
   }
 
   /** The application's health must not wait for the members. */

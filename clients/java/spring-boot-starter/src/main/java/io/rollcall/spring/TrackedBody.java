@@ -25,8 +25,14 @@ final class TrackedBody extends HttpServletRequestWrapper {
 
   /** Spring's builder cannot replace the servlet request. */
   ServerRequest request() {
-    return (ServerRequest) Proxy.newProxyInstance(ServerRequest.class.getClassLoader(), new Class<?>[] {ServerRequest.class},
-        (proxy, method, arguments) -> "servletRequest".equals(method.getName()) ? this : AopUtils.invokeJoinpointUsingReflection(original, method, arguments));
+    return (ServerRequest)
+        Proxy.newProxyInstance(
+            ServerRequest.class.getClassLoader(),
+            new Class<?>[] {ServerRequest.class},
+            (proxy, method, arguments) ->
+                "servletRequest".equals(method.getName())
+                    ? this
+                    : AopUtils.invokeJoinpointUsingReflection(original, method, arguments));
   }
 
   /** Ends the attempt's access, and returns whether the whole body is left. */

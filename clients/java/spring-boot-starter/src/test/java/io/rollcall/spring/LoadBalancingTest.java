@@ -1,18 +1,5 @@
 package io.rollcall.spring;
 
-import java.net.ConnectException;
-import java.util.ArrayList;
-import org.springframework.cloud.client.discovery.DiscoveryClient;
-import org.springframework.cloud.client.discovery.composite.CompositeDiscoveryClient;
-import org.springframework.context.support.GenericApplicationContext;
-import org.springframework.context.event.EventListener;
-import org.springframework.context.event.ContextRefreshedEvent;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.CsvSource;
-import java.net.http.HttpConnectTimeoutException;
-import java.util.concurrent.atomic.AtomicBoolean;
-import org.springframework.http.client.SimpleClientHttpRequestFactory;
-import org.springframework.http.client.reactive.JdkClientHttpConnector;
 import static io.rollcall.ScriptedMember.answer;
 import static io.rollcall.ScriptedMember.background;
 import static io.rollcall.ScriptedMember.eventually;
@@ -29,14 +16,27 @@ import io.rollcall.Query;
 import io.rollcall.ScriptedMember;
 import io.rollcall.v1.TrafficGrpc;
 import java.io.IOException;
+import java.net.ConnectException;
+import java.net.http.HttpConnectTimeoutException;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.springframework.cloud.client.DefaultServiceInstance;
+import org.springframework.cloud.client.discovery.DiscoveryClient;
+import org.springframework.cloud.client.discovery.composite.CompositeDiscoveryClient;
 import org.springframework.cloud.client.loadbalancer.LoadBalancerClient;
 import org.springframework.cloud.loadbalancer.core.ServiceInstanceListSupplier;
 import org.springframework.cloud.loadbalancer.support.ServiceInstanceListSuppliers;
 import org.springframework.context.annotation.Bean;
+import org.springframework.context.event.ContextRefreshedEvent;
+import org.springframework.context.event.EventListener;
+import org.springframework.context.support.GenericApplicationContext;
+import org.springframework.http.client.SimpleClientHttpRequestFactory;
+import org.springframework.http.client.reactive.JdkClientHttpConnector;
 import org.springframework.web.client.HttpServerErrorException;
 import org.springframework.web.client.RestTemplate;
 import org.springframework.web.reactive.function.client.WebClient;
@@ -45,58 +45,73 @@ import reactor.core.publisher.Mono;
 @SuppressWarnings("removal") // Many applications still use RestTemplate.
 class LoadBalancingTest extends StarterFixture {
   @Test
-void obeysASupplierOfTheMainContextAndFindsUnusedSources() {
- context = scripted().sources(CustomSupplier.class).initializers((GenericApplicationContext beans) -> beans.registerBean("other", DiscoveryClient.class, () -> new CompositeDiscoveryClient(new ArrayList<>()))).run();
- var balancer = context.getBean(LoadBalancerClient.class);
- assertEquals(99, result(background(() -> balancer.choose("custom"))).getPort());
- assertEquals(List.of("other"), BalancerConfiguration.unusedSources(context));
-}
+  void obeysASupplierOfTheMainContextAndFindsUnusedSources() {
+    context =
+        scripted()
+            .sources(CustomSupplier.class)
+            .initializers(
+                (GenericApplicationContext beans) ->
+                    beans.registerBean(
+                        "other",
+                        DiscoveryClient.class,
+                        () -> new CompositeDiscoveryClient(new ArrayList<>())))
+            .run();
+    var balancer = context.getBean(LoadBalancerClient.class);
+    assertEquals(99, result(background(() -> balancer.choose("custom"))).getPort());
+    assertEquals(List.of("other"), BalancerConfiguration.unusedSources(context));
+  }
 
-@ParameterizedTest
-@CsvSource({"default,1", "weighted,2"})
-void letsARefreshListenerCall(String policy, int calls) throws IOException {
- var application = scripted("spring.cloud.loadbalancer.configurations=" + policy).sources(WarmUp.class);
- var started = background(application::run);
- member.resolve(member.backend(200));
- context = result(started);
- assertEquals(calls, member.arrivals().size());
-}
-
-@Test
-void keepsAttemptsFromCallsToOtherServices() {
- try (var client = ScriptedMember.scriptedClient(address)) {
-  var discovery = new RollcallDiscoveryClient(client, Query::of, null);
-  var balancer = new RollcallLoadBalancer(discovery, "web", null);
-  var attempts = new Attempts("lb://other");
-  var nested = attempts.retrying(balancer::choose, error -> true).toFuture();
-  member.resolve(target(81), target(82));
-  result(nested);
-  assertFalse(attempts.planRetry(new ConnectException()));
- }
-}
+  @ParameterizedTest
+  @CsvSource({"default,1", "weighted,2"})
+  void letsARefreshListenerCall(String policy, int calls) throws IOException {
+    var application =
+        scripted("spring.cloud.loadbalancer.configurations=" + policy).sources(WarmUp.class);
+    var started = background(application::run);
+    member.resolve(member.backend(200));
+    context = result(started);
+    assertEquals(calls, member.arrivals().size());
+  }
 
   @Test
-void connectsTwiceToTheLastInstance() throws IOException {
-  context = withScriptedClient();
-  var lost = new AtomicBoolean(true);
-  var timeout = new HttpConnectTimeoutException("lost SYN");
-  var template = context.getBean(RestTemplate.class);
-  template.setRequestFactory((uri, method) -> {
-    if (lost.getAndSet(false)) {
-      throw timeout;
+  void keepsAttemptsFromCallsToOtherServices() {
+    try (var client = ScriptedMember.scriptedClient(address)) {
+      var discovery = new RollcallDiscoveryClient(client, Query::of, null);
+      var balancer = new RollcallLoadBalancer(discovery, "web", null);
+      var attempts = new Attempts("lb://other");
+      var nested = attempts.retrying(balancer::choose, error -> true).toFuture();
+      member.resolve(target(81), target(82));
+      result(nested);
+      assertFalse(attempts.planRetry(new ConnectException()));
     }
-    return new SimpleClientHttpRequestFactory().createRequest(uri, method);
-  });
-  var body = background(() -> template.postForObject("http://web/", "", String.class));
-  member.resolve(member.backend(200));
-  assertEquals("body 200", result(body));
+  }
 
-  lost.set(true);
-  var web = context.getBean(WebClient.Builder.class);
-  web.clientConnector((method, uri, write) -> lost.getAndSet(false) ? Mono.error(timeout) : new JdkClientHttpConnector().connect(method, uri, write));
-  var response = web.build().post().uri("http://web/").retrieve();
-  assertEquals("body 200", result(response.bodyToMono(String.class).toFuture()));
-}
+  @Test
+  void connectsTwiceToTheLastInstance() throws IOException {
+    context = withScriptedClient();
+    var lost = new AtomicBoolean(true);
+    var timeout = new HttpConnectTimeoutException("lost SYN");
+    var template = context.getBean(RestTemplate.class);
+    template.setRequestFactory(
+        (uri, method) -> {
+          if (lost.getAndSet(false)) {
+            throw timeout;
+          }
+          return new SimpleClientHttpRequestFactory().createRequest(uri, method);
+        });
+    var body = background(() -> template.postForObject("http://web/", "", String.class));
+    member.resolve(member.backend(200));
+    assertEquals("body 200", result(body));
+
+    lost.set(true);
+    var web = context.getBean(WebClient.Builder.class);
+    web.clientConnector(
+        (method, uri, write) ->
+            lost.getAndSet(false)
+                ? Mono.error(timeout)
+                : new JdkClientHttpConnector().connect(method, uri, write));
+    var response = web.build().post().uri("http://web/").retrieve();
+    assertEquals("body 200", result(response.bodyToMono(String.class).toFuture()));
+  }
 
   @Test
   void restTemplateRetriesAPostOnlyUntilItIsSent() throws IOException {
@@ -227,7 +242,10 @@ void connectsTwiceToTheLastInstance() throws IOException {
   static class WarmUp {
     @EventListener
     void call(ContextRefreshedEvent event) {
-      event.getApplicationContext().getBean(RestTemplate.class).getForObject("http://web/", String.class);
+      event
+          .getApplicationContext()
+          .getBean(RestTemplate.class)
+          .getForObject("http://web/", String.class);
     }
   }
 

@@ -1,10 +1,5 @@
 package io.rollcall.spring;
 
-import com.google.rpc.Status;
-import com.google.rpc.Code;
-import io.rollcall.RollcallException;
-import static org.junit.jupiter.api.Assertions.assertFalse;
-import static org.junit.jupiter.api.Assertions.assertThrows;
 import static io.rollcall.ScriptedMember.apply;
 import static io.rollcall.ScriptedMember.background;
 import static io.rollcall.ScriptedMember.eventually;
@@ -13,9 +8,14 @@ import static io.rollcall.ScriptedMember.opened;
 import static io.rollcall.ScriptedMember.result;
 import static io.rollcall.ScriptedMember.target;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import com.google.rpc.Code;
+import com.google.rpc.Status;
 import io.rollcall.Query;
+import io.rollcall.RollcallException;
 import io.rollcall.ScriptedCall;
 import io.rollcall.ScriptedMember;
 import io.rollcall.v1.InstanceStatus;
@@ -37,31 +37,39 @@ import org.springframework.context.support.GenericApplicationContext;
 
 class RegistrationTest extends StarterFixture {
   @Test
-void leavesAFixedIdAloneInATest() {
- context = withScriptedClient("local.server.port=8080", "rollcall.id=front-1", "org.springframework.boot.test.context.SpringBootTestContextBootstrapper=true");
- assertTrue(context.getBean(RollcallRegistration.class).active().isEmpty());
-}
-
-@Test
-void keepsItsWatchesAtTheLimit() {
- try (var client = ScriptedMember.scriptedClient(address); var catalog = new Catalog(client, event -> {})) {
-  for (int i = 0; i <= 500; i++) {
-   catalog.watch(Query.of("web" + i));
+  void leavesAFixedIdAloneInATest() {
+    context =
+        withScriptedClient(
+            "local.server.port=8080",
+            "rollcall.id=front-1",
+            "org.springframework.boot.test.context.SpringBootTestContextBootstrapper=true");
+    assertTrue(context.getBean(RollcallRegistration.class).active().isEmpty());
   }
-  assertTrue(catalog.isWatching(Query.of("web0")));
-  assertFalse(catalog.isWatching(Query.of("web500")));
- }
-}
 
-@Test
-void reportsARejectedListOfServices() {
- try (var client = ScriptedMember.scriptedClient(address); var catalog = new Catalog(client, event -> {})) {
-  catalog.lastServices();
-  var denied = Status.newBuilder().setCode(Code.PERMISSION_DENIED_VALUE);
-  member.next(RegistryGrpc.getListServicesMethod()).fail(denied.build());
-  assertThrows(RollcallException.class, new RollcallDiscoveryClient(client, Query::of, catalog)::getServices);
- }
-}
+  @Test
+  void keepsItsWatchesAtTheLimit() {
+    try (var client = ScriptedMember.scriptedClient(address);
+        var catalog = new Catalog(client, event -> {})) {
+      for (int i = 0; i <= 500; i++) {
+        catalog.watch(Query.of("web" + i));
+      }
+      assertTrue(catalog.isWatching(Query.of("web0")));
+      assertFalse(catalog.isWatching(Query.of("web500")));
+    }
+  }
+
+  @Test
+  void reportsARejectedListOfServices() {
+    try (var client = ScriptedMember.scriptedClient(address);
+        var catalog = new Catalog(client, event -> {})) {
+      catalog.lastServices();
+      var denied = Status.newBuilder().setCode(Code.PERMISSION_DENIED_VALUE);
+      member.next(RegistryGrpc.getListServicesMethod()).fail(denied.build());
+      assertThrows(
+          RollcallException.class,
+          new RollcallDiscoveryClient(client, Query::of, catalog)::getServices);
+    }
+  }
 
   @Test
   void registersChangesItsStatusAndRetires() {
