@@ -49,6 +49,10 @@ abstract class MemberStream<Q, R> {
   }
 
   final void connect() {
+    members.outsideOfRequests(this::open);
+  }
+
+  private void open() {
     disconnect();
     long own = generation;
     var ownEnd = new CompletableFuture<Void>();

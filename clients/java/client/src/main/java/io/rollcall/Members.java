@@ -48,6 +48,7 @@ final class Members {
   private final List<String> preferred;
   private final Set<ManagedChannel> channels = new HashSet<>();
   private final Set<Runnable> returnListeners = new HashSet<>();
+  private final io.grpc.Context origin = io.grpc.Context.current().fork();
   private Member current;
   private boolean closed;
 
@@ -89,6 +90,14 @@ final class Members {
   long backoffMs(int failures) {
     long max = Math.min(2_000, 100L << Math.min(failures / size(), 5));
     return ThreadLocalRandom.current().nextLong(max / 2, max + 1);
+  }
+
+  /**
+   * Runs the task in the context that created the client. A tracing agent would otherwise add a
+   * stream and all its reconnections to the trace of the request that first needed it.
+   */
+  void outsideOfRequests(Runnable task) {
+    origin.run(task);
   }
 
   /** Starts a call, whose callbacks run on the loop. Even a regular end counts as an error. */

@@ -63,13 +63,26 @@ class CallsTest extends ClientFixture {
   }
 
   @Test
+  void opensStreamsOutsideOfTheCallersContext() {
+    var ended = io.grpc.Context.ROOT.withCancellation();
+    ended.close();
+    // A tracing agent carries the caller's context to the loop like this.
+    clock.execute(ended::attach);
+    var pick = client.pickAsync(WEB);
+    member.resolve(target(81));
+    assertEquals(81, result(pick).destination().port());
+  }
+
+  @Test
   void aTracingWrapperRecordsTheServiceAndThePath() throws Exception {
     client.pickAsync(WEB.prefer("http", "https"));
     member.resolve(member.backend(200));
     var spans = InMemorySpanExporter.create();
     var tracers = SdkTracerProvider.builder().addSpanProcessor(SimpleSpanProcessor.create(spans));
     try (var telemetry = OpenTelemetrySdk.builder().setTracerProvider(tracers.build()).build()) {
-      var http = JavaHttpClientTelemetry.create(telemetry).newHttpClient(client.httpClient(HTTP, Query::of));
+      var http =
+          JavaHttpClientTelemetry.create(telemetry)
+              .newHttpClient(client.httpClient(HTTP, Query::of));
       http.send(request("GET").build(), BodyHandlers.discarding());
       var attributes = spans.getFinishedSpanItems().get(0).getAttributes();
       assertEquals("http://web/a%2Fb?q=%26", attributes.get(AttributeKey.stringKey("url.full")));
