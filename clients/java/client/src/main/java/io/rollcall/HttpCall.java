@@ -3,6 +3,7 @@ package io.rollcall;
 import java.io.IOException;
 import java.net.ConnectException;
 import java.net.URI;
+import java.net.URISyntaxException;
 import java.net.http.HttpClient;
 import java.net.http.HttpConnectTimeoutException;
 import java.net.http.HttpRequest;
@@ -30,7 +31,7 @@ final class HttpCall<T> {
 
   HttpCall(HttpService service, HttpRequest request, BodyHandler<T> handler) {
     this.service = service;
-    this.request = request;
+    this.request = service.withHostHeader(request);
     this.handler = Objects.requireNonNull(handler, "handler");
   }
 
@@ -119,22 +120,16 @@ final class HttpCall<T> {
 
     HttpRequest request() throws ConnectException {
       URI uri = request.uri();
-      Destination destination = pick.destination();
       String query = uri.getRawQuery() == null ? "" : "?" + uri.getRawQuery();
-      var copy = HttpRequest.newBuilder(request, (name, value) -> true);
-      if (service.options.hostHeader != null) {
-        copy.version(HttpClient.Version.HTTP_1_1).setHeader("Host", service.options.hostHeader);
-      }
-      timeLeft()
-          .ifPresent(
-              left ->
-                  copy.timeout(left.isNegative() || left.isZero() ? Duration.ofMillis(1) : left));
       try {
-        return copy.uri(
-                URI.create(scheme + "://" + destination.authority() + uri.getRawPath() + query))
-            .build();
-      } catch (IllegalArgumentException e) {
-        throw new ConnectException("Java cannot call the address " + destination.authority());
+        return new AttemptRequest(
+            request,
+            new URI(scheme + "://" + pick.authority() + uri.getRawPath() + query)
+                .parseServerAuthority(),
+            timeLeft()
+                .map(left -> left.isNegative() || left.isZero() ? Duration.ofMillis(1) : left));
+      } catch (URISyntaxException e) {
+        throw new ConnectException("Java cannot call the address " + pick.authority());
       }
     }
 
@@ -144,7 +139,7 @@ final class HttpCall<T> {
       var outcome = Outcome.ofHttpStatus(response.statusCode());
       pick.done(outcome);
       if (outcome == Outcome.UNAVAILABLE && isRepeatable()) {
-        planRetry();
+        planRetry(false);
       }
       return next == null ? handler.apply(response) : new UnreadBody<>();
     }
@@ -175,7 +170,7 @@ final class HttpCall<T> {
       }
       pick.done(Outcome.NO_RESPONSE);
       if (mayRetry) {
-        planRetry();
+        planRetry(error instanceof HttpConnectTimeoutException);
       }
     }
 
@@ -215,9 +210,10 @@ final class HttpCall<T> {
       }
     }
 
-    private void planRetry() {
+    private void planRetry(boolean connectTimedOut) {
       if (!timeLeft().map(Duration::isNegative).orElse(false)) {
-        next = pick.retry().map(Attempt::new).orElse(null);
+        var retry = connectTimedOut ? pick.retryAfterConnectTimeout() : pick.retry();
+        next = retry.map(Attempt::new).orElse(null);
       }
     }
   }

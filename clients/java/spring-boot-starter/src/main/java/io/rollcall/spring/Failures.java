@@ -1,9 +1,11 @@
 package io.rollcall.spring;
 
+import io.rollcall.Pick;
 import java.net.ConnectException;
 import java.net.NoRouteToHostException;
 import java.net.UnknownHostException;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import javax.net.ssl.SSLHandshakeException;
@@ -22,8 +24,13 @@ final class Failures {
                     || cause instanceof NoRouteToHostException
                     || cause instanceof UnknownHostException
                     || cause instanceof SSLHandshakeException
-                    || cause.getClass().getSimpleName().endsWith("ConnectTimeoutException")
-                    || "connect timed out".equalsIgnoreCase(cause.getMessage()));
+                    || isConnectTimeout(cause));
+  }
+
+  static Optional<Pick> retry(Pick failed, Throwable error) {
+    return causes(error).anyMatch(Failures::isConnectTimeout)
+        ? failed.retryAfterConnectTimeout()
+        : failed.retry();
   }
 
   /** Most clients name the address that failed. HttpURLConnection first connects for the body. */
@@ -41,6 +48,11 @@ final class Failures {
   static boolean isTimeout(Throwable error) {
     return causes(error)
         .anyMatch(cause -> cause.getClass().getSimpleName().endsWith("TimeoutException"));
+  }
+
+  private static boolean isConnectTimeout(Throwable cause) {
+    return cause.getClass().getSimpleName().endsWith("ConnectTimeoutException")
+        || "connect timed out".equalsIgnoreCase(cause.getMessage());
   }
 
   private static Stream<Throwable> causes(Throwable error) {

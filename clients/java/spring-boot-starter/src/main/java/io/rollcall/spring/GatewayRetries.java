@@ -6,6 +6,7 @@ import org.springframework.cloud.gateway.filter.GlobalFilter;
 import org.springframework.cloud.gateway.filter.ReactiveLoadBalancerClientFilter;
 import org.springframework.cloud.gateway.support.ServerWebExchangeUtils;
 import org.springframework.core.Ordered;
+import org.springframework.web.reactive.function.client.WebClientException;
 import org.springframework.web.server.ServerWebExchange;
 import reactor.core.publisher.Mono;
 
@@ -21,6 +22,9 @@ final class GatewayRetries implements GlobalFilter, Ordered {
     URI url = exchange.getAttribute(ServerWebExchangeUtils.GATEWAY_REQUEST_URL_ATTR);
     // A WebSocket is accepted before the gateway connects, and cannot be accepted twice.
     if (url == null
+        || !"lb".equals(url.getScheme())
+            && !"lb"
+                .equals(exchange.getAttribute(ServerWebExchangeUtils.GATEWAY_SCHEME_PREFIX_ATTR))
         || ServerWebExchangeUtils.isAlreadyRouted(exchange)
         || "websocket".equalsIgnoreCase(exchange.getRequest().getHeaders().getUpgrade())) {
       return chain.filter(exchange);
@@ -32,6 +36,8 @@ final class GatewayRetries implements GlobalFilter, Ordered {
               ServerWebExchangeUtils.removeAlreadyRouted(exchange);
               return chain.filter(exchange);
             },
-            error -> exchange.getAttribute(ServerWebExchangeUtils.CLIENT_RESPONSE_ATTR) == null);
+            error ->
+                !(error instanceof WebClientException)
+                    && exchange.getAttribute(ServerWebExchangeUtils.CLIENT_RESPONSE_ATTR) == null);
   }
 }

@@ -7,25 +7,52 @@ import java.io.IOException;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BooleanSupplier;
 import org.springframework.cloud.client.ServiceInstance;
 import org.springframework.cloud.client.loadbalancer.HttpRequestLoadBalancerRequest;
 import org.springframework.cloud.client.loadbalancer.LoadBalancerRequest;
-import org.springframework.cloud.client.loadbalancer.reactive.ReactiveLoadBalancer;
+import org.springframework.cloud.client.loadbalancer.Request;
+import org.springframework.cloud.client.loadbalancer.RequestDataContext;
 import org.springframework.cloud.loadbalancer.blocking.client.BlockingLoadBalancerClient;
 import org.springframework.cloud.loadbalancer.support.LoadBalancerClientFactory;
+import org.springframework.context.ApplicationContext;
 import org.springframework.http.client.ClientHttpResponse;
+import org.springframework.util.ClassUtils;
 
 /** Makes the calls of RestTemplate and RestClient, and retries unsent and idempotent ones. */
 final class RetryingLoadBalancerClient extends BlockingLoadBalancerClient {
+  private static final boolean HAS_GATEWAY =
+      ClassUtils.isPresent(
+          "org.springframework.cloud.gateway.server.mvc.common.MvcUtils",
+          RetryingLoadBalancerClient.class.getClassLoader());
+
   private final RollcallDiscoveryClient discovery;
   private final LoadBalancerClientFactory factory;
-  private final Map<String, ReactiveLoadBalancer<ServiceInstance>> balancers =
-      new ConcurrentHashMap<>();
+  private final ApplicationContext application;
+  private final ThreadLocal<Boolean> creatingBalancer = new ThreadLocal<>();
+  private final Map<String, BooleanSupplier> onlyRollcall = new ConcurrentHashMap<>();
 
-  RetryingLoadBalancerClient(LoadBalancerClientFactory factory, RollcallDiscoveryClient discovery) {
+  RetryingLoadBalancerClient(
+      LoadBalancerClientFactory factory,
+      RollcallDiscoveryClient discovery,
+      ApplicationContext application) {
     super(factory);
     this.factory = factory;
     this.discovery = discovery;
+    this.application = application;
+  }
+
+  @Override
+  public <T> ServiceInstance choose(String serviceId, Request<T> request) {
+    ServiceInstance chosen = super.choose(serviceId, request);
+    if (HAS_GATEWAY
+        && chosen instanceof RollcallInstance instance
+        && instance.pick() != null
+        && request != null
+        && request.getContext() instanceof RequestDataContext context) {
+      GatewayMvcRetries.attach(context.getClientRequest(), instance);
+    }
+    return chosen;
   }
 
   @Override
@@ -64,9 +91,32 @@ final class RetryingLoadBalancerClient extends BlockingLoadBalancerClient {
   }
 
   private boolean usesOnlyRollcall(String serviceId) {
-    return balancers.computeIfAbsent(serviceId, factory::getInstance)
-            instanceof RollcallLoadBalancer balancer
-        && balancer.usesOnlyRollcall();
+    BooleanSupplier known = onlyRollcall.get(serviceId);
+    if (known == null) {
+      if (creatingBalancer.get() != null) {
+        return true;
+      }
+      known = inspectBalancer(serviceId);
+      onlyRollcall.put(serviceId, known);
+    }
+    return known.getAsBoolean();
+  }
+
+  /**
+   * A balancer's child context notifies the application's listeners, which may call the service.
+   */
+  private BooleanSupplier inspectBalancer(String serviceId) {
+    if (BalancerConfiguration.isDefault(application, factory, serviceId)) {
+      return () -> true;
+    }
+    creatingBalancer.set(true);
+    try {
+      return factory.getInstance(serviceId) instanceof RollcallLoadBalancer balancer
+          ? balancer::usesOnlyRollcall
+          : () -> false;
+    } finally {
+      creatingBalancer.remove();
+    }
   }
 
   private Pick firstPick(String serviceId, boolean secure) throws IOException {
@@ -84,7 +134,7 @@ final class RetryingLoadBalancerClient extends BlockingLoadBalancerClient {
     // A failed handshake may be that of a redirect.
     boolean unsent = Failures.isUnsent(error) && !Failures.isInHandshake(error);
     if (!interrupted && (unsent || idempotent && !Failures.isTimeout(error))) {
-      return failed.retry().orElseThrow(() -> error);
+      return Failures.retry(failed, error).orElseThrow(() -> error);
     }
     throw error;
   }

@@ -3,6 +3,7 @@ package io.rollcall.spring;
 import feign.Capability;
 import io.rollcall.RollcallClient;
 import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnBooleanProperty;
@@ -19,6 +20,7 @@ import org.springframework.cloud.client.loadbalancer.reactive.LoadBalancerClient
 import org.springframework.cloud.client.loadbalancer.reactive.ReactorLoadBalancerClientAutoConfiguration;
 import org.springframework.cloud.client.serviceregistry.ServiceRegistryAutoConfiguration;
 import org.springframework.cloud.gateway.filter.GlobalFilter;
+import org.springframework.cloud.gateway.server.mvc.handler.ProxyExchangeHandlerFunction;
 import org.springframework.cloud.loadbalancer.annotation.LoadBalancerClients;
 import org.springframework.cloud.loadbalancer.cache.LoadBalancerCacheManager;
 import org.springframework.cloud.loadbalancer.config.BlockingLoadBalancerClientAutoConfiguration;
@@ -118,8 +120,16 @@ public class RollcallAutoConfiguration {
     @ConditionalOnMissingBean
     @ConditionalOnBean(LoadBalancerClientFactory.class)
     LoadBalancerClient rollcallLoadBalancerClient(
-        LoadBalancerClientFactory factory, RollcallDiscoveryClient discovery) {
-      return new RetryingLoadBalancerClient(factory, discovery);
+        LoadBalancerClientFactory factory,
+        RollcallDiscoveryClient discovery,
+        ApplicationContext context) {
+      for (String name : BalancerConfiguration.unusedSources(context)) {
+        Log.warn(
+            "calls ignore the instances of "
+                + name
+                + ", unless a ServiceInstanceListSupplier lists them");
+      }
+      return new RetryingLoadBalancerClient(factory, discovery, context);
     }
 
     @Configuration(proxyBeanMethods = false)
@@ -173,6 +183,23 @@ public class RollcallAutoConfiguration {
       @Bean
       GatewayRetries rollcallGatewayRetries() {
         return new GatewayRetries();
+      }
+    }
+
+    @Configuration(proxyBeanMethods = false)
+    @ConditionalOnClass(ProxyExchangeHandlerFunction.class)
+    static class GatewayMvc {
+      /** This gateway has no global filters. A subclass stays, as others may inject it by type. */
+      @Bean
+      static BeanPostProcessor rollcallGatewayMvcRetries() {
+        return new BeanPostProcessor() {
+          @Override
+          public Object postProcessAfterInitialization(Object bean, String name) {
+            return bean.getClass() == ProxyExchangeHandlerFunction.class
+                ? new GatewayMvcRetries((ProxyExchangeHandlerFunction) bean)
+                : bean;
+          }
+        };
       }
     }
 
