@@ -206,7 +206,9 @@ it('the guide shows the recipes for HTTPS that the applications use', () => {
   const sources = ['mvc/ByName', 'gateway/ByName', 'proxy/Proxy'].map((name) =>
     readText(`clients/java/matrix/${name.replace('/', '/src/main/java/matrix/')}.java`),
   );
-  const section = readText('docs/guides/spring-boot.md').split('\n## ').find((each) => each.startsWith('HTTPS'));
+  const section = readText('docs/guides/spring-boot.md')
+    .split('\n## ')
+    .find((each) => each.startsWith('HTTPS'));
   const recipes = section?.match(/(?<=```java)[^`]+/g) ?? [];
   expect(recipes).toHaveLength(sources.length);
   for (const recipe of recipes) expect(compact(sources.join())).toContain(compact(recipe));

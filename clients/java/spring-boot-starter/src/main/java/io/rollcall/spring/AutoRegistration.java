@@ -97,11 +97,15 @@ final class AutoRegistration
     // The test would take over the id of a running service, and then deregister it.
     boolean mayShareId =
         port != servers.port() || !environment.getProperty("rollcall.id", "").isEmpty();
-    if (inTest && mayShareId && !environment.containsProperty("rollcall.register")) {
+    boolean implicit = inTest && !environment.containsProperty("rollcall.register");
+    if (implicit && mayShareId) {
       Log.warn(
           "not registered, as a running service may have the id or port of this test"
               + "; set rollcall.register=true to register anyway");
       return false;
+    }
+    if (implicit) {
+      Log.warn("this test registers, and can get real calls; set rollcall.register=false");
     }
     return true;
   }

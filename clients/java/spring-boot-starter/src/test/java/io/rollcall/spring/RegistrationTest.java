@@ -12,6 +12,9 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import ch.qos.logback.classic.Logger;
+import ch.qos.logback.classic.spi.ILoggingEvent;
+import ch.qos.logback.core.read.ListAppender;
 import com.google.rpc.Code;
 import com.google.rpc.Status;
 import io.rollcall.Query;
@@ -29,6 +32,7 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.Test;
+import org.slf4j.LoggerFactory;
 import org.springframework.boot.ApplicationRunner;
 import org.springframework.boot.availability.AvailabilityChangeEvent;
 import org.springframework.boot.availability.ReadinessState;
@@ -36,6 +40,22 @@ import org.springframework.cloud.client.discovery.DiscoveryClient;
 import org.springframework.context.support.GenericApplicationContext;
 
 class RegistrationTest extends StarterFixture {
+  @Test
+  void warnsThatATestCanGetRealCalls() {
+    var log = (Logger) LoggerFactory.getLogger("io.rollcall");
+    var lines = new ListAppender<ILoggingEvent>();
+    lines.list = new CopyOnWriteArrayList<>();
+    lines.start();
+    context =
+        scripted(
+                "local.server.port=8080",
+                "org.springframework.boot.test.context.SpringBootTestContextBootstrapper=true")
+            .initializers(beans -> log.addAppender(lines))
+            .run();
+    log.detachAppender(lines);
+    assertTrue(lines.list.toString().contains("rollcall.register=false"));
+  }
+
   @Test
   void leavesAFixedIdAloneInATest() {
     context =
