@@ -129,7 +129,7 @@ it('has types for TypeScript 5.0, whose default resolution ignores `exports`', (
   expect(String(stdout)).not.toMatch(/^(?:error|old\.ts|node_modules\/rollcall\/dist)/m);
 });
 
-describe("among a user's tools", () => {
+describe("the package among a user's tools", () => {
   /** Posts to an instance of its own with a given function, and then with plain `fetch`. */
   const caller = `
     const { RollcallClient } = require('rollcall');
@@ -155,7 +155,7 @@ describe("among a user's tools", () => {
     write('main.js', "require('./caller.js')().then(console.log);");
   }, 600_000);
 
-  it.each(nodes)("it leaves the program's fetch alone, and works with axios, with Node %s", (version) => {
+  it.each(nodes)("leaves the program's fetch alone, and works with axios, with Node %s", (version) => {
     expect(outputOf(path, 'main.js', version)).toEqual(['pay', 'pay']);
     const use = `
       import call from './caller.js';
@@ -164,13 +164,13 @@ describe("among a user's tools", () => {
     expect(outputOf(path, 'axios.mjs', version)).toEqual([{ n: 1 }, 'pay']);
   });
 
-  it('it works in a bundle of webpack', () => {
+  it('works in a bundle of webpack', () => {
     const build = "require('webpack')({ entry: './main.js', target: 'node', mode: 'development' }, () => {})";
     run(process.execPath, ['--eval', build], path);
     expect(outputOf(path, 'dist/main.js', nodes[0] ?? '')).toEqual(['pay', 'pay']);
   });
 
-  it('it works under Jest, with the test kit', () => {
+  it('works under Jest, with the test kit', () => {
     const test = `test('calls', async () => {
       const registry = await require('rollcall/testkit').startRegistry();
       expect(await require('./caller.js')(registry.address)).toBe('["pay","pay"]');
