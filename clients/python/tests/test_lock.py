@@ -1,4 +1,6 @@
 import asyncio
+import sys
+import time
 from concurrent.futures import Executor
 from queue import Queue
 from typing import Any
@@ -143,3 +145,14 @@ def test_an_unconfirmed_write_has_an_unknown_outcome(
     now = 45
     call.fail("UNAVAILABLE", "OUTCOME_UNKNOWN")
     assert isinstance(pending.exception(), OutcomeUnknownError)
+
+
+def test_a_frozen_clock_loses_no_lock(client: Client, cluster: Cluster, pool: Executor) -> None:
+    lock = acquire(client.lock("report", ttl=TTL), cluster, pool)
+    real = time.monotonic
+    with pytest.MonkeyPatch.context() as patch:
+        # Like freezegun.
+        for name, module in list(sys.modules.items()):
+            if name.startswith(("time", "rollcall_client")) and getattr(module, "monotonic", None) is real:
+                patch.setattr(module, "monotonic", lambda: real() + 2 * TTL)
+        assert lock.held

@@ -2,11 +2,11 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from time import monotonic
 
 from . import _limits as limits
 from . import _wire as wire
 from ._balancer import Balancer, Outcome, Server, Target
+from ._clock import monotonic
 from ._config import Query
 from ._errors import NoInstanceError
 from ._threads import mutex

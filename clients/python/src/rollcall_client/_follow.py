@@ -6,11 +6,11 @@ import itertools
 import math
 import secrets
 from pathlib import Path
-from time import monotonic
 
 from . import _limits as limits
 from . import _wire as wire
 from ._cache import Cache, is_older
+from ._clock import monotonic
 from ._config import Config, Query, text
 from ._errors import RollcallError, UnavailableError, UnsupportedError, from_status, timed_out
 from ._feed import Feed

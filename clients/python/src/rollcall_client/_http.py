@@ -3,11 +3,11 @@
 import os
 import ssl
 from collections.abc import Callable, Container, Sequence
-from time import monotonic
 from urllib.parse import urlsplit
 
 from . import _limits as limits
 from ._balancer import Outcome, Server
+from ._clock import monotonic
 from ._config import HttpOptions, Query, text, texts
 from ._engine import Core, process_mutex
 from ._feed import Feed

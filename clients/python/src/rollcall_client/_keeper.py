@@ -7,10 +7,10 @@ import sys
 import threading
 from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
-from time import monotonic
 
 from . import _limits as limits
 from . import _wire as wire
+from ._clock import monotonic
 from ._config import Address
 from ._engine import Engine
 from ._errors import ClosedError, LostError, RollcallError, UnavailableError

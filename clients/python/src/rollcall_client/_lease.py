@@ -4,10 +4,10 @@ import asyncio
 import math
 import secrets
 from collections.abc import Callable
-from time import monotonic
 
 from . import _limits as limits
 from . import _wire as wire
+from ._clock import monotonic
 from ._engine import Engine
 from ._errors import ClosedError, LostError, RollcallError, UnavailableError, timed_out
 from ._members import Retries

@@ -13,6 +13,7 @@ from typing import Any, TypeVar
 
 from typing_extensions import TypeVarTuple, Unpack
 
+from ._clock import monotonic
 from ._threads import Thread, gevent_hub, original
 
 T = TypeVar("T")
@@ -25,6 +26,9 @@ class Loop(asyncio.SelectorEventLoop):
         self.connections: weakref.WeakKeyDictionary[asyncio.Transport, tuple[int, int]] = weakref.WeakKeyDictionary()
         self.hub = gevent_hub()
         super().__init__(_selector())
+
+    def time(self) -> float:
+        return monotonic()
 
     async def create_connection(self, *args: Any, **kwargs: Any) -> Any:
         transport, protocol = await super().create_connection(*args, **kwargs)

@@ -4,10 +4,10 @@ import asyncio
 import itertools
 import random
 from contextlib import suppress
-from time import monotonic
 
 from . import _limits as limits
 from . import _wire as wire
+from ._clock import monotonic
 from ._config import Config
 from ._errors import AccessError, RollcallError, UnavailableError, timed_out
 from ._runtime import Runtime, log

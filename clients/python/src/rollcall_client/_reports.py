@@ -2,10 +2,10 @@
 
 import asyncio
 from collections.abc import Iterable
-from time import monotonic
 
 from . import _limits as limits
 from . import _wire as wire
+from ._clock import monotonic
 from ._config import Config
 from ._errors import RollcallError
 from ._feed import Feed

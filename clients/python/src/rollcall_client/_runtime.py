@@ -6,10 +6,10 @@ import logging
 import os
 from collections.abc import Callable, Coroutine
 from contextvars import Context
-from time import monotonic
 from typing import Any, TypeVar
 
 from . import _limits as limits
+from ._clock import monotonic
 from ._errors import ClosedError, invalid
 from ._loop import Loop
 from ._threads import Latch, Thread, mutex

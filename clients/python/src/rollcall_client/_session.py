@@ -6,10 +6,10 @@ import secrets
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
-from time import monotonic
 
 from . import _limits as limits
 from . import _wire as wire
+from ._clock import monotonic
 from ._engine import Engine
 from ._errors import (
     ClosedError,

@@ -15,6 +15,7 @@ from contextlib import AbstractContextManager
 from typing import Any
 
 from . import _limits as limits
+from ._clock import monotonic
 
 
 def original(module: str, name: str) -> Any:
@@ -54,8 +55,8 @@ class Latch:
     def wait(self, timeout: float = math.inf) -> bool:
         if gevent_hub() is not None:
             # The lock would block all greenlets.
-            deadline = time.monotonic() + timeout
-            while not self.is_set and time.monotonic() < deadline:
+            deadline = monotonic() + timeout
+            while not self.is_set and monotonic() < deadline:
                 time.sleep(limits.GREENLET_POLL)
         elif self._lock.acquire(timeout=-1 if timeout == math.inf else max(0, timeout)):
             self._lock.release()
