@@ -159,9 +159,9 @@ describe("the package among a user's tools", () => {
     expect(outputOf(path, 'main.js', version)).toEqual(['pay', 'pay']);
     const use = `
       import call from './caller.js';
-      console.log(await call(undefined, async (client) => (await axiosFor(client, 'echo').post('a', { n: 1 })).data));`;
+      console.log(await call(undefined, async (client) => (await axiosFor(client, 'echo').postForm('a', { n: 1 })).data));`;
     write('axios.mjs', blockStarting('docs/guides/typescript.md', 'import axios') + use);
-    expect(outputOf(path, 'axios.mjs', version)).toEqual([{ n: 1 }, 'pay']);
+    expect(outputOf(path, 'axios.mjs', version)).toEqual([expect.stringContaining('name="n"'), 'pay']);
   });
 
   it('works in a bundle of webpack', () => {
