@@ -60,6 +60,7 @@ public final class RollcallRegistration
     String bound = environment.getProperty("server.address", "");
     var servers = new WebServers(environment);
     String protocol = Objects.toString(own.protocol(), servers.hasTls() ? "https" : "http");
+    boolean mayBeProxied = own.port() != null || own.healthPort() != null;
     var registration =
         new RollcallRegistration(
             properties.serviceName(Binder.get(environment)),
@@ -69,7 +70,12 @@ public final class RollcallRegistration
             instance ->
                 (own.healthPath() == null
                         ? instance
-                        : instance.check(servers.check(own.healthPath(), own.healthPort())))
+                        : instance.check(
+                            servers.check(
+                                mayBeProxied
+                                    ? own.healthPath()
+                                    : servers.fullPath(own.healthPath()),
+                                own.healthPort())))
                     .protocol(protocol)
                     .version(own.version())
                     .weight(own.weight())

@@ -9,6 +9,7 @@ import org.springframework.core.env.Environment;
 /** Describes the main and management servers. Their ports are 0 until they listen. */
 record WebServers(Environment environment) {
   private static final String DEFAULT_ACTUATOR_PATH = "/actuator";
+  private static final String ACTUATOR_PATH_PROPERTY = "management.endpoints.web.base-path";
 
   int port() {
     return portOf("local.server.port");
@@ -43,6 +44,16 @@ record WebServers(Environment environment) {
     return port == null ? check : check.port(port);
   }
 
+  /** Adds the context path to an actuator path that lacks it. */
+  String fullPath(String path) {
+    String relative = pathOf(ACTUATOR_PATH_PROPERTY, DEFAULT_ACTUATOR_PATH);
+    boolean lacksContext =
+        !relative.isEmpty()
+            && path.startsWith(relative + "/")
+            && !path.startsWith(contextPath() + "/");
+    return lacksContext ? contextPath() + path : path;
+  }
+
   private int managementPort() {
     return portOf("local.management.port");
   }
@@ -56,13 +67,15 @@ record WebServers(Environment environment) {
   }
 
   private String actuatorPath() {
-    String base =
-        hasManagementServer()
-            ? pathOf("management.server.base-path", "")
-            : pathOf("server.servlet.context-path", "")
-                + pathOf("spring.mvc.servlet.path", "")
-                + pathOf("spring.webflux.base-path", "");
-    return base + pathOf("management.endpoints.web.base-path", DEFAULT_ACTUATOR_PATH);
+    return contextPath() + pathOf(ACTUATOR_PATH_PROPERTY, DEFAULT_ACTUATOR_PATH);
+  }
+
+  private String contextPath() {
+    return hasManagementServer()
+        ? pathOf("management.server.base-path", "")
+        : pathOf("server.servlet.context-path", "")
+            + pathOf("spring.mvc.servlet.path", "")
+            + pathOf("spring.webflux.base-path", "");
   }
 
   private String pathOf(String property, String unset) {
