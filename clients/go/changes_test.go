@@ -49,6 +49,7 @@ func TestRestoreHasTheUnconfirmedChangesUnlessRejected(t *testing.T) {
 		Is(t, r.SetMetadata(ended, map[string]string{"role": "standby"}), ErrOutcomeUnknown)
 		Is(t, r.SetUp(ended, false), ErrOutcomeUnknown)
 		call.End(errExpired)
+		n.Accept(pb.MethodSession).End(Failure(codes.ResourceExhausted, "OVERLOADED", 0))
 		for _, metadata := range []string{"map[role:standby]", "map[]"} {
 			call, _ = openSession(n)
 			spec := nextWrite(call).Operations[0].GetRegister().Instance

@@ -28,6 +28,7 @@ type session struct {
 	ending   context.Context // Ends when the session should end at once.
 	drainEnd time.Time
 	retired  bool
+	attached bool    // The last stream has opened the session, so its error may be that of a write.
 	change   *change // Being written. It outlasts an expiry.
 	sessionState
 }
@@ -58,20 +59,22 @@ func (s *session) run() {
 
 	s.failover.maxPause = min(maxPause, s.ttl/10)
 	for ctx.Err() == nil && !s.isFinished() {
+		s.attached = false
 		err := s.attach(ctx)
 		switch {
 		case err == nil:
 			return
 		case err.Reason == errUnknownSession:
 			s.sessionState = sessionState{}
-		case s.pending.GetUpdate() != nil && (err.Reason == ErrInvalidField || err.Reason == "OVERLOADED" && s.change.mayGrow):
+		case s.attached && s.pending.GetUpdate() != nil &&
+			(err.Reason == ErrInvalidField || err.Reason == "OVERLOADED" && s.change.mayGrow):
 			s.pending, s.dropped = nil, true
+			s.client.log.Warn("a change of the instance was rejected", "service", s.spec.Service, "error", err)
 			s.endChange(err)
-		case !s.held && !s.keepsMetadata && s.Incarnation() != 0 && (err.Reason == ErrInvalidField || err.Reason == "OVERLOADED"):
+		case s.attached && s.pending.GetRegister() != nil && !s.keepsMetadata && s.Incarnation() != 0 &&
+			(err.Reason == ErrInvalidField || err.Reason == "OVERLOADED"):
 			s.keepsMetadata = true
-			if s.pending.GetRegister() != nil {
-				s.pending = s.registration()
-			}
+			s.pending = s.registration()
 		case !err.Retryable && (s.Incarnation() == 0 || s.retiring.Err() != nil):
 			s.finish(err)
 		}
@@ -140,6 +143,7 @@ func (s *session) attach(ctx context.Context) *Error {
 				if s.dropped {
 					s.sequence, s.dropped = opened.LastSequence, false
 				}
+				s.attached = true
 				return s.serve(stream)
 			} else if response.GetGoing() != nil {
 				return stream.member.unreachable("stopping, or without a leader")

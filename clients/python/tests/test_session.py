@@ -2,6 +2,7 @@ import asyncio
 from concurrent.futures import Executor
 from queue import Queue
 from typing import Any
+from unittest import mock
 
 import pytest
 from scripted import TIMEOUT, Call, Cluster, header, status, until, written
@@ -242,6 +243,18 @@ def test_metadata_that_a_full_cluster_rejects_holds_back_no_status(
     down.result()
 
 
+def test_a_status_outlasts_a_rejection_that_its_caller_did_not_see(
+    client: Client, cluster: Cluster, pool: Executor
+) -> None:
+    registration, call = register(client, cluster, pool)
+    with mock.patch("rollcall_client._session.wait", return_value=False), pytest.raises(OutcomeUnknownError):
+        registration.update(status="down", metadata={"a": "b"})
+    call.take()
+    call.fail("RESOURCE_EXHAUSTED", "OVERLOADED")
+    spec = written(cluster.open_session()[0]).operations[0].update.instance
+    assert (spec.status, spec.metadata) == (wire.INSTANCE_STATUS_DOWN, {})
+
+
 def test_a_restore_has_the_unconfirmed_changes_unless_they_are_rejected(
     client: Client, cluster: Cluster, pool: Executor
 ) -> None:
@@ -249,6 +262,7 @@ def test_a_restore_has_the_unconfirmed_changes_unless_they_are_rejected(
     pending = pool.submit(registration.update, metadata={"role": "standby"})
     call.take()
     call.fail("NOT_FOUND", "UNKNOWN_SESSION")
+    cluster.take("Session").fail("RESOURCE_EXHAUSTED", "OVERLOADED")
     call, _ = cluster.open_session()
     assert call.take().write.operations[0].register.instance.metadata == {"role": "standby"}
     call.fail("RESOURCE_EXHAUSTED", "OVERLOADED")

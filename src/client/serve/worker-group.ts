@@ -9,6 +9,8 @@ import type { Clock } from '../../base/clock.ts';
 const workersMax = 256;
 /** A worker whose event loop is blocked for longer does not count. */
 const responseMsMax = 2_000;
+/** About the default time to live: after that, a blocked successor would let the instance expire. */
+const silentRoundsMax = 5;
 const messages = { query: '?', takeOver: '!', lost: 'X', holds: 'H', waits: 'W' } as const;
 const silence = '';
 type Question = (typeof messages)['query' | 'takeOver' | 'lost'];
@@ -80,9 +82,15 @@ export class WorkerGroup {
     return this.#holder !== undefined;
   }
 
-  /** Like `hasHolder`, but also counts a worker that does not respond. */
+  /** Like `hasHolder`, but waits for a blocked worker, and counts one that stays silent. */
   async mayHaveHolder(): Promise<boolean> {
-    return (await this.#find([messages.holds, silence])) !== undefined;
+    for (let round = 0; round < silentRoundsMax; round++) {
+      const others = [...Array(workersMax).keys()].filter((slot) => slot !== this.#slot);
+      const responses = await Promise.all(others.map((slot) => this.#send(slot, messages.query)));
+      if (responses.includes(messages.holds)) return true;
+      if (!responses.includes(silence)) return false;
+    }
+    return true;
   }
 
   /** Makes another worker responsible. False if none is left. */

@@ -27,6 +27,7 @@ from ._stream import Method, Stream
 
 _SESSION = Method("/rollcall.v1.Registry/Session", wire.SessionRequest, wire.SessionResponse)
 _DEREGISTER = Method("/rollcall.v1.Registry/Deregister", wire.DeregisterRequest, wire.DeregisterResponse)
+_GROWING = frozenset({"tags", "metadata"})
 _SessionStream = Stream[wire.SessionRequest, wire.SessionResponse]
 
 
@@ -66,6 +67,10 @@ class _Update:
     fields: dict[str, object] = field(default_factory=dict)
     done: asyncio.Event = field(default_factory=asyncio.Event)
     error: RollcallError | None = None
+    timed_out: bool = False
+
+    def without_growth(self) -> dict[str, object]:
+        return {name: value for name, value in self.fields.items() if name not in _GROWING}
 
 
 class Session:
@@ -124,13 +129,14 @@ class Session:
     async def update(self, fields: dict[str, object]) -> None:
         if self._ending or self._retire_until:
             raise self._ended()
-        may_grow = "tags" in fields or "metadata" in fields
+        may_grow = not _GROWING.isdisjoint(fields)
         update = self._waiting.setdefault(may_grow, _Update(may_grow))
         update.fields.update(fields)
         if last := self._waiting.get(True):  # It is sent last, and must not undo this change.
             last.fields.update(fields)
         self._wake()
         if not await wait(update.done, self.engine.config.timeout):
+            update.timed_out = True
             raise timed_out(f"update {self.spec.service}/{self.spec.id}", self._retries.cause, sent=True)
         if update.error:
             raise update.error
@@ -142,8 +148,7 @@ class Session:
         """A restored instance must not return with a status or role that the program has given up."""
         spec = self.spec
         for update in self._unsettled():
-            if self._may_grow or not update.may_grow:
-                spec = changed(spec, update.fields)
+            spec = changed(spec, update.fields if self._may_grow else update.without_growth())
         return spec
 
     def _ended(self) -> LostError:
@@ -225,11 +230,14 @@ class Session:
         if error.reason == "UNKNOWN_SESSION":
             self._reset()
             return limits.BACKOFF_MIN
-        is_invalid, is_full = isinstance(error, InvalidArgumentError), error.reason == "OVERLOADED"
-        if not self._registered and (is_invalid or is_full):
+        is_invalid = self._stream is stream and isinstance(error, InvalidArgumentError)
+        is_full = self._stream is stream and error.reason == "OVERLOADED"  # Not the rejection of an open.
+        if self._registering and (is_invalid or is_full):
             self._may_grow = False
         if (update := self._sent_update) and not self._registering and (is_invalid or (is_full and update.may_grow)):
             self._settle(update, error)
+            if update.timed_out:
+                self._keep_status(update)
             self._dropped_write = is_full  # An earlier attempt may have used its sequence number.
             return limits.BACKOFF_MIN
         if not isinstance(error, UnavailableError) and error.reason != "SESSION_TAKEN" and not self._ending:
@@ -240,6 +248,13 @@ class Session:
             elif self._retries.cause is None or self._retries.cause.reason != error.reason:
                 log.warning("cannot keep %s/%s registered: %s", self.spec.service, self.spec.id, error)
         return self._retries.failed(stream.connection, error)
+
+    def _keep_status(self, rejected: _Update) -> None:
+        """Its caller relies on the client to keep trying, and does not get the error."""
+        log.warning("an update of %s/%s was rejected: %s", self.spec.service, self.spec.id, rejected.error)
+        if rejected.may_grow and (rest := rejected.without_growth()):
+            update = self._waiting.setdefault(False, _Update(may_grow=False))
+            update.fields = rest | update.fields
 
     async def _attach(self, stream: _SessionStream) -> None:
         request = wire.SessionOpen(ttl_ms=round(self._ttl * 1000), request_id=self._request_id)

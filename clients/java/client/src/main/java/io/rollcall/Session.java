@@ -176,6 +176,7 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
 
   @Override
   void onFailure(RollcallException error) {
+    boolean mayBeTooLarge = open && error.is("OVERLOADED");
     open = false;
     if (error.is("UNKNOWN_SESSION")) {
       opening = null;
@@ -185,10 +186,23 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
       holding = false;
       earlyNotices.clear();
       writeNext();
-    } else if (error.is("OVERLOADED") && isUpdatingMetadata()) {
+    } else if (mayBeTooLarge && isUpdatingMetadata()) {
       // A full cluster rejects larger metadata, but accepts the writes that wait behind it.
       pending = null;
       writeDropped = true;
+    } else if (mayBeTooLarge
+        && incarnation != 0
+        && pending != null
+        && pending.getOperations(0).hasRegister()) {
+      // New metadata must not keep the instance unregistered.
+      var smaller = pending.toBuilder();
+      smaller
+          .getOperationsBuilder(0)
+          .getRegisterBuilder()
+          .getInstanceBuilder()
+          .clearMetadata()
+          .putAllMetadata(spec.getMetadataMap());
+      pending = smaller.build();
     } else if (incarnation == 0 && isFinal(error) && !error.is("SESSION_TAKEN")) {
       reject(error);
     }
@@ -386,10 +400,6 @@ final class Session extends MemberStream<SessionRequest, SessionResponse> {
       // Repeating it would hold back changes of the status.
       Loop.LOG.log(Level.ERROR, "keeping the former metadata: " + error.getMessage());
       newMetadata = null;
-      writeNext();
-    } else if (operation.hasRegister() && isMetadataDue() && !isTemporary && !error.isRetryable()) {
-      // The new metadata may be the cause, and must not keep the instance unregistered.
-      postponeMetadata();
       writeNext();
     } else {
       fail(error);

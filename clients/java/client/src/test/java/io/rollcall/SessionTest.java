@@ -68,7 +68,11 @@ class SessionTest extends ClientFixture {
     stream.fail(error(Status.NOT_FOUND, "UNKNOWN_SESSION"));
     stream = member.next(RegistryGrpc.getSessionMethod());
     stream.send(opened(8));
-    assertTrue(apply(stream, refused(DENIED)).getRegister().getInstance().containsMetadata("role"));
+    var first = stream.take(SessionRequest::hasWrite).getWrite().getOperations(0);
+    assertTrue(first.getRegister().getInstance().containsMetadata("role"));
+    stream.fail(error(Status.RESOURCE_EXHAUSTED, "OVERLOADED"));
+    moved();
+    stream.send(opened(8));
     assertEquals(0, apply(stream, incarnation(9)).getRegister().getInstance().getMetadataCount());
     eventually(() -> registration.incarnation() == 9);
   }

@@ -71,11 +71,13 @@ record WebServers(Environment environment) {
   }
 
   private String contextPath() {
-    return hasManagementServer()
-        ? pathOf("management.server.base-path", "")
-        : pathOf("server.servlet.context-path", "")
-            + pathOf("spring.mvc.servlet.path", "")
-            + pathOf("spring.webflux.base-path", "");
+    if (hasManagementServer()) {
+      return pathOf("management.server.base-path", "");
+    }
+    // Shared settings may have the properties of both stacks. The class moved in Spring Boot 4.
+    return environment.getClass().getSimpleName().endsWith("ReactiveWebEnvironment")
+        ? pathOf("spring.webflux.base-path", "")
+        : pathOf("server.servlet.context-path", "") + pathOf("spring.mvc.servlet.path", "");
   }
 
   private String pathOf(String property, String unset) {

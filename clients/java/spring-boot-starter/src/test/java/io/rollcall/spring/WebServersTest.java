@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import java.util.Map;
 import org.junit.jupiter.api.Test;
+import org.springframework.boot.web.context.reactive.StandardReactiveWebEnvironment;
 import org.springframework.core.env.MapPropertySource;
 import org.springframework.core.env.StandardEnvironment;
 
@@ -18,5 +19,9 @@ class WebServersTest {
     assertEquals("/shop/actuator/health", servers.fullPath("/actuator/health"));
     assertEquals("/shop/actuator/health", servers.fullPath("/shop/actuator/health"));
     assertEquals("/ping", servers.fullPath("/ping"));
+
+    var reactive = new StandardReactiveWebEnvironment();
+    reactive.merge(environment);
+    assertEquals("/actuator/health", new WebServers(reactive).fullPath("/actuator/health"));
   }
 }
