@@ -21,7 +21,7 @@ const id = process.env['ROLLCALL_ID'] ?? `${service}-${PORT}`;
 const registration = await client.registerServer(server, { service, id, version });
 process.stdout.write(`registered ${service}/${id}\n`);
 
-// Retire before you stop listening. The listeners stay, since npm and nodemon repeat a signal.
+// Retire before you stop listening. Use `on`, not `once`: a supervisor may repeat the signal.
 await new Promise((stop) => process.on('SIGINT', stop).on('SIGTERM', stop));
 await registration.retire();
 await once(server.close(), 'close');

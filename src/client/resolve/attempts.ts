@@ -72,7 +72,7 @@ export class Attempts {
     this.#tried.delete(id);
   }
 
-  /** An only instance gets a second connection, since a lost SYN is repeated just after the connect timeout. */
+  /** The only instance gets a second connection, since a lost SYN is repeated just after the connect timeout. */
   #redials(why: string): boolean {
     const isOnly = this.#tried.size === 1 && this.#last?.cluster === undefined;
     if (!isOnly || this.#hasRedialed || !why.endsWith('CONNECT_TIMEOUT')) return false;

@@ -123,7 +123,7 @@ let agent: Agent | undefined;
 
 /** Loads undici lazily: most programs do not use `fetch`. */
 async function connections(): Promise<Agent> {
-  // The first copy of undici supplies the connections of the program's own `fetch`, so load that of Node.js before.
+  // Loads Node's built-in undici first. Otherwise ours would become the dispatcher of the program's own `fetch`.
   void new Headers();
   const undici = await import('undici');
   agent ??= forgivingAgent(undici, new SystemClock());

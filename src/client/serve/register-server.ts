@@ -88,7 +88,7 @@ async function defaultAddress(bound: string, { defaults, servers }: ServerParts)
     // In a container, the names of members that are down may not resolve.
     const address = own ?? onlyAddress();
     if (address !== undefined && isLoopback(address)) {
-      defaults.warn(`registering ${address}, from which the members are reached; for other machines, set address`);
+      defaults.warn(`registering ${address}, which other machines cannot call; if they must, set the option address`);
     }
     if (address !== undefined) return address;
     const problem = `no address of the server on ${bound} reaches ${servers.join(', ')}`;

@@ -90,7 +90,7 @@ class Keeper:
                 return None
 
     def _may_serve_through_proxy(self, own: Sequence[Address] | None) -> bool:
-        """Another process on the port is a proxy in front of this server, or else the service that this one tests."""
+        """Whether another process on the port counts as a proxy. In a test, it is probably the running service."""
         is_test = "pytest" in sys.modules and bool({"PYTEST_VERSION", "PYTEST_CURRENT_TEST"} & os.environ.keys())
         if own is None:
             return bool(self._listen) or not is_test

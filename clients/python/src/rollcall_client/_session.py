@@ -250,7 +250,7 @@ class Session:
         return self._retries.failed(stream.connection, error)
 
     def _keep_status(self, rejected: _Update) -> None:
-        """Its caller relies on the client to keep trying, and does not get the error."""
+        """Queues the status and weight again: a caller that has timed out never sees the rejection."""
         log.warning("an update of %s/%s was rejected: %s", self.spec.service, self.spec.id, rejected.error)
         if rejected.may_grow and (rest := rejected.without_growth()):
             update = self._waiting.setdefault(False, _Update(may_grow=False))

@@ -30,7 +30,7 @@ def gevent_hub() -> Any:
 
 
 def has_eventlet() -> bool:
-    """There, the library's threads are green threads."""
+    """Under eventlet, the library's threads are green threads."""
     return bool((patcher := sys.modules.get("eventlet.patcher")) and patcher.is_monkey_patched("thread"))
 
 
