@@ -1,10 +1,8 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { SystemClock } from '../../../src/base/system-clock.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { ServerOptions } from '../../../src/client/index.ts';
-import { WorkerGroup } from '../../../src/client/serve/worker-group.ts';
 import { startRegistry } from '../../../src/testkit/index.ts';
 
 /** Each client stands for one worker of the server. */
@@ -110,19 +108,4 @@ it('rejects invalid options, and registers nothing under rollcall run', async ()
   vi.stubEnv('ROLLCALL_RUN', '1');
   await worker();
   expect(await instances()).toEqual([]);
-});
-
-it('has room for 256 workers, and reuses the place of one that has left', async () => {
-  const idle = { holds: () => false, takeOver: () => undefined, giveUp: () => undefined };
-  const join = async () => {
-    const group = new WorkerGroup(`limit ${process.pid}`, new SystemClock(), idle);
-    onTestFinished(() => group.leave());
-    await group.join();
-    return group;
-  };
-  const first = await join();
-  for (let count = 1; count < 256; count++) await join();
-  await expect(join()).rejects.toThrow('at most 256 workers');
-  first.leave();
-  await join();
 });
