@@ -83,6 +83,7 @@ const templates: {
   'log-damaged': ['warn', 'the log is corrupt: the member does not vote until the others have repaired it'],
   'state-lost': ['warn', 'the stored state cannot be used: the member serves nothing until it is rebuilt'],
   'state-restored': ['info', 'recovered the lost data; serving again'],
+  'startup-cache-skipped': ['info', 'wrote no startup cache: the next start takes longer'],
   'snapshot-sent': ({ base: { index }, ms, peer }) => ['info', 'sent a snapshot', { peer, index, ms: Math.round(ms) }],
   'snapshot-failed': ['warn', 'a snapshot could not be sent; retrying'],
   'snapshot-receiving': ({ base: { index }, from }) => ['info', 'receiving a snapshot', { from, index }],

@@ -37,23 +37,27 @@ export function unverifiedIndex(unchecked: UnverifiedCache | undefined, store: S
 /**
  * Writes the startup cache and closes the store, if the store has exactly this state and the disk has space. Never
  * rejects: without the file, the next start is only slower.
+ *
+ * @returns Why a state that is large enough got no file.
  */
 export async function saveStartupCache(
   state: Pick<Registry, 'heldRanges' | 'position' | 'stateHash' | 'storedBytes'>,
   store: StateStore,
   space: Pick<DiskSpace, 'read'>,
   isLate: () => boolean,
-): Promise<void> {
+): Promise<string | undefined> {
   const { index, stateHash } = store.checkpoint;
-  if (store.closeWithStartupCache === undefined || state.storedBytes < startupCacheBytesMin) return;
-  if (state.position.index !== index || state.stateHash() !== stateHash) return;
+  if (store.closeWithStartupCache === undefined || state.storedBytes < startupCacheBytesMin) return undefined;
+  if (state.position.index !== index || state.stateHash() !== stateHash) return 'the last changes are only in the log';
   try {
     const { freeBytes, limitBytes } = await space.read();
     // The file must not make the disk nearly full. A small record, such as a lease, grows by about a third there.
-    if (freeBytes >= (state.storedBytes + limitBytes) * 1.5)
-      await store.closeWithStartupCache(state.heldRanges(), isLate);
-  } catch {
+    if (freeBytes < (state.storedBytes + limitBytes) * 1.5) return 'the disk has too little free space';
+    await store.closeWithStartupCache(state.heldRanges(), isLate);
+    return undefined;
+  } catch (error) {
     // The caller closes the store, and sees any error from that.
+    return error instanceof Error ? error.message : String(error);
   }
 }
 
@@ -130,6 +134,7 @@ export async function verifyStartupCache(
   if (packer.checksum !== checksum) {
     throw new StorageError('damaged', 'state', 'the startup cache differs from the stored state');
   }
-  await store.removeStartupCache?.();
+  // A stop during the removal must write a new file.
   unchecked.isVerified = true;
+  await store.removeStartupCache?.();
 }

@@ -25,6 +25,7 @@ export type ReplicaEvent =
   | { readonly kind: 'state-lost'; readonly from: 'log' | 'leader'; readonly problem: string }
   /** The member has recovered everything, and serves. */
   | { readonly kind: 'state-restored'; readonly index: number }
+  | { readonly kind: 'startup-cache-skipped'; readonly problem: string }
   | { readonly kind: 'role'; readonly role: Role; readonly term: number; readonly leader: MemberId }
   | { readonly kind: 'leading'; readonly term: number; readonly leases: number }
   /** The members of the cluster have changed, and the change is committed. Names its cause if the log has one. */

@@ -9,6 +9,7 @@ const uncounted = [
   'formed',
   'recovered',
   'state-restored',
+  'startup-cache-skipped',
   'connected',
   'membership',
   'feature-level',

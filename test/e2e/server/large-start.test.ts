@@ -37,7 +37,9 @@ afterEach(async () => {
 });
 
 /** Starts members with a state that is large enough for a startup cache. */
-async function startFilled(members: number, extraConfiguration = ''): Promise<void> {
+async function startFilled(members: number, settings = ''): Promise<void> {
+  // On a busy machine, the default may leave no time for the startup cache.
+  const extraConfiguration = `stopGraceMs: 60000\n${settings}`;
   directory = mkdtempSync(join(tmpdir(), 'rollcall-flat-'));
   cluster = new ProcessCluster({ directory, extraConfiguration, members: await planMembers(members) });
   cluster.startAll();
@@ -52,7 +54,7 @@ async function stop(id: string): Promise<string> {
   const states = join(cluster.dataDirectoryOf(id), 'state');
   const name = readdirSync(states).find((one) => one.startsWith('data-'));
   const path = join(states, must(name, 'state'));
-  expect(existsSync(join(path, startupCacheName))).toBe(true);
+  if (!existsSync(join(path, startupCacheName))) throw new Error(`no startup cache:\n${cluster.logTail(id, 5)}`);
   return path;
 }
 

@@ -1,6 +1,6 @@
 import { readdir, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
 import {
@@ -11,7 +11,7 @@ import {
   unverifiedIndex,
 } from '../../../src/core/replica/cached-startup.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
-import { startupCacheName } from '../../../src/core/storage/state/startup-cache.ts';
+import { cacheCheckpointName, startupCacheName } from '../../../src/core/storage/state/startup-cache.ts';
 import { LevelStagedState, LevelStateStore } from '../../../src/core/storage/state/level-state-store.ts';
 import { Driver, nameOf, register, specBytes, start, write } from '../../kit/support/state-machine/driver.ts';
 import { withDirectory } from '../storage/state-fixtures.ts';
@@ -51,7 +51,10 @@ interface Stop {
 }
 
 /** Stores a state and stops. `work` gets the state, and the store as the next start finds it. */
-function afterStop(stop: Stop, work: (store: LevelStateStore, driver: Driver, path: string) => unknown): Promise<void> {
+function afterStop(
+  stop: Stop,
+  work: (store: LevelStateStore, driver: Driver, path: string, problem?: string) => unknown,
+): Promise<void> {
   return withDirectory(async (path) => {
     const driver = filled();
     const records = new Map(driver.flush());
@@ -71,11 +74,11 @@ function afterStop(stop: Stop, work: (store: LevelStateStore, driver: Driver, pa
       heldRanges: () => state.heldRanges(),
     };
     const first = await LevelStateStore.open(path, clock);
-    await saveStartupCache(sized, first, { read: async () => reading }, () => isLate);
+    const problem = await saveStartupCache(sized, first, { read: async () => reading }, () => isLate);
     await first.close();
     const store = await LevelStateStore.open(path, clock);
     try {
-      await work(store, driver, path);
+      await work(store, driver, path, problem);
     } finally {
       await store.close();
     }
@@ -110,6 +113,21 @@ describe('a start from the startup cache', () => {
       await verifyStartupCache(unchecked, clock, never);
       expect(await readdir(path)).not.toContain(startupCacheName);
       expect(unverifiedIndex(unchecked, store)).toBeUndefined();
+    }));
+
+  it('allows a stop to write a new file while the verified one is being removed', () =>
+    afterStop({}, async (store, driver, path) => {
+      const { state, unchecked } = await loaded(store, driver);
+      const remove = store.removeStartupCache.bind(store);
+      vi.spyOn(store, 'removeStartupCache').mockImplementation(async () => {
+        expect(unverifiedIndex(unchecked, store)).toBeUndefined();
+        await Promise.all([remove(), store.closeWithStartupCache(state.heldRanges(), never)]);
+      });
+      await verifyStartupCache(unchecked, clock, never);
+      expect(await readdir(path)).toContain(cacheCheckpointName);
+      const next = await LevelStateStore.open(path, clock);
+      await next.close();
+      expect(next.startupCache).toBeDefined();
     }));
 
   it('gives no state if the file is torn', () =>
@@ -154,12 +172,19 @@ describe('a start from the startup cache', () => {
 });
 
 describe('a stop', () => {
-  it.each<[string, Stop]>([
-    ['the state is one byte too small', { storedBytes: startupCacheBytesMin - 1 }],
-    ['the disk has one byte too little', { freeBytes: freeBytesMin - 1 }],
-    ['the time is up', { isLate: true }],
-    ['the last change is not flushed', { before: (_, driver) => driver.apply(register(nameOf('late'))) }],
-  ])('leaves no startup cache if %s', (_, stop) =>
-    afterStop(stop, (store) => expect(store.startupCache).toBeUndefined()),
+  it.each<[string, Stop, string | undefined]>([
+    ['the state is one byte too small', { storedBytes: startupCacheBytesMin - 1 }, undefined],
+    ['the disk has one byte too little', { freeBytes: freeBytesMin - 1 }, 'the disk has too little free space'],
+    ['the time is up', { isLate: true }, 'the shutdown timeout has expired: raise stopGraceMs'],
+    [
+      'the last change is not flushed',
+      { before: (_, driver) => driver.apply(register(nameOf('late'))) },
+      'the last changes are only in the log',
+    ],
+  ])('leaves no startup cache if %s', (_, stop, reason) =>
+    afterStop(stop, (store, _driver, _path, problem) => {
+      expect(store.startupCache).toBeUndefined();
+      expect(problem).toBe(reason);
+    }),
   );
 });

@@ -269,11 +269,12 @@ export class Serving {
     try {
       await this.#consensus.settle();
       await this.state.flusher.stop();
-      const { clock, recovered, storage } = this.#options;
+      const { clock, observer, recovered, storage } = this.#options;
       if (this.#fenced || this.state.restore.isOpen) return;
       if (unverifiedIndex(recovered.unchecked, recovered.directory.store) !== undefined) return;
       const isLate = (): boolean => clock.monotonicMs() >= startupCacheDeadlineMs;
-      await saveStartupCache(this.state.registry, recovered.directory.store, storage.space, isLate);
+      const problem = await saveStartupCache(this.state.registry, recovered.directory.store, storage.space, isLate);
+      if (problem !== undefined) observer.event({ kind: 'startup-cache-skipped', problem });
     } finally {
       await closeRecovered(this.#options.recovered, this.#consensus);
     }

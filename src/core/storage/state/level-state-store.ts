@@ -59,6 +59,7 @@ export class LevelStateStore implements StateStore {
   readonly #stop: FailStop;
   #checkpoint: StateCheckpoint;
   #flushing: Promise<void> | undefined;
+  #cacheRemoval: Promise<void> | undefined;
   #closed: Promise<void> | undefined;
 
   private constructor(
@@ -168,10 +169,13 @@ export class LevelStateStore implements StateStore {
   }
 
   removeStartupCache(): Promise<void> {
-    return removeStartupCache(this.#path);
+    this.#cacheRemoval = removeStartupCache(this.#path);
+    return this.#cacheRemoval;
   }
 
-  closeWithStartupCache(held: readonly HeldRange[], isLate: () => boolean): Promise<void> {
+  async closeWithStartupCache(held: readonly HeldRange[], isLate: () => boolean): Promise<void> {
+    // A removal that is still running would delete the new files.
+    await this.#cacheRemoval;
     assert(this.#flushing === undefined, 'startup cache written during a flush');
     const batches = this.#stop.guardEach(this.#readAround(held));
     return writeStartupCache(this.#path, { checkpoint: this.#checkpoint, batches, close: () => this.close(), isLate });
