@@ -81,8 +81,9 @@ describe('a service in another cluster', () => {
     await expect.poll(() => set.instances.size, soon).toBe(1);
     await us.put('asked', 2);
     await expect.poll(() => set.instances.size, soon).toBe(2);
-    const { remotes } = await here.client.listRemotes();
-    expect(remotes.find(({ name }) => name === 'us')).toMatchObject({ services: ['default/asked'], problem: '' });
+    // One late ping is a problem until the next one succeeds.
+    const report = async () => (await here.client.listRemotes()).remotes.find(({ name }) => name === 'us');
+    await expect.poll(report, soon).toMatchObject({ services: ['default/asked'], problem: '' });
   });
 
   it('is rejected if that cluster does not allow it, or is not known', async () => {
@@ -107,7 +108,10 @@ describe('a fallback', () => {
     await expect.poll(() => percentsOf('web-shop'), soon).toEqual([25, 25]);
     await Promise.all([3, 4].map((port) => here.remove('web-shop', port)));
     await expect.poll(() => idsOf('web-shop'), soon).toEqual(['eu/i11', 'us/i21', 'us/i22', 'us/i23']);
-    expect(await here.run('explain', 'web-shop')).toContain('us gets 75% of the calls: 3 can be called there');
+    // A cluster that stalls is stale for a moment, and gets no calls.
+    await expect
+      .poll(() => here.run('explain', 'web-shop'), soon)
+      .toContain('us gets 75% of the calls: 3 can be called there');
     expect(await here.run('remote', 'list')).toContain('web-shop: 0 can be called here, and the fallback wants 4');
     await Promise.all([1, 2, 3, 4].map((port) => here.put('web-shop', port)));
     expect((await percentsOf('web-shop'))?.[0]).toBeGreaterThan(0);

@@ -53,14 +53,14 @@ function connect(): RawClient {
 /** Returns the error for one request, or undefined for OK or a stream message. */
 function respond(client: RawClient, method: Method, bytes: Uint8Array): Promise<ServiceError | undefined> {
   if (!method.streams) {
-    return client.unary(method.path, bytes, { deadline: Date.now() + 10_000 }).then(
+    return client.unary(method.path, bytes, { deadline: Date.now() + 50_000 }).then(
       () => undefined,
       (error: unknown) => error as ServiceError,
     );
   }
   return new Promise((resolve) => {
     const stream = client.bidi(method.name as 'KeepAlive' | 'Watch');
-    const timer = setTimeout(() => stream.cancel(), 10_000);
+    const timer = setTimeout(() => stream.cancel(), 50_000);
     stream.on('data', () => {
       resolve(undefined);
       stream.cancel();

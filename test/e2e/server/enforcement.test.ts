@@ -12,6 +12,8 @@ import { requests } from '../../kit/support/api/methods.ts';
 
 const { v1 } = rollcall;
 const same = (bytes: Buffer): Buffer => bytes;
+/** Nothing renews these sessions, and they must not expire before enforcement ends them. */
+const openSession = v1.SessionRequest.encode({ open: { ttlMs: 600_000 } }).finish();
 const directory = mkdtempSync(join(tmpdir(), 'rollcall-switched-on-'));
 let cluster: ProcessCluster;
 /** Has a certificate. All others here use plaintext on the machine of the member, and are anonymous. */
@@ -121,7 +123,7 @@ async function openEvents(path: string): Promise<Opened> {
 const streams: Readonly<Record<string, () => Promise<Opened>>> = {
   'watch of a service': () =>
     openStream('Registry/Watch', v1.WatchRequest.encode({ create: { watchId: 1, service: 'web' } }).finish()),
-  session: () => openStream('Registry/Session', requests.Session),
+  session: () => openStream('Registry/Session', openSession),
   'stream of renewals': openRenewals,
   'watch of keys': openKeyWatch,
   'wait for a lock': openLockWait,
@@ -151,7 +153,7 @@ it("another identity's session, taken over in trial mode, ends when enforcement 
   const { token } = await admin.access.createToken({ name: 'owner' });
   const owner = new Metadata();
   owner.set('authorization', `Bearer ${token}`);
-  const { first } = await openStream('Registry/Session', requests.Session, owner);
+  const { first } = await openStream('Registry/Session', openSession, owner);
   const sessionId = v1.SessionResponse.decode(first).opened?.sessionId ?? 0;
   const resumed = v1.SessionRequest.encode({ open: { sessionId, attachment: 2 } }).finish();
   const { ended } = await openStream('Registry/Session', resumed);

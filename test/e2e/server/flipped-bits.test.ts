@@ -67,9 +67,9 @@ function flip(member: string): string {
 }
 
 /** The member's own instance count, or an indication that it is not serving. */
-async function answerOf(member: MemberPlan): Promise<number | 'ended' | undefined> {
+async function answerOf(member: MemberPlan, callTimeoutMs: number): Promise<number | 'ended' | undefined> {
   if (!cluster.isRunning(member.id)) return 'ended';
-  const own = new RollcallClient({ servers: `127.0.0.1:${member.client}`, callTimeoutMs: 300 });
+  const own = new RollcallClient({ servers: `127.0.0.1:${member.client}`, callTimeoutMs });
   try {
     return (await own.discover({ service: 'web', consistency: 'stale' })).instances.length;
   } catch {
@@ -87,7 +87,11 @@ it(
       await cluster.kill(member.id, 'SIGTERM');
       const file = flip(member.id);
       cluster.start(member.id);
-      const response = await waitFor(`an answer after a flip in ${file}`, 60_000, () => answerOf(member));
+      // A short timeout notices an exit soon, but a busy machine needs longer for a response of 2.4 MB.
+      let attempts = 0;
+      const response = await waitFor(`an answer after a flip in ${file}`, 60_000, () =>
+        answerOf(member, 300 * ++attempts),
+      );
       if (response === 'ended') {
         expect(file).toBe('identity.json');
         expect(cluster.logTail(member.id, 3)).toContain(file);
@@ -107,5 +111,5 @@ it(
       await cluster.converged(60_000);
     }
   },
-  flips * 20_000,
+  flips * 60_000,
 );

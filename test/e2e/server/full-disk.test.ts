@@ -1,12 +1,13 @@
 // On a full disk, the member exits with the file name and acknowledges nothing more. Once there is space, it restarts
 // with all acknowledged writes.
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
 import { must } from '../../../src/base/assert.ts';
+import { leaderLost } from '../../../src/registry/api/retried-writes.ts';
 import { instanceOf, reasonOf, RegistryCaller } from './registry-caller.ts';
 
 /** The file size limit that simulates a full disk: a few dozen frames. */
@@ -41,19 +42,30 @@ function limitFiles(bytes: number): void {
   expect([run.status, run.stderr]).toEqual([0, '']);
 }
 
+/** The member sets the limit itself, so that its startup cannot get ahead of it. */
+function startLimited(bytes: number): void {
+  const preload = join(directory, 'limit.cjs');
+  const args = `['--pid', String(process.pid), '--fsize=${bytes}:${bytes}']`;
+  writeFileSync(preload, `require('node:child_process').execFileSync('prlimit', ${args});`);
+  cluster.start('a', [], ['--require', preload]);
+}
+
 /** Registers until a call fails. Returns the acknowledged ids and those with an unknown outcome. */
 async function registerUntilRefused(prefix: string): Promise<{ acknowledged: string[]; failed: string[] }> {
   const acknowledged: string[] = [];
   const failed: string[] = [];
   let next = 0;
+  let isRefused = false;
   const lane = async (): Promise<void> => {
-    while (failed.length === 0) {
+    while (!isRefused) {
       const id = `${prefix}-${next++}`;
       const reason = await reasonOf(caller.register({ instance: instanceOf('full', id), persistent: true })).catch(
         () => '',
       );
       if (reason === 'no error') acknowledged.push(id);
       else failed.push(id);
+      // A slow disk can time a write out before the log is full.
+      isRefused ||= reason !== 'no error' && !leaderLost.includes(reason);
     }
   };
   await Promise.all(Array.from({ length: lanes }, lane));
@@ -97,8 +109,7 @@ describe('a member with a full disk', () => {
     const before = await registerUntilCount(5);
     await cluster.kill('a', 'SIGKILL');
     // Startup recreates the 4 MiB spare file, which only partly fits.
-    cluster.start('a');
-    limitFiles(fileBytesMax);
+    startLimited(fileBytesMax);
     await waitFor('the end of the member', 50_000, async () => (exits.length === 2 ? true : undefined));
     expect(exits[1]).toBe(1);
     expect(fatalLines().at(-1)?.msg).toMatch(/\.seg: could not write: (?:short write|EFBIG)/);

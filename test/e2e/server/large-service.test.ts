@@ -7,7 +7,7 @@ import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/proces
 import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { must } from '../../../src/base/assert.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { instanceOf, RegistryCaller } from './registry-caller.ts';
+import { despiteElections, instanceOf, RegistryCaller } from './registry-caller.ts';
 
 const instances = 10_000;
 /** The maximum batch size. */
@@ -28,7 +28,9 @@ beforeAll(async () => {
   const metadata = { filler: 'x'.repeat(500) };
   for (let first = 0; first < instances; first += batch) {
     const items = ids.slice(first, first + batch).map((id) => ({ instance: instanceOf('large', id, { metadata }) }));
-    await must(callers[0], 'a member').batchRegister({ items, persistent: true });
+    await despiteElections(() =>
+      must(callers[0], 'a member').batchRegister({ items, persistent: true, requestId: `batch-${first}` }),
+    );
   }
 });
 
@@ -44,7 +46,7 @@ describe('a service of 10,000 instances', () => {
     const found: (string | null | undefined)[] = [];
     let [pageToken, pages] = ['', 0];
     do {
-      const page = await caller.discover({ service: 'large', pageToken });
+      const page = await despiteElections(() => caller.discover({ service: 'large', pageToken }));
       const bytes = rollcall.v1.DiscoverResponse.encode(page).finish().length;
       expect(bytes).toBeLessThanOrEqual(apiLimits.pageBytesMax);
       found.push(...page.instances.map(({ spec }) => spec?.id));
@@ -53,18 +55,20 @@ describe('a service of 10,000 instances', () => {
     } while (pageToken !== '');
     expect(found).toEqual(ids);
     expect(pages).toBe(2);
-    const counted = await caller.discover({ service: 'large', pageSize: 9_999 });
+    const counted = await despiteElections(() => caller.discover({ service: 'large', pageSize: 9_999 }));
     expect(counted.instances.length).toBeLessThan(9_999);
     expect(counted.nextPageToken).not.toBe('');
   });
 
   it.each([0, 1, 2])('is sent as a complete multi-part watch snapshot on member %i', async (member) => {
-    const reader = must(callers[member], 'caller')
-      .watch()
-      .create({ watchId: 1, service: 'large', once: true })
-      .halfClose();
-    await waitFor('the end of the snapshot', 50_000, async () => reader.code);
-    const parts = reader.of(1);
+    const parts = await waitFor('a watch that no election ends', 50_000, async () => {
+      const reader = must(callers[member], 'caller')
+        .watch()
+        .create({ watchId: 1, service: 'large', once: true })
+        .halfClose();
+      await waitFor('the end of the snapshot', 50_000, async () => reader.code);
+      return reader.of(1)[0]?.errorReason === 'NO_LEADER' ? undefined : reader.of(1);
+    });
     const found = parts.flatMap(({ events }) => events.map(({ instance }) => instance?.spec?.id));
     expect(found).toEqual(ids);
     expect(parts.map(({ more }) => more)).toEqual([...parts.slice(2).map(() => true), false, false]);

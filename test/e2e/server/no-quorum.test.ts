@@ -8,7 +8,7 @@ import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/proces
 import { must } from '../../../src/base/assert.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import { detailsOf, failureOf } from '../../kit/doubles/grpc-harness.ts';
-import { instanceOf, RegistryCaller } from './registry-caller.ts';
+import { despiteElections, instanceOf, RegistryCaller } from './registry-caller.ts';
 
 const stale = rollcall.v1.Consistency.CONSISTENCY_STALE;
 
@@ -29,7 +29,9 @@ beforeAll(async () => {
   );
   left = plan.id;
   caller = new RegistryCaller(`127.0.0.1:${plan.client}`);
-  const response = await caller.register({ instance: instanceOf('left', 'before'), ttlMs: 3_600_000 });
+  const response = await despiteElections(() =>
+    caller.register({ instance: instanceOf('left', 'before'), ttlMs: 3_600_000, requestId: 'before' }),
+  );
   leaseId = response.leaseId;
   await Promise.all(cluster.members.filter(({ id }) => id !== left).map(({ id }) => cluster.kill(id, 'SIGKILL')));
   await waitFor('a member that knows no leader', 50_000, async () => {
@@ -118,7 +120,7 @@ describe('a member without a quorum', () => {
       caller.discover({ service: 'left' }).catch(() => undefined),
     );
     expect(found.instances.map(({ spec }) => spec?.id)).toEqual(['before']);
-    await caller.register({ instance, persistent: true });
+    await despiteElections(() => caller.register({ instance, persistent: true, requestId: 'new' }));
     expect(await reader.sent(1, 2)).toEqual(['snapshot +before', 'delta +new']);
     expect(reader.breaks(1)).toEqual([]);
     reader.cancel();

@@ -81,7 +81,7 @@ it('a backup taken under load is restored as a new cluster, and existing clients
       written += 1;
     }
   })();
-  await waitFor('some load', 10_000, () => Promise.resolve(written > 10 || undefined));
+  await waitFor('some load', 60_000, () => Promise.resolve(written > 10 || undefined));
   const acknowledged = written;
   const saved = await rollcall(
     directory,

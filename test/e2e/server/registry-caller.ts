@@ -3,6 +3,7 @@ import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
 import { Client, credentials } from '@grpc/grpc-js';
 import { waitFor } from '../../kit/processes/process-cluster.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
+import { leaderLost } from '../../../src/registry/api/retried-writes.ts';
 import { detailsOf, drainedStream, RawClient } from '../../kit/doubles/grpc-harness.ts';
 
 const { v1 } = rollcall;
@@ -173,6 +174,16 @@ export async function reasonOf(call: Promise<unknown>): Promise<string> {
     return detailsOf(error as ServiceError).errorInfo?.reason ?? 'no reason';
   }
   return 'no error';
+}
+
+/** Repeats an idempotent call that an unplanned election has failed, as a client must. Other errors are thrown. */
+export function despiteElections<T>(call: () => Promise<T>): Promise<T> {
+  return waitFor('a call that a leader confirms', 50_000, () =>
+    call().catch((error: unknown) => {
+      if (leaderLost.includes(detailsOf(error as ServiceError).errorInfo?.reason ?? '')) return undefined;
+      throw error;
+    }),
+  );
 }
 
 export function instanceOf(

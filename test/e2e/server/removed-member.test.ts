@@ -22,7 +22,8 @@ it('sends its sessions to other members as soon as it is removed', async () => {
     const addresses = cluster.clientAddresses;
     const servers = [...addresses.slice(position), ...addresses.slice(0, position)];
     client = new RollcallClient({ servers, spread: false });
-    const streams = async (): Promise<number> => Number((await cluster.statusOf(gone))?.sessionStreams ?? Number.NaN);
+    const streams = async (): Promise<number> =>
+      Number((await cluster.statusOf(gone, 10_000))?.sessionStreams ?? Number.NaN);
     for (let i = 0; i < 12; i++) {
       await client.openSession({ ttlMs: 20_000 }).register({ service: 's', id: `${i}`, endpoints });
     }

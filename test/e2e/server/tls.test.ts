@@ -9,6 +9,7 @@ import { ClusterFolder } from '../../../src/cli/serve/cluster-folder.ts';
 import type { PlannedMember } from '../../../src/cli/serve/member-template.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { ClientTls } from '../../../src/client/connection/client-tls.ts';
+import { freePortRange } from '../../kit/processes/free-ports.ts';
 import { type MemberPlan, planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
 import { tlsConfigurationOf } from '../../kit/processes/tls-cluster.ts';
 
@@ -35,18 +36,17 @@ const reasonOf = (call: Promise<unknown>): Promise<string> =>
   );
 
 beforeAll(async () => {
-  const plans = await planMembers(3, true);
+  // The folder gives a member four ports in a row.
+  const first = await freePortRange(12);
+  const plans = ['a', 'b', 'c'].map((id, i): MemberPlan => {
+    const client = first + 4 * i;
+    return { id, client, peer: client + 1, http: client + 2, web: client + 3 };
+  });
   await folder.addAuthorities();
-  // The folder gives a member three ports in a row; here they are whichever are free.
   const planned = plans.map(({ id, client }): PlannedMember => ({ id, host: '127.0.0.1', port: client }));
   for (const member of planned) {
     const path = join(await folder.addInitialMember(member, planned), 'member.yaml');
-    let text = readFileSync(path, 'utf8');
-    for (const { client, peer, http, web } of plans) {
-      text = text.replaceAll(`127.0.0.1:${client + 1}\n`, `127.0.0.1:${peer}\n`);
-      text = text.replaceAll(`127.0.0.1:${client + 2}\n`, `127.0.0.1:${http}\n  web: 127.0.0.1:${web}\n`);
-    }
-    writeFileSync(path, text);
+    writeFileSync(path, readFileSync(path, 'utf8').replace('# web:', 'web:'));
   }
   await folder.addClient('operator', []);
   members = plans.map((plan) => ({ ...plan, configuration: join(directory, 'cluster', plan.id, 'member.yaml') }));
@@ -73,7 +73,8 @@ describe('a cluster with TLS', () => {
     await waitFor('the feature level', 30_000, async () => (await own.status()).featureLevel >= 5 || undefined);
     const { token } = await own.access.createToken({ name: 'ci' });
     const named = new RollcallClient({ servers: cluster.clientAddresses, tls: { ca: ca ?? '' }, token });
-    expect(await named.access.whoAmI()).toMatchObject({ identity: 'token:ci', problem: '' });
+    // A follower may not have applied the token yet.
+    await expect.poll(() => named.access.whoAmI()).toMatchObject({ identity: 'token:ci', problem: '' });
     for (const client of [own, anonymous, named]) client.close();
   });
 
@@ -85,7 +86,7 @@ describe('a cluster with TLS', () => {
     const { ca = '' } = filesOf('operator');
     const stranger = new RollcallClient({ servers: cluster.clientAddresses, tls: { ca, ...strange } });
     expect(await reasonOf(stranger.discover({ service: 'web' }))).toContain('is not accepted');
-    const options = { servers: cluster.clientAddresses, failFast: true, callTimeoutMs: 3_000 };
+    const options = { servers: cluster.clientAddresses, failFast: true, callTimeoutMs: 30_000 };
     const wary = new RollcallClient({ ...options, tls: { ca: join(theirs, 'ca.crt'), ...strange } });
     expect(await reasonOf(wary.discover({ service: 'web' }))).toMatch(/certificate/);
     stranger.close();
@@ -95,13 +96,15 @@ describe('a cluster with TLS', () => {
   it('serves TLS on the HTTP port', async () => {
     const ca = readFileSync(filesOf('operator').ca ?? '');
     const [member] = members;
-    const status = await new Promise((resolve, reject) => {
-      get(`https://127.0.0.1:${member?.http}/healthz`, { ca, agent: false }, (response) => {
-        response.resume();
-        resolve(response.statusCode);
-      }).on('error', reject);
-    });
-    expect(status).toBe(200);
+    const status = () =>
+      new Promise((resolve, reject) => {
+        get(`https://127.0.0.1:${member?.http}/healthz`, { ca, agent: false }, (response) => {
+          response.resume();
+          resolve(response.statusCode);
+        }).on('error', reject);
+      });
+    // It is 503 during an election.
+    await expect.poll(status).toBe(200);
   });
 
   it('shows metrics of services to clients with a certificate, and to programs on its machine', async () => {

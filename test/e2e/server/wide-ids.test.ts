@@ -2,6 +2,7 @@ import { Client, type ClientDuplexStream, credentials } from '@grpc/grpc-js';
 import { afterEach, expect, inject, it } from 'vitest';
 import { WireReader } from '../../../src/base/encoding/wire-reader.ts';
 import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
+import { despiteElections } from './registry-caller.ts';
 
 // A time in nanoseconds, and the largest uint64.
 const ids = [1_700_000_000_123_456_789n, 2n ** 64n - 1n];
@@ -18,6 +19,7 @@ afterEach(() => {
 
 /** Resolves with the messages that come, one after the other. */
 function open(method: 'Session' | 'Watch'): AsyncIterator<Buffer> {
+  client?.close();
   client = new Client(inject('members').split(',')[0] ?? '', credentials.createInsecure());
   stream = client.makeBidiStreamRequest(`/rollcall.v1.Registry/${method}`, same, same);
   return stream[Symbol.asyncIterator]() as AsyncIterator<Buffer>;
@@ -39,10 +41,13 @@ function firstOf(message: Buffer, inner?: number): number | bigint {
 }
 
 it.each(ids)('a session echoes ping_id %s exactly', async (id) => {
-  const responses = open('Session');
-  writer.beginMessage(1).uint(2, 5_000).endMessage();
-  send();
-  await responses.next();
+  const responses = await despiteElections(async () => {
+    const opened = open('Session');
+    writer.beginMessage(1).uint(2, 60_000).endMessage();
+    send();
+    await opened.next();
+    return opened;
+  });
   writer.beginMessage(3).uint64(1, id).endMessage();
   send();
   expect(firstOf((await responses.next()).value as Buffer, 3)).toBe(id);
@@ -50,7 +55,8 @@ it.each(ids)('a session echoes ping_id %s exactly', async (id) => {
 
 it.each(ids)('a watch echoes watch_id %s, and can be cancelled by it', async (id) => {
   const responses = open('Watch');
-  writer.beginMessage(1).uint64(1, id).string(3, 'wide-ids').endMessage();
+  // Field 5 asks for a stale snapshot, so that an election cannot end the watch.
+  writer.beginMessage(1).uint64(1, id).string(3, 'wide-ids').uint(5, 1).endMessage();
   send();
   expect(firstOf((await responses.next()).value as Buffer)).toBe(id);
   writer.beginMessage(2).uint64(1, id).endMessage();

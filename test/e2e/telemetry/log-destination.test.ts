@@ -19,20 +19,13 @@ async function resultOf(child: ChildProcess): Promise<{ code: number | null; dro
   return { code, ...(JSON.parse(told) as { dropped: number }) };
 }
 
-/** Exit rather than 'close': a pipe that nobody reads never closes. */
-async function resultOfStuck(child: ChildProcess): Promise<{ code: number | null; dropped: number }> {
-  let told = '';
-  child.stdout?.setEncoding('utf8').on('data', (chunk: string) => (told += chunk));
-  const code = await new Promise<number | null>((resolve) => child.on('exit', resolve));
-  child.stderr?.destroy();
-  return { code, ...(JSON.parse(told) as { dropped: number }) };
-}
-
 describe('a log', () => {
   it('with a stalled reader drops and counts lines, and blocks neither the event loop nor exit', async () => {
     const child = run('pipe');
     child.stderr?.pause();
-    const { code, dropped } = await resultOfStuck(child);
+    // A pipe that nobody reads never closes.
+    child.once('exit', () => child.stderr?.destroy());
+    const { code, dropped } = await resultOf(child);
     expect(code).toBe(0);
     expect(dropped).toBeGreaterThan(1_000);
     expect(dropped).toBeLessThan(20_000);

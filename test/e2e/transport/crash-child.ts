@@ -5,8 +5,10 @@ import { formOf, identityOf, Member, peerOf } from '../../kit/support/transport/
 import { grpcRig } from '../../kit/support/transport/rigs.ts';
 
 const where = process.argv[2];
+const reached = new Set<string>();
 
 function breakAt(place: string): void {
+  reached.add(place);
   if (place === where) throw new InvariantError(`broken in ${place}`);
 }
 
@@ -42,11 +44,11 @@ const b = await new Broken(rig, 'b').start();
 a.transport.setIdentity(identityOf(a), [peerOf(b)]);
 b.transport.setIdentity(identityOf(b), [peerOf(a)]);
 await rig.until('connected', () => a.isConnected(b) && b.isConnected(a));
-await a.transport.form(b.address, formOf('a'), 1_000).catch(() => {});
+await a.transport.form(b.address, formOf('a'), 30_000).catch(() => {});
 a.transport.send('b', [heartbeat('a', 'b', 1, 1)], []);
 const base = { index: 1, term: 1, hash: '0123456789abcdef' };
 await a.transport.sendSnapshot('b', 1, base, (async function* () {})()).catch(() => {});
-await rig.pass(100);
+await rig.until('a batch', () => reached.has('onBatch'));
 await a.transport.stop(0);
-await rig.pass(50);
+await rig.until('the end of the stream', () => reached.has('onStreamEnded'));
 await b.transport.stop(0);

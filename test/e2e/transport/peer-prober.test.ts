@@ -1,5 +1,6 @@
 // Probes on real sockets: each response that a kernel, a middlebox or a process can give.
 import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -84,10 +85,11 @@ describe('a probe', () => {
   });
 
   it('of a port that accepts but never responds times out as silent and closes its socket', async () => {
-    const { port, open } = await listening((socket) => socket.resume());
+    const { port, open, server } = await listening((socket) => socket.resume());
     const startMs = clock.monotonicMs();
     const probing = prober.probe(`127.0.0.1:${port}`, withinMs);
-    await rig.until('taken', () => open.size === 1);
+    // Polling could miss a connection that lasts only as long as the probe.
+    await once(server, 'connection');
     expect(await probing).toBe('silent');
     const ms = clock.monotonicMs() - startMs;
     expect(ms).toBeGreaterThanOrEqual(withinMs - 1);

@@ -76,7 +76,7 @@ async function goOnWithout(id: string, renumbered: () => Promise<void>): Promise
   await waitFor(`writes, and questions for the address of ${id}`, wholeWithinMs, async () =>
     load.acknowledged >= acknowledged + 200 && names.askedFor(nameOf(id)) >= asked + 2 ? true : undefined,
   );
-  const after = await cluster.statusOf(before.memberId);
+  const after = await cluster.statusOf(before.memberId, wholeWithinMs);
   if (after?.leaderId === before.leaderId && Number(after.term) === Number(before.term)) return;
   breaches.push(`${before.leaderId} led in term ${before.term}, then ${after?.leaderId} in term ${after?.term}`);
 }
