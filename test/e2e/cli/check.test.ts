@@ -132,7 +132,10 @@ describe('a script check', () => {
           .stdout.toString()
           .trim(),
       );
-    expect(await script(text, 1_000)).toBe(`${text} does not end within 1000 ms`);
+    const late = script(text, 1_000);
+    // Blocks, so that the timeout cannot kill the script before it has a descendant.
+    spawnSync('sh', ['-c', 'until [ -s "$0" ]; do sleep 0.05; done', pid], { timeout: 50_000 });
+    expect(await late).toBe(`${text} does not end within 1000 ms`);
     await until(isGone, 'the process is gone');
     const ending = new AbortController();
     rmSync(pid);

@@ -5,7 +5,8 @@ import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { runCli } from '../../../src/cli/program.ts';
 import { until } from '../../kit/doubles/fake-member.ts';
 import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
-import { Captured, cli, cliWith, startCli, testIo } from '../../kit/support/cli/run-cli.ts';
+import { Captured, startCli, testIo } from '../../kit/support/cli/run-cli.ts';
+import { cli, cliWith } from './steady-cli.ts';
 
 const scratch = new Scratch();
 let namespaces = 0;

@@ -7,7 +7,7 @@ import { afterAll, afterEach, beforeEach, describe, expect, inject, it, vi } fro
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { FakeMember, v1 } from '../../kit/doubles/fake-member.ts';
 import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
-import { cli, cliWith } from '../../kit/support/cli/run-cli.ts';
+import { cli, cliWith } from './steady-cli.ts';
 
 const scratch = new Scratch();
 const members: FakeMember[] = [];

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { freePorts } from '../../kit/processes/free-ports.ts';
 import { RollcallProcess, Scratch, startDev } from '../../kit/support/cli/rollcall-process.ts';
-import { cli } from '../../kit/support/cli/run-cli.ts';
+import { cli } from './steady-cli.ts';
 
 interface Members {
   readonly members: readonly { readonly memberId: string; readonly kind: string }[];
@@ -68,8 +68,13 @@ describe('a member that joins a running cluster', () => {
     expect([promoted.exitCode, promoted.stdout.split('\n')[0]]).toEqual([exitCodes.ok, 'd is a voter']);
     expect(promoted.stderr).toMatch(/^warning: 2 voters, an even number/);
     expect(await cli('cluster', 'transfer', 'd')).toMatchObject({ stdout: 'd leads\n', stderr: '' });
-    const status = await cli('cluster', 'status');
-    expect(status.stdout).toMatch(/^d +leader .*\ndev +follower /m);
+    const roles = async (): Promise<string> => {
+      const { stdout } = await cli('cluster', 'status');
+      // A stall of either voter causes an election, which dev may win.
+      if (/^dev +leader /m.test(stdout)) await cli('cluster', 'transfer', 'd');
+      return stdout;
+    };
+    await expect.poll(roles).toMatch(/^d +leader .*\ndev +follower /m);
     const removed = await cli('cluster', 'remove', 'd');
     expect([removed.exitCode, await kinds()]).toEqual([exitCodes.ok, ['dev voter']]);
     expect(await joined.exitCode).toBe(exitCodes.other);

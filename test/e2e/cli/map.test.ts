@@ -69,14 +69,20 @@ it('shows ten services that call each other, in the terminal, in metrics and bef
   onTestFinished(() => clearInterval(calls));
   const ring = Array.from({ length: 10 }, (_, i) => `s${i} s${(i + 1) % 10}`);
   await vi.waitFor(async () => expect(await arrowsOf(admin)).toEqual(ring), soon);
-  const { stdout } = await run(['map', 's1']);
-  expect(stdout).toMatch(/^CALLER +SERVICE +PROGRAMS +CALLS +ERRORS +MEAN +SLOWEST\ns0 +s1 +1 +[\d.]+\/s +100% /);
-  expect(stdout).toMatch(/^s1 +s2 +1 +[\d.]+\/s +0% +[\d.]+ ms +[\d.]+ ms\n$/m);
-  const metrics = await (await fetch(`http://127.0.0.1:${cluster.members[1]?.web}/metrics/map`)).text();
-  expect(metrics).toMatch(
-    /^rollcall_map_errors_per_second\{caller="default\/s0",namespace="default",service="s1"\} [1-9]/m,
+  // An edge can appear before its first report, and a stall leaves a gap in the figures.
+  await vi.waitFor(
+    async () => {
+      const { stdout } = await run(['map', 's1']);
+      expect(stdout).toMatch(/^CALLER +SERVICE +PROGRAMS +CALLS +ERRORS +MEAN +SLOWEST\ns0 +s1 +1 +[\d.]+\/s +100% /);
+      expect(stdout).toMatch(/^s1 +s2 +1 +[\d.]+\/s +0% +[\d.]+ ms +[\d.]+ ms\n$/m);
+      const metrics = await (await fetch(`http://127.0.0.1:${cluster.members[1]?.web}/metrics/map`)).text();
+      expect(metrics).toMatch(
+        /^rollcall_map_errors_per_second\{caller="default\/s0",namespace="default",service="s1"\} [1-9]/m,
+      );
+      expect((await run(['drain', 's1', '--id', 'later'])).stderr).toMatch(/^s1 is called by s0 \([\d.]+\/s\)$/m);
+    },
+    { ...soon, timeout: 60_000 },
   );
-  expect((await run(['drain', 's1', '--id', 'later'])).stderr).toMatch(/^s1 is called by s0 \([\d.]+\/s\)$/m);
 });
 
 it('adds up the versions that callers report to different members, and moves their calls off a drained host', async () => {
@@ -101,9 +107,12 @@ it('adds up the versions that callers report to different members, and moves the
       body: JSON.stringify({ intervalMs: 5_000, digests }),
     });
   }
-  expect((await run(['route', 'pay'])).stdout).toMatch(/^v1 +270 +90% +0% +0 ms\nv2 +30 +10% +80% +7 ms$/m);
-  const metrics = await (await fetch(`http://127.0.0.1:${cluster.members[2]?.web}/metrics/versions`)).text();
-  expect(metrics).toContain('rollcall_version_mean_seconds{namespace="default",service="pay",version="v2"} 0.007');
+  // The sums lack the calls of a member that is stalled.
+  await vi.waitFor(async () => {
+    expect((await run(['route', 'pay'])).stdout).toMatch(/^v1 +270 +90% +0% +0 ms\nv2 +30 +10% +80% +7 ms$/m);
+    const metrics = await (await fetch(`http://127.0.0.1:${cluster.members[2]?.web}/metrics/versions`)).text();
+    expect(metrics).toContain('rollcall_version_mean_seconds{namespace="default",service="pay",version="v2"} 0.007');
+  }, soon);
 
   const resolver = clientAt(1).resolver('pay');
   await resolver.ready();

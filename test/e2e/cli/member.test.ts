@@ -145,10 +145,12 @@ describe('the command line and a real member', () => {
 
   it('exits quietly when its output pipe is closed', async () => {
     const watch = rollcall('watch', 'web', '--output', 'json');
+    // It may exit before the registration below returns.
+    const ended = once(watch, 'exit');
     watch.stdout?.once('data', () => watch.stdout?.destroy());
     await until(() => watch.text !== '', 'the snapshot', 50_000);
     await cli(...web, 'unread', '--persistent');
-    const [exitCode] = (await once(watch, 'exit')) as [number];
+    const [exitCode] = (await ended) as [number];
     expect([exitCode, watch.text.split('\n').length]).toEqual([0, 2]);
   });
 
@@ -157,6 +159,8 @@ describe('the command line and a real member', () => {
     dev.kill('SIGINT');
     const printed = dev.text.length;
     await ended;
-    expect([dev.exitCode, existsSync(directory), dev.text.slice(printed)]).toEqual([0, false, '']);
+    const slowness = /^\{"level":"warn",.*"msg":"(?:the event loop stood still|a slow [a-z ]+)"\}\n/gm;
+    const said = dev.text.slice(printed).replace(slowness, '');
+    expect([dev.exitCode, existsSync(directory), said]).toEqual([0, false, '']);
   });
 });

@@ -56,7 +56,7 @@ describe('a descendant of the command', () => {
   });
 
   it('is killed after the grace period if it ignores SIGTERM', async () => {
-    const each = start(['lock', 'deaf', '--grace', '300ms'], `trap '' TERM; (${script}) & trap - TERM; wait`);
+    const each = start(['lock', 'deaf', '--grace', '300ms'], `(trap '' TERM; ${script}) & wait`);
     const worker = await workerOf(each);
     each.signal('SIGTERM');
     expect(await each.exitCode).toBe(128 + 15);
@@ -96,12 +96,13 @@ describe('a descendant of the command', () => {
 const hasNamespaces = spawnSync('unshare', ['-rpf', '--mount-proc', 'true']).status === 0;
 
 it.skipIf(!hasNamespaces)('rollcall lock leaves no zombies in a container without an init process', async () => {
-  // Until the guard of the lock has been replaced twice.
+  // Until the guard of the lock has been replaced twice. A guard is a zombie for a moment, an orphan for good.
   const text = `guard() { ps -eo pid,args | awk '/sleep .* [k]ill/ { print $1 }'; }
     for i in 1 2; do
       last=$(guard); until now=$(guard) && [ -n "$now" ] && [ "$now" != "$last" ]; do sleep 0.1; done
     done
-    sleep 0.1; ps -eo stat= | grep -c Z`;
+    for i in $(seq 200); do sleep 0.1; zombies=$(ps -eo stat= | grep -c Z) || break; done
+    echo $zombies`;
   const command = ['lock', 'zombies', '--ttl', '5s', '--', '/bin/sh', '-c', text];
   const { stdout } = spawnSync('unshare', ['-rpf', '--mount-proc', process.execPath, launcher, ...command], {
     encoding: 'utf8',

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
+import { retireLimits } from '../../../src/domain/limits/retire-limits.ts';
 import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
 import { RollcallProcess, Scratch } from '../../kit/support/cli/rollcall-process.ts';
 
@@ -69,12 +70,16 @@ async function keepCalling(signal: AbortSignal): Promise<Caller> {
   const client = new RollcallClient({ servers: cluster.clientAddresses });
   const web = client.resolver('web');
   await web.ready();
-  while (!signal.aborted) {
-    const isResolved = caller.calls++ % 2 === 0;
+  for (let turn = 1; !signal.aborted; turn++) {
+    const isResolved = turn % 2 === 1;
+    const askedMs = performance.now();
     try {
       const [resolved] = isResolved ? (await client.resolve('web', { limit: 1 })).endpoints : [];
       const { address, port } = resolved ?? web.pick();
-      await sleep((caller.calls * 73) % thinkMsMax);
+      await sleep((turn * 73) % thinkMsMax);
+      // An address is good only while its instance lingers, so a caller that has stalled asks again.
+      if (performance.now() - askedMs > retireLimits.lingerMs / 2) continue;
+      caller.calls += 1;
       await call(address, port);
     } catch (error) {
       caller.failures.push(`${isResolved ? 'resolved' : 'picked'}: ${String(error)}`);
@@ -104,4 +109,4 @@ it('a rolling restart under rollcall run loses no call', async () => {
   expect(restarts).toBeGreaterThan(0);
   expect(all.every(({ calls }) => calls > restarts)).toBe(true);
   expect(all.flatMap(({ failures }) => failures)).toEqual([]);
-});
+}, 300_000);

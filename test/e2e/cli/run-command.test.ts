@@ -45,6 +45,9 @@ setImmediate(() => server.listen(process.env.PORT));
 let health = 200;
 `;
 
+/** A check fails only by its result, never because it is slow. */
+const quickChecks = ['--check-interval', '30ms', '--check-failures', '2', '--check-timeout', '30s'];
+
 function run(code: string, { args = [], environment = {}, input }: RunOptions = {}): Run {
   const service = `run-${(services += 1)}`;
   const endpoint = ['--port-env', 'PORT', '--endpoint', 'main=http://127.0.0.1:{port}'];
@@ -83,7 +86,7 @@ describe('rollcall run', () => {
        process.on('SIGTERM', () => { ${discover} note(JSON.parse(rollcall).instances.length); process.exit(7); });`,
       { args: ['--tag', 'blue', '--meta', 'k=v', '--version', '1.2.3', '--zone', 'z'] },
     );
-    await each.says('registered');
+    await each.says('rollcall: registered');
     const instance = await instanceOf(service);
     const port = instance?.endpoints[0]?.port;
     const id = `${hostname()}-${port}`;
@@ -120,7 +123,7 @@ describe('rollcall run', () => {
     const { service, process: each } = run(
       `${listening} for (const each of ${JSON.stringify(signals)}) process.on(each, () => note(each));`,
     );
-    await each.says('registered');
+    await each.says('rollcall: registered');
     for (const [i, signal] of signals.entries()) {
       each.signal(signal);
       const all = signals.slice(0, i + 1).map((one) => `${one} `);
@@ -134,7 +137,7 @@ describe('rollcall run', () => {
     const { service, process: each } = run(
       `${listening} process.on('SIGINT', () => { note('SIGINT'); setTimeout(() => process.exit(0), 300); });`,
     );
-    await each.says('registered');
+    await each.says('rollcall: registered');
     // A terminal signals the whole foreground group.
     process.kill(-(each.process.pid ?? 0), 'SIGINT');
     expect(await each.exitCode).toBe(0);
@@ -149,7 +152,7 @@ describe('rollcall run', () => {
     const { service, process: each } = runCommand('script', [...args, '--no-drain', '--', 'sh', '-c', script], {
       CODE: code,
     });
-    await each.says('registered');
+    await each.says('rollcall: registered');
     each.signal('SIGINT');
     await until(() => scratch.read(service) !== '', 'the program has it');
     expect(scratch.read(service)).toBe('SIGINT ');
@@ -159,7 +162,7 @@ describe('rollcall run', () => {
     const { process: each } = run(`${listening} process.on('SIGTERM', () => {});`, {
       args: ['--no-drain', '--grace', '300ms'],
     });
-    await each.says('registered');
+    await each.says('rollcall: registered');
     each.signal('SIGTERM');
     expect(await each.exitCode).toBe(128 + 9);
     expect(each.stderr).toMatch(/\(pid \d+\) still runs 300ms after SIGTERM: killing it\n/);
@@ -169,7 +172,7 @@ describe('rollcall run', () => {
     const { service, process: each } = run(`${listening} process.on('SIGTERM', () => note('SIGTERM'));`, {
       args: ['--no-drain', '--grace', '1h'],
     });
-    await each.says('registered');
+    await each.says('rollcall: registered');
     each.signal('SIGTERM');
     await until(() => scratch.read(service) !== '', 'it has the first');
     each.signal('SIGINT');
@@ -209,7 +212,7 @@ describe('rollcall run', () => {
     const { service, process: each } = run(
       `${listening} health = 503; setImmediate(note, 'runs');
        process.on('SIGUSR1', () => { health = 204; }); process.on('SIGUSR2', () => { health = 500; });`,
-      { args: ['--check', 'http://127.0.0.1:{port}/', '--check-interval', '30ms', '--check-failures', '2'] },
+      { args: ['--check', 'http://127.0.0.1:{port}/', ...quickChecks] },
     );
     await until(() => scratch.read(service) !== '', 'it runs', 50_000);
     expect(await instanceOf(service)).toBeUndefined();
@@ -228,7 +231,7 @@ describe('rollcall run', () => {
 
   it('runs --check-command with the environment of the service', async () => {
     const script = `test "$ROLLCALL_ID" = one && test -f '${scratch.file('healthy')}' || { echo no file; exit 3; }`;
-    const args = ['--id', 'one', '--check-command', script, '--check-interval', '30ms', '--check-failures', '2'];
+    const args = ['--id', 'one', '--check-command', script, ...quickChecks];
     const { service, process: each } = run(`${listening} note('runs')`, { args });
     await until(() => scratch.read(service) !== '', 'it runs', 50_000);
     expect(await instanceOf(service)).toBeUndefined();

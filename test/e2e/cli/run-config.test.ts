@@ -28,7 +28,8 @@ const server = `
 const { appendFileSync, readFileSync } = require('node:fs');
 const note = (text) => appendFileSync(process.env.NOTES, text + ' ');
 note(process.env.GREETING);
-require('node:http').createServer((_, answer) => answer.end()).listen(process.env.PORT);
+// After the test's code has installed its signal handlers.
+setImmediate(() => require('node:http').createServer((_, answer) => answer.end()).listen(process.env.PORT));
 `;
 
 function run(service: string, args: readonly string[], code = server): RollcallProcess {
@@ -62,7 +63,7 @@ describe('rollcall run --with-config', () => {
     const service = newService();
     await client.config.put(`${service}/greeting`, 'one');
     const each = runScript(service, ['--with-config', service, '--on-config-change', 'restart']);
-    await each.says('registered');
+    await each.says('rollcall: registered');
     await client.config.put(`${service}/greeting`, 'two');
     await until(() => scratch.read(service) === 'one two ', 'the second start');
     await becomesCallable(service);
@@ -102,7 +103,7 @@ describe('rollcall run --with-config', () => {
       ['--with-config', service, ...files],
       `${server} process.on('SIGHUP', () => note('hup'));`,
     );
-    await each.says('registered');
+    await each.says('rollcall: registered');
     await client.config.put(`${service}/greeting`, 'two');
     await until(() => scratch.read(service) === 'undefined hup ', 'the signal');
     expect((await client.discover({ service })).instances).toHaveLength(1);
@@ -114,7 +115,7 @@ describe('rollcall run --with-config', () => {
     await client.config.put(`${service}/greeting`, 'one');
     const files = ['--config-files', scratch.file(service + '.d'), '--on-config-change', 'SIGHUP'];
     const each = run(service, ['--with-config', service, ...files]);
-    await each.says('registered');
+    await each.says('rollcall: registered');
     await client.config.put(`${service}/greeting`, 'two');
     await each.says('its settings have changed: it handles no SIGHUP');
     expect((await client.discover({ service })).instances[0]?.callable).toBe(true);
@@ -130,7 +131,7 @@ describe('rollcall run --with-config', () => {
     };
     for (const name of ['a', 'b', 'c']) await put(name, 6);
     const each = run(service, ['--with-config', service, '--on-config-change', 'restart']);
-    await each.says('registered');
+    await each.says('rollcall: registered');
     await put('d', 6);
     await each.says(/it keeps its former settings: .+ its variables and arguments are too long together/);
     expect((await client.discover({ service })).instances[0]?.callable).toBe(true);
@@ -144,7 +145,9 @@ describe('rollcall run --with-config', () => {
     await client.config.put(`${service}/greeting`, 'one');
     const args = ['--no-wait', '--with-config', service, '--on-config-change', 'restart'];
     const each = runCommand(service, args, [program]);
-    await each.says('registered');
+    await each.says('rollcall: registered');
+    // The shell must have opened the file.
+    await each.says(/^started\n/);
     rmSync(program);
     await client.config.put(`${service}/greeting`, 'two');
     await each.says(/it keeps its former settings: .+ cannot be started: not found/);
@@ -163,7 +166,7 @@ describe('rollcall run --with-config', () => {
       process.on('SIGHUP', () => note(read('db/url') + read('greeting')));`;
     const files = ['--config-files', directory, '--on-config-change', 'SIGHUP'];
     const each = run(service, ['--with-config', `${service}/`, ...files], code);
-    await each.says('registered');
+    await each.says('rollcall: registered');
     await client.config.txn({
       then: [
         { put: `${service}/greeting`, value: 'hello' },

@@ -6,7 +6,8 @@ import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { runCli } from '../../../src/cli/program.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { Scratch } from '../../kit/support/cli/rollcall-process.ts';
-import { Captured, cli, cliWith, testIo } from '../../kit/support/cli/run-cli.ts';
+import { Captured, testIo } from '../../kit/support/cli/run-cli.ts';
+import { cli, cliWith } from './steady-cli.ts';
 
 const scratch = new Scratch();
 const backup = scratch.file('cluster.rollcall');

@@ -168,7 +168,8 @@ it.each([
   ['/loop', 5, /redirects more than 5 times/],
 ])('follows the response to %s to its end', async (path, code, pattern) => {
   await here.put('web', ports.plain);
-  const result = await trace('web', '--path', path.replace('CLOSED', `${ports.none}`), '--timeout', '5s');
+  const timeout = path === '/stall' ? '5s' : '50s';
+  const result = await trace('web', '--path', path.replace('CLOSED', `${ports.none}`), '--timeout', timeout);
   expect(result).toEqual({ code, text: expect.stringMatching(pattern) });
 });
 

@@ -5,6 +5,7 @@ import { afterAll, afterEach, describe, expect, inject, it, onTestFinished } fro
 import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import { until } from '../../kit/doubles/fake-member.ts';
+import { waitFor } from '../../kit/processes/process-cluster.ts';
 import { RollcallProcess, Scratch } from '../../kit/support/cli/rollcall-process.ts';
 
 const scratch = new Scratch();
@@ -36,10 +37,18 @@ async function register(service: string, id: string, tags: readonly string[] = [
   return header.revision;
 }
 
+/** Waits for a complete list: the watchers of a stalled member are left out. */
+function watchersOf(...query: Parameters<RollcallClient['listWatchers']>) {
+  return waitFor('the watchers of all members', 50_000, async () => {
+    const { silentMembers, watchers } = await client.listWatchers(...query);
+    return silentMembers.length === 0 ? watchers : undefined;
+  });
+}
+
 /** A program that appends its input to a file, one line per run, and then runs `more`. */
-function taking(name: string, more = '', before = ''): string[] {
+function taking(name: string, more = ''): string[] {
   const file = JSON.stringify(scratch.file(name));
-  const code = `const { appendFileSync, existsSync, readFileSync } = require('node:fs'); ${before}
+  const code = `const { appendFileSync, existsSync, readFileSync } = require('node:fs');
     appendFileSync(${file}, readFileSync(0)); ${more}`;
   return ['--', process.execPath, '-e', code];
 }
@@ -65,10 +74,12 @@ describe('rollcall watch -- CMD', () => {
     await until(() => told('plain').length === 1, 'the first run', 50_000);
     const revision = await register('plain', 'b');
     await until(() => told('plain').length === 2, 'the second run', 50_000);
-    await client.deregister({ service: 'plain', id: 'a' });
+    const { header } = await client.deregister({ service: 'plain', id: 'a' });
     await until(() => told('plain').length === 3, 'the third run', 50_000);
     expect(told('plain').map(ids)).toEqual([['a'], ['a', 'b'], ['b']]);
-    expect(told('plain')[1]?.revision).toBe(revision);
+    // The writes of other tests may advance the revision before the run starts.
+    expect(told('plain')[1]?.revision).toBeGreaterThanOrEqual(revision);
+    expect(told('plain')[1]?.revision).toBeLessThan(header.revision);
     each.signal('SIGINT');
     expect([await each.exitCode, each.stdout, each.stderr]).toEqual([0, '', '']);
   });
@@ -111,14 +122,12 @@ describe('rollcall watch -- CMD', () => {
       setInterval(() => [0, 1].forEach((code) => existsSync(gate + '-' + code) && process.exit(code)), 10);`;
     const last = `readFileSync(${JSON.stringify(scratch.file('acked'))}, 'utf8').trim().split('\\n').at(-1)`;
     const finish = (run: number, code: number): void => writeFileSync(scratch.file(`code-${run}-${code}`), '');
-    const acknowledged = async () => (await client.listWatchers('acked')).watchers[0]?.acknowledgedRevision;
+    const acknowledged = async () => (await watchersOf('acked'))[0]?.acknowledgedRevision;
     const first = await register('acked', 'a');
     const each = watch('acked', '--obeys-routes', ...taking('acked', `const told = JSON.parse(${last}); ${more}`));
     await until(() => told('acked').length === 1, 'the first run', 50_000);
     const second = await register('acked', 'b');
-    expect((await client.listWatchers('acked')).watchers).toMatchObject([
-      { acknowledgedRevision: 0, obeysRoutes: true },
-    ]);
+    expect(await watchersOf('acked')).toMatchObject([{ acknowledgedRevision: 0, obeysRoutes: true }]);
     finish(1, 0);
     await expect.poll(acknowledged, { timeout: 50_000 }).toBeGreaterThanOrEqual(first);
     finish(2, 1);
@@ -144,7 +153,7 @@ describe('rollcall watch -- CMD', () => {
     await each.says('exited with 1');
     for (const socket of sockets) socket.destroy();
     await until(() => told('reconnected').length === 2, 'the run after the reconnection', 50_000);
-    const { watchers } = await client.listWatchers('reconnected', { behindRevision: revision });
+    const watchers = await watchersOf('reconnected', { behindRevision: revision });
     expect(watchers).toMatchObject([{ acknowledgedRevision: 0 }]);
   });
 
@@ -157,14 +166,22 @@ describe('rollcall watch -- CMD', () => {
   });
 
   it('forwards the signal, and kills CMD after the grace period', async () => {
-    const signals = JSON.stringify(scratch.file('signals'));
-    const before = `process.on('SIGTERM', () => appendFileSync(${signals}, 'SIGTERM '));`;
-    const each = watch('slow', '--grace', '300ms', ...taking('slow', 'setInterval(() => {}, 1e6);', before));
-    await until(() => told('slow').length === 1, 'the first run', 50_000);
-    each.signal('SIGTERM');
-    expect(await each.exitCode).toBe(0);
-    expect(each.stderr).toContain('still runs 300ms after SIGTERM: killing it');
-    expect(scratch.read('signals')).toBe('SIGTERM ');
+    const trapping = (action: string) => [
+      '--',
+      'sh',
+      '-c',
+      `trap '${action}' TERM; echo trapped; while sleep 0.05; do :; done`,
+    ];
+    // Two commands, because a short grace period may end before a handler runs.
+    const polite = watch('slow', '--grace', '50s', ...trapping('echo SIGTERM; exit'));
+    const deaf = watch('slow', '--grace', '300ms', ...trapping(''));
+    for (const each of [polite, deaf]) {
+      await each.says('trapped');
+      each.signal('SIGTERM');
+    }
+    expect([await polite.exitCode, await deaf.exitCode]).toEqual([0, 0]);
+    expect(deaf.stderr).toContain('still runs 300ms after SIGTERM: killing it');
+    expect(polite.stdout).toBe('trapped\nSIGTERM\n');
   });
 
   it('rejects conflicting options', async () => {

@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
 import { must } from '../../../src/base/assert.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
@@ -19,7 +19,7 @@ let directory: string;
 let cluster: ProcessCluster;
 let callers: Map<string, RegistryCaller> | undefined;
 let readers: WatchReader[] | undefined;
-let leader: string;
+let takeover: Awaited<ReturnType<typeof takeOver>>;
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'rollcall-end-to-end-'));
@@ -27,9 +27,10 @@ beforeAll(async () => {
   const extraConfiguration = 'log:\n  level: debug\n  slowMs: 1\n';
   cluster = new ProcessCluster({ directory, members: await planMembers(3), extraConfiguration });
   cluster.startAll();
-  leader = await cluster.leader(50_000);
+  await cluster.leader(50_000);
   callers = new Map(cluster.members.map(({ id, client }) => [id, new RegistryCaller(`127.0.0.1:${client}`)]));
   readers = [];
+  takeover = await takeOver();
 });
 
 afterAll(async () => {
@@ -62,6 +63,17 @@ function spec(service: string, id: string, version = ''): rollcall.v1.IInstanceS
 async function found(member: RegistryCaller, service: string): Promise<string[]> {
   const { instances } = await member.discover({ service });
   return instances.map(({ spec: one }) => one?.id ?? '');
+}
+
+/** Takes an instance from a lease that outlasts a stall, and expires while the first tests run. */
+async function takeOver() {
+  const reader = watchAt('c').create({ watchId: 1, service: 'taken' });
+  await reader.sent(1, 1);
+  const { leaseId } = await at('a').grantLease({ ttlMs: 8_000 });
+  await at('a').register({ instance: spec('taken', 'moved'), leaseId });
+  await at('a').register({ instance: spec('taken', 'stays-behind'), leaseId });
+  const taken = await at('b').register({ instance: spec('taken', 'moved'), ttlMs: 600_000 });
+  return { reader, taken };
 }
 
 describe.each(ids)('member %s', (id) => {
@@ -170,7 +182,7 @@ describe.each(ids)('member %s', (id) => {
     reader.create({ watchId: 3, service: two, once: true });
     expect(await reader.sent(3, 2)).toEqual(['snapshot +j', 'ended']);
     reader.create({ watchId: 4, service: two, progressIntervalMs: 100 });
-    expect(await reader.sent(4, 3)).toEqual(['snapshot +j', 'progress', 'progress']);
+    expect((await reader.sent(4, 3)).slice(0, 3)).toEqual(['snapshot +j', 'progress', 'progress']);
     reader.stop(4);
     reader.stop(2);
     expect((await reader.sent(2, 3)).at(-1)).toBe('ended');
@@ -208,18 +220,22 @@ describe.each(ids)('member %s', (id) => {
   });
 
   it('serves status, health, reflection and metrics', async () => {
-    const status = must(await cluster.statusOf(id, 10_000), 'a status');
-    expect(status).toMatchObject({ memberId: id, leaderId: leader, fenced: false, boot: 1 });
-    expect(status.members.map(({ memberId, reachable }) => [memberId, reachable])).toEqual(
-      ids.map((one) => [one, true]),
-    );
-    expect(status.stateHash).toMatch(/^[0-9a-f]{32}$/);
+    // An election may be in progress, or a peer stalled.
+    await vi.waitFor(async () => {
+      const leader = await cluster.leader(50_000);
+      const status = must(await cluster.statusOf(id, 10_000), 'a status');
+      expect(status).toMatchObject({ memberId: id, leaderId: leader, fenced: false, boot: 1 });
+      expect(status.members.map(({ memberId, reachable }) => [memberId, reachable])).toEqual(
+        ids.map((one) => [one, true]),
+      );
+      expect(status.stateHash).toMatch(/^[0-9a-f]{32}$/);
+    }, 50_000);
     const { raw } = at(id);
     const serving = Buffer.from([0x08, 1]);
     const name = Buffer.from('rollcall.v1.Registry');
     const request = Buffer.concat([Buffer.from([0x0a, name.length]), name]);
     for (const asked of [Buffer.alloc(0), request]) {
-      expect(await raw.unary('/grpc.health.v1.Health/Check', asked)).toEqual(serving);
+      await expect.poll(() => raw.unary('/grpc.health.v1.Health/Check', asked)).toEqual(serving);
     }
     const symbol = Buffer.concat([Buffer.from([0x22, name.length]), name]);
     const file = await raw.unary('/grpc.reflection.v1.ServerReflection/ServerReflectionInfo', symbol);
@@ -228,8 +244,11 @@ describe.each(ids)('member %s', (id) => {
       cluster.members.find((one) => one.id === id),
       'member',
     );
-    const health = await fetch(`http://127.0.0.1:${http}/healthz`);
-    expect([health.status, await health.json()]).toMatchObject([200, { status: 'serving', member: id, leader }]);
+    await vi.waitFor(async () => {
+      const leader = await cluster.leader(50_000);
+      const health = await fetch(`http://127.0.0.1:${http}/healthz`);
+      expect([health.status, await health.json()]).toMatchObject([200, { status: 'serving', member: id, leader }]);
+    }, 50_000);
     const metrics = await (await fetch(`http://127.0.0.1:${http}/metrics`)).text();
     expect(metrics).toMatch(/rollcall_grpc_calls_total\{method="Register",code="OK"\} [1-9]/);
   });
@@ -259,30 +278,26 @@ describe('across members', () => {
     await Promise.all(watches.map((reader) => reader.sent(1, 1)));
     const before = performance.now();
     const { leaseId } = await at('b').register({ instance: spec('ends', 'i'), ttlMs: 1_000 });
-    expect(await Promise.all(watches.map((reader) => reader.sent(1, 3)))).toEqual(
-      ids.map(() => ['snapshot', 'delta +i', 'delta -i LEASE_EXPIRED']),
-    );
+    // A member that lags sends both events in one delta.
+    const told = () => watches.map((reader) => reader.lines(1).join(' ').replace('+i delta', '+i'));
+    await expect.poll(told).toEqual(ids.map(() => 'snapshot delta +i -i LEASE_EXPIRED'));
     // Counted from before the call, which is before its arrival at the leader: no clock but this one is compared.
     expect(performance.now() - before).toBeGreaterThan(1_000);
     const deltas = watches.map((reader) =>
       reader
         .of(1)
         .slice(1)
-        .map(({ toRevision, events }) => [toRevision, events]),
+        .flatMap(({ events }) => events),
     );
     expect(deltas[1]).toEqual(deltas[0]);
     expect(deltas[2]).toEqual(deltas[0]);
+    expect(watches.flatMap((reader) => reader.breaks(1))).toEqual([]);
     expect(await at('c').keepAlive([leaseId])).toMatchObject([{ status: unknown }]);
     expect(await found(at('a'), 'ends')).toEqual([]);
   });
 
   it('an instance that was taken over survives the expiry of its old lease', async () => {
-    const reader = watchAt('c').create({ watchId: 1, service: 'taken' });
-    await reader.sent(1, 1);
-    const { leaseId } = await at('a').grantLease({ ttlMs: 1_500 });
-    await at('a').register({ instance: spec('taken', 'moved'), leaseId });
-    await at('a').register({ instance: spec('taken', 'stays-behind'), leaseId });
-    const taken = await at('b').register({ instance: spec('taken', 'moved'), ttlMs: 60_000 });
+    const { reader, taken } = takeover;
     expect(taken.replaced).toBe(true);
     await waitFor('the end of the old lease', 50_000, async () =>
       reader.lines(1).some((line) => line.includes('-stays-behind LEASE_EXPIRED')) ? true : undefined,

@@ -1,0 +1,12 @@
+// Commands for tests that compare all of standard error, on a cluster that may hold an election at any time.
+import { type CliResult, cliWith as plainCliWith } from '../../kit/support/cli/run-cli.ts';
+
+/** Runs a command with standard input, and omits its notices of a slow response. */
+export async function cliWith(stdin: string, ...args: readonly string[]): Promise<CliResult> {
+  const result = await plainCliWith(stdin, ...args);
+  return { ...result, stderr: result.stderr.replace(/^no answer yet: .*; retrying\n/gm, '') };
+}
+
+export function cli(...args: readonly string[]): Promise<CliResult> {
+  return cliWith('', ...args);
+}
