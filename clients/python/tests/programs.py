@@ -6,6 +6,7 @@ import logging
 import os
 import socket
 import sys
+import threading
 import time
 from unittest import mock
 
@@ -86,13 +87,16 @@ def worker(client: Client) -> None:
     """Its standard input is the shared socket."""
     listener = socket.socket(fileno=0)
     lead = Workers.lead
+    handles_signals = threading.Event()
 
     def announcing(workers: Workers) -> bool:
+        handles_signals.wait()  # The background thread starts before the handlers are set.
         print("joined", flush=True)
         return lead(workers)
 
     with mock.patch.object(Workers, "lead", announcing):
         client.register_server("web", listener.getsockname()[1], address="127.0.0.1", ttl=3600, retire_timeout=600)
+        handles_signals.set()
         while True:
             time.sleep(0.1)
 
