@@ -1,5 +1,6 @@
 // Locks as programs use them: clients and a real member in this process.
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { SystemClock } from '../../../src/base/system-clock.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { ListedLock } from '../../../src/client/locks/lock-types.ts';
 import { startRegistry, type TestRegistry } from '../../../src/testkit/index.ts';
@@ -29,6 +30,29 @@ async function listed(name: string): Promise<ListedLock | undefined> {
 
 const queueOf = (name: string, length: number): Promise<true> =>
   waitFor(`${length} to wait`, 10_000, async () => (await listed(name))?.waiting === length || undefined);
+
+/**
+ * Counts a pause of the process as at most 100 ms, so that it cannot use up a short lease. `paceTime` would discard
+ * the timers of the shared member when the test ends.
+ */
+function hidePauses(): void {
+  const clock = new SystemClock();
+  const realMs = clock.monotonicMs.bind(clock);
+  let lastMs = realMs();
+  let shownMs = lastMs;
+  const read = (): number => {
+    const nowMs = realMs();
+    shownMs += Math.min(100, nowMs - lastMs);
+    lastMs = nowMs;
+    return shownMs;
+  };
+  const ticks = setInterval(read, 20);
+  const spy = vi.spyOn(SystemClock.prototype, 'monotonicMs').mockImplementation(read);
+  onTestFinished(() => {
+    clearInterval(ticks);
+    spy.mockRestore();
+  });
+}
 
 it('grants a lock in order, with increasing fencing tokens', async () => {
   const first = await client.lock('report', { reason: 'host-1' });
@@ -69,6 +93,7 @@ it('a failed or timed-out lock request names the holder and leaves nothing behin
 });
 
 it('a lock passes on when its client closes or its lease ends', async () => {
+  hidePauses();
   const gone = new RollcallClient({ servers: registry.address });
   const lock = await gone.lock('left', { ttlMs: 1_000 });
   const waits = client.lock('left');
@@ -86,6 +111,7 @@ it('a lock passes on when its client closes or its lease ends', async () => {
 });
 
 it('a client that cannot renew considers its lock lost before the lease can expire', async () => {
+  hidePauses();
   const lock = await client.lock('cut', { ttlMs: 3_000 });
   const isLost = new Promise<number>((resolve) => {
     lock.lost.addEventListener('abort', () => resolve(lock.remainingMs));

@@ -10,6 +10,7 @@ import { RollcallClient } from '../../../src/client/client.ts';
 import { ServiceFetch } from '../../../src/client/resolve/service-fetch.ts';
 import { startRegistry } from '../../../src/testkit/index.ts';
 import { PickedService } from '../../kit/doubles/picked-service.ts';
+import { freePortRange } from '../../kit/processes/free-ports.ts';
 
 const servers: Server[] = [];
 
@@ -24,12 +25,8 @@ async function serve(listener: RequestListener, tls?: { cert: string; key: strin
   return (server.address() as AddressInfo).port;
 }
 
-/** A port that refuses connections. */
-async function closedPort(): Promise<number> {
-  const port = await serve(() => undefined);
-  await new Promise((resolve) => servers.pop()?.close(resolve));
-  return port;
-}
+/** A port that refuses connections, and that no other server can get. */
+const closedPort = (): Promise<number> => freePortRange(1);
 
 function serviceAt(...ports: readonly number[]): { readonly fetch: ServiceFetch; readonly failed: readonly string[] } {
   const service = new PickedService(...ports);
@@ -191,9 +188,14 @@ describe('an HTTP request to a service', () => {
 
   it('counts a timeout against the instance, and is not retried', async () => {
     let calls = 0;
-    const silent = await serve(() => void calls++);
+    const deadline = new AbortController();
+    const silent = await serve(() => {
+      calls += 1;
+      // Like AbortSignal.timeout, but never before the request has arrived.
+      deadline.abort(new DOMException('The operation was aborted due to timeout', 'TimeoutError'));
+    });
     const { failed, fetch } = serviceAt(silent, silent + 1);
-    await expect(fetch.call('/', { signal: AbortSignal.timeout(200) })).rejects.toThrow('timeout');
+    await expect(fetch.call('/', { signal: deadline.signal })).rejects.toThrow('timeout');
     expect(failed).toEqual([`${silent}`]);
     expect(calls).toBe(1);
     // This one ends before any instance is asked.

@@ -10,6 +10,7 @@ import { gatewayLimits } from '../../../src/gateway/listener/gateway-server.ts';
 import { http2Limits } from '../../../src/gateway/listener/http2-server.ts';
 import { ChattyClient, ChattyService, failure } from '../../kit/support/gateway/chatty-service.ts';
 import { TestGateway, type TestGatewayOptions } from '../../kit/support/gateway/gateway-harness.ts';
+import { paceTime } from '../../kit/support/paced-time.ts';
 
 const closing: (() => void)[] = [];
 
@@ -249,6 +250,8 @@ describe('gateway errors over gRPC', () => {
   });
 
   it('explain why a call is rejected', async () => {
+    // A pause between the last two calls would refill the rate limit.
+    paceTime();
     const gateway = await gatewayTo([await service()], { anonymous: false, callsPerSecond: 1 });
     const rejection = (metadata: Record<string, string>): Promise<unknown> =>
       clientOf(gateway)

@@ -13,6 +13,7 @@ import { Prober, type ProberOptions } from '../../../src/registry/probe/prober.t
 import type { LookUp } from '../../../src/core/transport/shared-lookups.ts';
 import { probeTarget } from '../../kit/doubles/probe-target.ts';
 import { QuietPort } from '../../kit/doubles/quiet-port.ts';
+import { freePortRange } from '../../kit/processes/free-ports.ts';
 
 const { CheckFailure } = rollcall.v1;
 const passes = { failure: CheckFailure.CHECK_FAILURE_UNSPECIFIED };
@@ -68,12 +69,8 @@ const port = (onSocket: (socket: Socket) => void): Promise<number> =>
   listen(createServer((socket) => onSocket(socket.resume())));
 const http = (respond: RequestListener): Promise<number> => listen(createHttpServer(respond));
 
-async function closedPort(): Promise<number> {
-  const server = createServer();
-  const found = await listen(server);
-  await new Promise((resolve) => server.close(resolve));
-  return found;
-}
+/** A port that refuses connections, and that no other server can get. */
+const closedPort = (): Promise<number> => freePortRange(1);
 
 function prober(options: Partial<ProberOptions> = {}): Prober {
   return new Prober({ listeners: () => [], allowsLoopback: true, networks: [], ...options });

@@ -10,6 +10,8 @@ import { SystemClock } from '../../../src/base/system-clock.ts';
 import { GrpcTransport } from '../../../src/core/transport/grpc-transport.ts';
 import { encodeBatchHead, encodeItems, type PeerIdentity } from '../../../src/core/transport/peer-codec.ts';
 import { asBuffer, identityHeader, peerService } from '../../../src/core/transport/peer-service.ts';
+import { holdTimers } from '../../kit/support/held-timers.ts';
+import { paceTime } from '../../kit/support/paced-time.ts';
 import { identityOf, Member, type MemberOptions, peerOf } from '../../kit/support/transport/member.ts';
 import { heartbeat } from '../../kit/support/transport/messages.ts';
 import { Relay } from './relay.ts';
@@ -218,7 +220,9 @@ describe('the peer port', () => {
     ['settings without end', () => Buffer.concat([preface, ...Array<Buffer>(5_000).fill(settings)])],
   ];
   it.each(hostile)('survives %s and closes the connection', async (_name, bytes) => {
-    const [a, b] = [await member('a'), await member('b', { limits: { silentMsMax: 200 } })];
+    // The limit also applies to the connection from a, so it must not pass before a has spoken.
+    const silence = holdTimers(234);
+    const [a, b] = [await member('a'), await member('b', { limits: { silentMsMax: 234 } })];
     a.join([b]);
     b.join([a]);
     await rig.until('connected', () => a.isConnected(b) && b.isConnected(a));
@@ -229,7 +233,11 @@ describe('the peer port', () => {
     socket.on('error', () => {});
     socket.resume();
     socket.write(bytes());
-    await rig.until('closed', () => closed);
+    await rig.until('closed', () => {
+      // Small steps give b time to read the bytes.
+      silence.advance(4);
+      return closed;
+    });
     a.beat(b, 1);
     await rig.until('a batch', () => b.rounds(a).length === 1);
     expect(a.unreachable).toEqual([]);
@@ -309,6 +317,7 @@ function relayTo(port: number): Promise<Relay> {
 
 describe('a connection', () => {
   it('that is half-open is detected by keepalive at both ends and redialed', async () => {
+    paceTime();
     const limits = { keepaliveMs: 150, keepaliveAnswerMsMax: 150 };
     const [a, b] = [await member('a', { limits }), await member('b', { limits })];
     const relay = await relayTo(b.port);
@@ -351,6 +360,7 @@ describe('a connection', () => {
   });
 
   it('to a port that accepts but never responds times out and closes its socket', async () => {
+    paceTime();
     let taken = 0;
     let open = 0;
     const silent = createServer((socket) => {
