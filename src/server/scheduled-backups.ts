@@ -1,10 +1,13 @@
 import type { Clock } from '../base/clock.ts';
 import type { BackupPart } from '../core/replica/types.ts';
+import { RollcallError } from '../domain/errors.ts';
 import type { BackupDirectory } from './backup-directory.ts';
 import type { LogLine } from './replica-log.ts';
 
 /** Maximum retry delay after a failure. */
 const retryMsMax = 5 * 60_000;
+/** The first retry delay without a leader, which is usual while a cluster starts. It doubles with each attempt. */
+const leaderRetryMsMin = 2_000;
 
 export interface ScheduledBackupsOptions {
   readonly directory: Pick<BackupDirectory, 'newestMs' | 'write'>;
@@ -48,6 +51,7 @@ export class ScheduledBackups {
     const newestMs = await directory.newestMs(clock.wallMs()).catch(() => undefined);
     if (newestMs !== undefined) onNewest(newestMs);
     let waitMs = newestMs === undefined ? 0 : Math.max(0, newestMs + everyMs - clock.wallMs());
+    let leaderRetryMs = leaderRetryMsMin;
     for (;;) {
       await this.#rest(waitMs);
       if (this.#isOver) return;
@@ -55,11 +59,16 @@ export class ScheduledBackups {
         await this.#write();
         this.#error = '';
         waitMs = everyMs;
+        leaderRetryMs = leaderRetryMsMin;
       } catch (error) {
         if (this.#isOver) return;
         this.#error = error instanceof Error ? error.message : String(error);
         log({ level: 'error', message: `no backup was written: ${this.#error}`, fields: {} });
         waitMs = Math.min(everyMs, retryMsMax);
+        if (error instanceof RollcallError && error.reason === 'NO_LEADER') {
+          waitMs = Math.min(waitMs, leaderRetryMs);
+          leaderRetryMs = waitMs * 2;
+        }
       }
     }
   }

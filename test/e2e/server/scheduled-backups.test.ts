@@ -153,7 +153,7 @@ describe('the schedule', () => {
   /** Lets promises of a few steps settle. */
   const settled = () => new Promise((resolve) => setTimeout(resolve, 0));
 
-  async function scheduleOf(newestMs: (nowMs: number) => number | undefined, failures = 0) {
+  async function scheduleOf(newestMs: (nowMs: number) => number | undefined, failures: Error[] = []) {
     const clock = new ManualClock(day(9));
     const written: number[] = [];
     const lines: LogLine[] = [];
@@ -162,7 +162,8 @@ describe('the schedule', () => {
       directory: {
         newestMs: async (nowMs) => newestMs(nowMs),
         write: async (timeMs) => {
-          if (failures-- > 0) throw new Error('the disk is nearly full');
+          const failure = failures.shift();
+          if (failure !== undefined) throw failure;
           written.push((timeMs - day(9)) / dayMs);
           return { file: 'x', bytes: 1 };
         },
@@ -199,8 +200,22 @@ describe('the schedule', () => {
     await later.backups.stop();
   });
 
+  it('retries within seconds without a leader, and backs off to five minutes', async () => {
+    const delays = [2, 4, 8, 16, 32, 64, 128, 256, 300, 300];
+    const failures = delays.map(() => new RollcallError('NO_LEADER', 'no leader'));
+    const { backups, lines, newest, pass } = await scheduleOf(() => undefined, failures);
+    for (const [i, seconds] of delays.entries()) {
+      await pass(seconds * 1_000 - 100);
+      expect(lines).toHaveLength(i + 1);
+      await pass(100);
+    }
+    expect([backups.error, newest.length]).toEqual(['', 1]);
+    await backups.stop();
+  });
+
   it('logs a failed backup, retries soon, and does not count it as the newest', async () => {
-    const { backups, lines, newest, pass, written } = await scheduleOf(() => undefined, 1);
+    const failures = [new Error('the disk is nearly full')];
+    const { backups, lines, newest, pass, written } = await scheduleOf(() => undefined, failures);
     expect(lines.map(({ level, message }) => [level, message])).toEqual([
       ['error', 'no backup was written: the disk is nearly full'],
     ]);
