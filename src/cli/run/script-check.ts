@@ -56,7 +56,8 @@ export function runScript({ environment, text }: Script, timeoutMs: number, sign
         end(`${text} ended with ${code ?? killedBy}${said === '' ? '' : `: ${said}`}`);
       };
       child.once('close', report);
-      setTimeout(report, restMs);
+      // After a stall, timers run before the pipes are read.
+      setTimeout(() => setImmediate(report), restMs);
     });
   });
 }
