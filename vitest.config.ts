@@ -10,9 +10,9 @@ delete process.env['NODE_EXTRA_CA_CERTS'];
 // Projects do not extend the root configuration: they would inherit its `maxWorkers` and ignore `--maxWorkers`.
 const common = {
   pool: 'forks',
-  // The slowest that say nothing themselves take 10 s.
-  testTimeout: effort === 'long' ? 3_600_000 : 120_000,
-  hookTimeout: 120_000,
+  // These only end a hang. Some tests take a minute, and three times that on a busy machine.
+  testTimeout: effort === 'long' ? 3_600_000 : 300_000,
+  hookTimeout: 300_000,
   // The default of 1 s would assert a time.
   expect: { poll: { timeout: 30_000 } },
   // A forgotten `.only` or a skipped file must never look like a pass.

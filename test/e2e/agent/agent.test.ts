@@ -90,7 +90,7 @@ it('a rolling restart of the members ends no lock and fails no request', async (
   expect(failures).toEqual([]);
   await one.call(`PUT kv/lock?acquire=${holder.ID}`, 1);
   expect(await monitor).toMatchObject([{ Session: holder.ID, LockIndex: 1, Value: btoa('1') }]);
-}, 300_000);
+});
 
 it('after a restore from an old backup, calls reach exactly the running services', async () => {
   const [cluster, one, two] = await start(1);

@@ -61,10 +61,10 @@ it("`dev` with default ports also listens on Consul's port, unless it is in use"
   });
   expect(taken).toMatchObject({ server, consul: null, nodes: null });
   expect(taken).toHaveProperty('stderr', expect.stringMatching(/^[^\n]*port 8500 is in use: [^\n]+\n$/));
-}, 120_000);
+});
 
 it('`dev --port 0` reserves its ports until it listens on them', (context) => {
   if (runApart('true').status !== 0) context.skip('needs unshare and ip, and the right to make a user namespace');
   const { stderr, stdout } = runApart(process.execPath, '--import', 'tsx', join(root, 'test/e2e/cli/dev/few-ports.ts'));
   expect(new Set(stdout.match(/127\.0\.0\.1:4000\d/g)).size, `${stderr}`).toBe(4);
-}, 120_000);
+});

@@ -49,7 +49,7 @@ beforeAll(async () => {
   await admin.access.enforce('on');
   team = new RollcallClient({ servers: follower, token: tokens.team, callTimeoutMs: 60_000 });
   await waitFor('the feature level', 60_000, async () => (await admin.status()).featureLevel >= 10 || undefined);
-}, 120_000);
+});
 
 afterAll(async () => {
   vi.unstubAllEnvs();

@@ -109,4 +109,4 @@ it('a rolling restart under rollcall run loses no call', async () => {
   expect(restarts).toBeGreaterThan(0);
   expect(all.every(({ calls }) => calls > restarts)).toBe(true);
   expect(all.flatMap(({ failures }) => failures)).toEqual([]);
-}, 300_000);
+});

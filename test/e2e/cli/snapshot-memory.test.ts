@@ -9,7 +9,7 @@ import { launcher, planMembers, ProcessCluster } from '../../kit/processes/proce
 
 const mib = 1024 * 1024;
 
-it('saves and verifies a large backup in about the memory of an empty one', { timeout: 180_000 }, async () => {
+it('saves and verifies a large backup in about the memory of an empty one', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-snapshot-'));
   const cluster = new ProcessCluster({ directory, members: await planMembers(1) });
   onTestFinished(async () => {

@@ -36,8 +36,7 @@ export async function expectPageWorks(path: string, notRun: NotRun, program?: st
 
 /** Adds the tests of these pages. */
 export function followPages(pages: readonly string[], notRun: NotRun): void {
-  // Five pages run at once, and each of their commands starts a process.
-  it.concurrent.each(pages)('%s works as written', (path) => expectPageWorks(path, notRun), 300_000);
+  it.concurrent.each(pages)('%s works as written', (path) => expectPageWorks(path, notRun));
 
   it('has a reason for every skipped command', () => {
     const texts = pages.map(readText);

@@ -75,7 +75,7 @@ it.concurrent('the pages that expect a cluster work with one', async () => {
   } finally {
     await reader.leave();
   }
-}, 300_000);
+});
 
 it('every page with a code block is tested, and no block is hidden by indentation', () => {
   const withBlocks = allPages.filter((path) => readText(path).includes('```'));

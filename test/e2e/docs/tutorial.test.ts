@@ -61,7 +61,7 @@ it('the tutorial works as written, and no call fails', async () => {
     );
   }
   expect(responses.filter((line) => !/ from (?:shop|stock) v\d$/.test(line))).toEqual([]);
-}, 300_000);
+});
 
 it('the TypeScript guide shows the example service', () => {
   expect(readText('docs/guides/typescript.md')).toContain(readText('examples/typescript/main.ts'));

@@ -115,8 +115,7 @@ describe('npm start', () => {
     expectNobodyLeft(second, 11);
     // Not a terminal: plain text.
     expect(second.output).not.toContain('\u001b');
-    // Some 40 s on two slow cores, without other tests beside it.
-  }, 300_000);
+  });
 
   it('names the step that failed, shows the logs, and leaves nothing running', async () => {
     const file = join(directory, 'b');

@@ -90,7 +90,7 @@ beforeAll(async () => {
   await admin.access.enforce('on');
   // A member denies no request until it has caught up with the rules.
   await admin.listServices();
-}, 120_000);
+});
 
 afterAll(async () => {
   admin.close();

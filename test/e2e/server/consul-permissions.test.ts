@@ -34,7 +34,7 @@ beforeAll(async () => {
   await root.access.enforce('on');
   await root.listServices();
   root.close();
-}, 120_000);
+});
 
 afterAll(async () => {
   await cluster.stop();

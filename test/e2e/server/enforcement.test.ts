@@ -34,7 +34,7 @@ beforeAll(async () => {
   grpc = new Client(cluster.clientAddresses[0] ?? '', credentials.createInsecure());
   web = `http://127.0.0.1:${members[0]?.web}/api/v1`;
   await admin.lock('web');
-}, 120_000);
+});
 
 afterAll(async () => {
   grpc.close();

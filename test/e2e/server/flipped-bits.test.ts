@@ -38,7 +38,7 @@ beforeAll(async () => {
     const { firstKeptIndex = 0 } = (await cluster.statusOf('c')) ?? {};
     return Number(firstKeptIndex) > 1 ? true : undefined;
   });
-}, 120_000);
+});
 
 afterAll(async () => {
   client.close();

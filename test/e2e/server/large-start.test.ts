@@ -93,7 +93,7 @@ it('a member loses nothing with an intact or torn startup cache, and repairs a s
   await waitFor('another state', 60_000, async () => (existsSync(damaged) ? undefined : true));
   await expectWhole();
   expect(logOf('c')).toContain(lostText);
-}, 180_000);
+});
 
 it('a sole voter exits if its store lost a record, and repairs it from the startup cache on restart', async () => {
   await startFilled(1);
@@ -104,7 +104,7 @@ it('a sole voter exits if its store lost a record, and repairs it from the start
   cluster.start('a');
   await expectWhole();
   expect(logOf('a')).toContain(rebuiltText);
-}, 180_000);
+});
 
 /** Corrupts many bytes, since a single one may belong to an overwritten record. */
 function invertBytes(file: string): void {
@@ -165,7 +165,7 @@ it('a sole voter with a compacted log rebuilds a corrupt store from its cache, o
     expect(existsSync(join(path, startupCacheName))).toBe(true);
     expect(readdirSync(join(data, 'state'))).toEqual(readdirSync(join(copy, 'state')));
   }
-}, 180_000);
+});
 
 /** Stops a member, and leaves its state as a kill does. */
 async function stopWithoutFlat(id: string): Promise<string> {
@@ -203,4 +203,4 @@ it('without a startup cache, two threads load the state and detect all corruptio
     await expectWhole();
     expect(logOf('c')).toContain(problem);
   }
-}, 180_000);
+});

@@ -30,7 +30,7 @@ beforeAll(async () => {
   const tls = { ca: client.ROLLCALL_CA, certificate: client.ROLLCALL_CERTIFICATE, key: client.ROLLCALL_KEY };
   operator = new RollcallClient({ servers: address, tls, callTimeoutMs: 60_000 });
   await waitFor('the feature level', 60_000, async () => (await operator.status()).featureLevel >= 7 || undefined);
-}, 120_000);
+});
 
 afterAll(async () => {
   operator.close();

@@ -27,4 +27,4 @@ it('keeps quorum and reconnects while peer DNS names change, disappear or resolv
   const run = runApart(process.execPath, '--import', 'tsx', join(root, 'test/e2e/server/peer-names/renumber.ts'));
   expect(run, `${run.stderr}${run.stdout}`).toMatchObject({ status: 0, stderr: '' });
   expect(run.stdout).toMatch(/^\d{3,} acknowledged writes, \d+ ids checked, 0 failed$/m);
-}, 300_000);
+});

@@ -92,7 +92,7 @@ beforeAll(async () => {
   await Promise.all(ids.map((id) => cluster.kill(id, 'SIGKILL')));
   for (const id of ['a', 'd']) cpSync(cluster.dataDirectoryOf(id), keptOf(id), { recursive: true });
   await loseAll();
-}, 300_000);
+});
 
 afterEach(loseAll);
 
@@ -117,7 +117,7 @@ it('a restore brings back the members of the backup, and keeps the removed one o
 
   expect(startOthers(restored, 'a')).toEqual(['b', 'd']);
   await expectComplete('a');
-}, 300_000);
+});
 
 it('the member that joined last recovers the cluster, after a dry run that changes no file', async () => {
   bringBack('d');
@@ -134,7 +134,7 @@ it('the member that joined last recovers the cluster, after a dry run that chang
   expect(await run(`${recover} --dry-run`)).toEqual(
     ended(6, `${cluster.dataDirectoryOf('d')}: the data directory is in use`),
   );
-}, 300_000);
+});
 
 it('recover does not count a running member as lost because its client address is unknown', async () => {
   for (const id of ['a', 'd']) bringBack(id);
@@ -143,7 +143,7 @@ it('recover does not count a running member as lost because its client address i
   const recover = 'cluster recover --config a.yaml --gone b,d';
   expect(await run(recover, ['b', 'c'])).toEqual(ended(6, 'd seems to run'));
   expect(await run(`${recover} --server ${addressOf('d')}`)).toEqual(ended(6, 'a majority is there'));
-}, 300_000);
+});
 
 it('a restore on two members shows in status, log and metrics, until one joins the other', async () => {
   for (const id of ['a', 'b']) {
@@ -159,4 +159,4 @@ it('a restore on two members shows in status, log and metrics, until one joins t
   rmSync(cluster.dataDirectoryOf('b'), { recursive: true });
   for (const id of ['b', 'd']) cluster.start(id, ['--join', addressOf('a')]);
   await expect.poll(() => run('status'), slowly).toEqual(ended(0, 'all 3 members answer'));
-}, 300_000);
+});

@@ -70,7 +70,7 @@ it('a cluster without a majority is recovered from one member, and its clients c
   await waitFor('the former member to end', 60_000, () => Promise.resolve(!cluster.isRunning('b') || undefined));
   expect(cluster.logTail('b')).toContain('was replaced by');
   await users?.register('last');
-}, 300_000);
+});
 
 it('a backup taken under load is restored as a new cluster, and existing clients continue', async () => {
   let written = 0;
@@ -108,4 +108,4 @@ it('a backup taken under load is restored as a new cluster, and existing clients
   await users?.goOn(instances.length);
   const [before = 0, now = 0] = (await users?.lockAgain()) ?? [];
   expect(now).toBeGreaterThan(before);
-}, 300_000);
+});

@@ -62,4 +62,4 @@ it('a member that lost its disk rejoins as a voter automatically, and no acknowl
     await cluster.stop();
     rmSync(directory, { recursive: true, force: true });
   }
-}, 300_000);
+});

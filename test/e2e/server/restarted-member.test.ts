@@ -45,4 +45,4 @@ it('config writes and drains never fail permanently on a starting member or a ne
   } finally {
     client.close();
   }
-}, 120_000);
+});

@@ -132,4 +132,4 @@ it('CAs are rotated under load without failed calls or data loss, and the old on
   const { calls, lost } = await load.stop();
   expect(lost).toEqual([]);
   expect(Math.min(...Object.values(calls))).toBeGreaterThan(20);
-}, 240_000);
+});

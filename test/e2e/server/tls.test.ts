@@ -53,7 +53,7 @@ beforeAll(async () => {
   cluster = new ProcessCluster({ directory, members });
   cluster.startAll();
   await cluster.leader(60_000);
-}, 120_000);
+});
 
 afterAll(async () => {
   await cluster.stop();
@@ -210,4 +210,4 @@ it('a cluster migrates from plaintext to TLS and access control without a failed
   client.close();
   admin.close();
   await plain.stop();
-}, 180_000);
+});

@@ -25,7 +25,7 @@ beforeAll(async () => {
     await client.batchRegister({ instances, lifetime: { persistent: true } });
   }
   client.close();
-}, 60_000);
+});
 
 afterAll(() => registry.stop());
 
@@ -70,7 +70,7 @@ it('receives a large service without waiting a round trip for every 64 KiB', asy
   const resolver = client.resolver('big');
   await resolver.ready();
   expect(resolver.endpoints).toHaveLength(count);
-}, 60_000);
+});
 
 it('continues an attempt while its response is arriving', async () => {
   const clock = new ManualClock();
@@ -80,4 +80,4 @@ it('continues an attempt while its response is arriving', async () => {
   const client = await distantClient(options, 100_000, (bytes) => clock.advance(Math.floor(bytes / 100)));
   expect((await client.discover({ service: 'big' })).instances).toHaveLength(count);
   expect(retries).toEqual([]);
-}, 60_000);
+});

@@ -9,6 +9,7 @@ import { reasonCodes } from '../../../src/domain/errors.ts';
 import type { MethodName } from '../../../src/client/connection/methods.ts';
 import { methods } from '../../../src/client/connection/methods.ts';
 import { google, rollcall } from '../../../src/gen/rollcall.js';
+import { freePortRange } from '../processes/free-ports.ts';
 
 export const v1 = rollcall.v1;
 export type Stream = ServerDuplexStream<Buffer, Buffer>;
@@ -146,11 +147,9 @@ function authorizationOf(metadata: Metadata): string | undefined {
   return metadata.get('authorization')[0]?.toString();
 }
 
-/** Returns an address with no listener, by binding a port and releasing it. */
+/** Returns an address with no listener. No other test gets its port. */
 export async function deadAddress(): Promise<string> {
-  const member = await FakeMember.start({});
-  member.kill();
-  return member.address;
+  return `127.0.0.1:${await freePortRange(1)}`;
 }
 
 export function statusOf({ reason, retryAfterMs, field, facts }: FakeRejection): {

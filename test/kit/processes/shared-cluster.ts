@@ -19,7 +19,9 @@ declare module 'vitest' {
 export async function setup(project: TestProject): Promise<() => Promise<void>> {
   build();
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-shared-'));
-  const cluster = new ProcessCluster({ directory, members: await planMembers(3) });
+  // No test wants an election here, and on a busy machine the default timeout can cause one.
+  const extraConfiguration = 'raft:\n  electionTicksMin: 100\n  electionTicksMax: 140\n';
+  const cluster = new ProcessCluster({ directory, extraConfiguration, members: await planMembers(3) });
   const stop = async (): Promise<void> => {
     await cluster.stop();
     rmSync(directory, { recursive: true, force: true });

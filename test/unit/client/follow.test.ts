@@ -206,7 +206,7 @@ describe('after a change of the cluster id, a resolver', () => {
     expect(calls(web)).toEqual({ p: 50, q: 50 });
     await net.elapse(10_000);
     expect([calls(web), web.degraded]).toEqual([{ x: 50, y: 50 }, false]);
-  }, 120_000);
+  });
 
   it('drops a kept instance on a failed connection, not on an error response, and retries on the rest', async () => {
     const web = await restored();

@@ -22,6 +22,7 @@ export class RollcallProcess {
   stdout = '';
   stderr = '';
   readonly #ended: Promise<number>;
+  #isClosed = false;
 
   constructor(args: readonly string[], environment: NodeJS.ProcessEnv = {}, input?: string) {
     this.process = spawn(process.execPath, [launcher, ...args], {
@@ -35,6 +36,7 @@ export class RollcallProcess {
     this.process.stdin?.end(input);
     living.add(this.process);
     this.process.once('exit', () => living.delete(this.process));
+    this.process.once('close', () => (this.#isClosed = true));
     this.#ended = once(this.process, 'close').then(([code]) => code as number);
   }
 
@@ -57,7 +59,7 @@ export class RollcallProcess {
       const all = this.stdout + this.stderr;
       return typeof text === 'string' ? all.includes(text) : text.test(all);
     };
-    await until(() => has() || !this.running, `${text}`, saysMsMax);
+    await until(() => has() || this.#isClosed, `${text}`, saysMsMax);
     if (!has()) throw new Error(`ended without saying ${text}:\n${this.stdout}${this.stderr}`);
   }
 
