@@ -2,6 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { RollcallError } from '../../../../src/domain/errors.ts';
 import { encodeItems } from '../../../../src/core/transport/peer-codec.ts';
 import type { LocalIdentity } from '../../../../src/core/transport/types.ts';
+import { paceTime } from '../paced-time.ts';
 import { Bench, settle } from '../transport/bench.ts';
 import { formOf, identityOf, peerOf } from '../transport/member.ts';
 import { heartbeat } from '../transport/messages.ts';
@@ -19,7 +20,11 @@ import { snapshotCases } from './transport-snapshot-cases.ts';
 export function transportSuite(name: string, makeRig: () => TransportRig, isCertified = false): void {
   describe(`transport: ${name}`, () => {
     const bench = new Bench(makeRig);
-    beforeEach(() => bench.open());
+    beforeEach(() => {
+      // The cases have limits of 50 to 250 ms, which a pause of the process must not use up.
+      paceTime();
+      bench.open();
+    });
     afterEach(() => bench.close());
     connectionCases(bench);
     sendingCases(bench);
