@@ -9,8 +9,8 @@ import { formatBytes } from '../values.ts';
 // These commands may run in a member's container. At the memory limit, Kubernetes kills all processes in it.
 
 const mib = 1024 * 1024;
-/** What streaming a backup adds to the memory of the started program, with a margin for the member. */
-const streamingBytes = 24 * mib;
+/** Streaming a backup adds up to 27 MiB to the memory of the started program. The rest is a margin for the member. */
+export const streamingBytes: number = 32 * mib;
 const garbageBytesMax = 4 * mib;
 
 /** @throws CliError if the container has too little free memory to stream a backup. */
