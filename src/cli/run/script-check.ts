@@ -51,6 +51,7 @@ export function runScript({ environment, text }: Script, timeoutMs: number, sign
         end(undefined);
         return;
       }
+      clearTimeout(timer);
       const report = (): void => {
         const [said = ''] = output.trim().split('\n');
         end(`${text} ended with ${code ?? killedBy}${said === '' ? '' : `: ${said}`}`);
