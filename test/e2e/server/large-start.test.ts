@@ -2,6 +2,7 @@
 import {
   cpSync,
   existsSync,
+  mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -48,12 +49,16 @@ async function startFilled(members: number, settings = ''): Promise<void> {
   await cluster.converged(60_000);
 }
 
+function statePathOf(id: string): string {
+  const states = join(cluster.dataDirectoryOf(id), 'state');
+  const name = readdirSync(states).find((one) => one.startsWith('data-'));
+  return join(states, must(name, 'state'));
+}
+
 /** Stops a member, and returns the directory of its state. */
 async function stop(id: string): Promise<string> {
   expect(await cluster.kill(id, 'SIGTERM')).toBe(0);
-  const states = join(cluster.dataDirectoryOf(id), 'state');
-  const name = readdirSync(states).find((one) => one.startsWith('data-'));
-  const path = join(states, must(name, 'state'));
+  const path = statePathOf(id);
   if (!existsSync(join(path, startupCacheName))) throw new Error(`no startup cache:\n${cluster.logTail(id, 5)}`);
   return path;
 }
@@ -104,6 +109,13 @@ it('a sole voter exits if its store lost a record, and repairs it from the start
   cluster.start('a');
   await expectWhole();
   expect(logOf('a')).toContain(rebuiltText);
+});
+
+it('a member that cannot write its startup cache says why, and stops normally', async () => {
+  await startFilled(1);
+  mkdirSync(join(statePathOf('a'), startupCacheName));
+  expect(await cluster.kill('a', 'SIGTERM')).toBe(0);
+  expect(logOf('a')).toMatch(/EISDIR.*wrote no startup cache/);
 });
 
 /** Corrupts many bytes, since a single one may belong to an overwritten record. */

@@ -1,5 +1,6 @@
 import { readdir, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { SystemClock } from '../../../src/base/system-clock.ts';
@@ -11,11 +12,12 @@ import {
   unverifiedIndex,
 } from '../../../src/core/replica/cached-startup.ts';
 import { RegistryState } from '../../../src/core/state-machine/registry-state.ts';
-import { cacheCheckpointName, startupCacheName } from '../../../src/core/storage/state/startup-cache.ts';
+import * as cacheFiles from '../../../src/core/storage/state/startup-cache.ts';
 import { LevelStagedState, LevelStateStore } from '../../../src/core/storage/state/level-state-store.ts';
 import { Driver, nameOf, register, specBytes, start, write } from '../../kit/support/state-machine/driver.ts';
 import { withDirectory } from '../storage/state-fixtures.ts';
 
+const { cacheCheckpointName, removeStartupCache, startupCacheName } = cacheFiles;
 const clock = new SystemClock();
 const never = (): boolean => false;
 const limitBytes = 4_096;
@@ -118,6 +120,8 @@ describe('a start from the startup cache', () => {
   it('allows a stop to write a new file while the verified one is being removed', () =>
     afterStop({}, async (store, driver, path) => {
       const { state, unchecked } = await loaded(store, driver);
+      // A slow disk.
+      vi.spyOn(cacheFiles, 'removeStartupCache').mockImplementation(() => sleep(200, path).then(removeStartupCache));
       const remove = store.removeStartupCache.bind(store);
       vi.spyOn(store, 'removeStartupCache').mockImplementation(async () => {
         expect(unverifiedIndex(unchecked, store)).toBeUndefined();
@@ -175,7 +179,7 @@ describe('a stop', () => {
   it.each<[string, Stop, string | undefined]>([
     ['the state is one byte too small', { storedBytes: startupCacheBytesMin - 1 }, undefined],
     ['the disk has one byte too little', { freeBytes: freeBytesMin - 1 }, 'the disk has too little free space'],
-    ['the time is up', { isLate: true }, 'the shutdown timeout has expired: raise stopGraceMs'],
+    ['the time is up', { isLate: true }, 'the shutdown left no time for it: raise stopGraceMs'],
     [
       'the last change is not flushed',
       { before: (_, driver) => driver.apply(register(nameOf('late'))) },

@@ -269,15 +269,20 @@ export class Serving {
     try {
       await this.#consensus.settle();
       await this.state.flusher.stop();
-      const { clock, observer, recovered, storage } = this.#options;
-      if (this.#fenced || this.state.restore.isOpen) return;
-      if (unverifiedIndex(recovered.unchecked, recovered.directory.store) !== undefined) return;
-      const isLate = (): boolean => clock.monotonicMs() >= startupCacheDeadlineMs;
-      const problem = await saveStartupCache(this.state.registry, recovered.directory.store, storage.space, isLate);
-      if (problem !== undefined) observer.event({ kind: 'startup-cache-skipped', problem });
+      const problem = await this.#saveStartupCache(startupCacheDeadlineMs);
+      if (problem !== undefined) this.#options.observer.event({ kind: 'startup-cache-skipped', problem });
     } finally {
       await closeRecovered(this.#options.recovered, this.#consensus);
     }
+  }
+
+  async #saveStartupCache(deadlineMs: number): Promise<string | undefined> {
+    const { clock, recovered, storage } = this.#options;
+    const { store } = recovered.directory;
+    // The member has logged these two already.
+    if (this.#fenced || this.state.restore.isOpen) return undefined;
+    if (unverifiedIndex(recovered.unchecked, store) !== undefined) return 'the previous one is not verified yet';
+    return saveStartupCache(this.state.registry, store, storage.space, () => clock.monotonicMs() >= deadlineMs);
   }
 
   #schedule(): void {

@@ -44,7 +44,7 @@ export interface StartupCacheSource {
 /** Writes the startup cache into a LevelDB directory. On timeout or failure, rejects and leaves no file. */
 export async function writeStartupCache(directory: string, source: StartupCacheSource): Promise<void> {
   const throwIfLate = (): void => {
-    if (source.isLate()) throw new Error('the shutdown timeout has expired: raise stopGraceMs');
+    if (source.isLate()) throw new Error('the shutdown left no time for it: raise stopGraceMs');
   };
   try {
     await withFile(join(directory, startupCacheName), 'w', async (file) => {
