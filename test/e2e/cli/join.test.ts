@@ -68,13 +68,8 @@ describe('a member that joins a running cluster', () => {
     expect([promoted.exitCode, promoted.stdout.split('\n')[0]]).toEqual([exitCodes.ok, 'd is a voter']);
     expect(promoted.stderr).toMatch(/^warning: 2 voters, an even number/);
     expect(await cli('cluster', 'transfer', 'd')).toMatchObject({ stdout: 'd leads\n', stderr: '' });
-    const roles = async (): Promise<string> => {
-      const { stdout } = await cli('cluster', 'status');
-      // A stall of either voter causes an election, which dev may win.
-      if (/^dev +leader /m.test(stdout)) await cli('cluster', 'transfer', 'd');
-      return stdout;
-    };
-    await expect.poll(roles).toMatch(/^d +leader .*\ndev +follower /m);
+    const status = await cli('cluster', 'status');
+    expect(status.stdout).toMatch(/^d +leader .*\ndev +follower /m);
     const removed = await cli('cluster', 'remove', 'd');
     expect([removed.exitCode, await kinds()]).toEqual([exitCodes.ok, ['dev voter']]);
     expect(await joined.exitCode).toBe(exitCodes.other);

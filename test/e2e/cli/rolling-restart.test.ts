@@ -3,7 +3,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { retireLimits } from '../../../src/domain/limits/retire-limits.ts';
 import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
 import { RollcallProcess, Scratch } from '../../kit/support/cli/rollcall-process.ts';
 
@@ -77,8 +76,8 @@ async function keepCalling(signal: AbortSignal): Promise<Caller> {
       const [resolved] = isResolved ? (await client.resolve('web', { limit: 1 })).endpoints : [];
       const { address, port } = resolved ?? web.pick();
       await sleep((turn * 73) % thinkMsMax);
-      // An address is good only while its instance lingers, so a caller that has stalled asks again.
-      if (performance.now() - askedMs > retireLimits.lingerMs / 2) continue;
+      // An address is good only for the second that its instance lingers, so a caller that has stalled asks again.
+      if (performance.now() - askedMs > 500) continue;
       caller.calls += 1;
       await call(address, port);
     } catch (error) {

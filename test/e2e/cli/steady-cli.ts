@@ -1,4 +1,4 @@
-// Commands for tests that compare all of standard error, on a cluster that may hold an election at any time.
+// Commands for tests that compare all of standard error, on a machine where a member may respond slowly.
 import { type CliResult, cliWith as plainCliWith } from '../../kit/support/cli/run-cli.ts';
 
 /** Runs a command with standard input, and omits its notices of a slow response. */

@@ -375,7 +375,7 @@ describe('a change of permissions', () => {
   it('ends the streams of a token that expires', async () => {
     const rules = [{ service: 'web', verbs: ['read'] as const }];
     await admin.access.putRole({ name: 'short', rules, identities: ['token:short'] });
-    const { token } = await admin.access.createToken({ name: 'short', ttlMs: 3_000 });
+    const { token } = await admin.access.createToken({ name: 'short', ttlMs: 6_000 });
     const short = new RollcallClient({ servers: address, token });
     const watch = short.watch({ service: 'web' });
     expect((await watch.next()).value?.kind).toBe('snapshot');

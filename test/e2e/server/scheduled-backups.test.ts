@@ -210,6 +210,10 @@ describe('the schedule', () => {
       await pass(100);
     }
     expect([backups.error, newest.length]).toEqual(['', 1]);
+    failures.push(new RollcallError('NO_LEADER', 'no leader'));
+    await pass(dayMs);
+    await pass(2_000);
+    expect([failures, newest.length]).toEqual([[], 2]);
     await backups.stop();
   });
 
