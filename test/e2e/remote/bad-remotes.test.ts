@@ -61,7 +61,8 @@ async function expectNamed(name: string, problem: RegExp): Promise<void> {
 }
 
 const next = { kind: delta, fromRevision: 1, toRevision: 2 };
-const metadata = Object.fromEntries(['a', 'b', 'c', 'd'].map((key) => [key, 'x'.repeat(500)]));
+/** Large instances fill the limit with little work, so that the fake remote still responds to pings. */
+const metadata = { filler: 'x'.repeat(8_000) };
 
 it.each<[string, RegExp, Parameters<typeof remoteThat>[1]]>([
   ['garbage', /cannot be read/, (_send, stream) => stream.write(Buffer.from([0xff, 0xff, 0xff]))],
@@ -78,7 +79,7 @@ it.each<[string, RegExp, Parameters<typeof remoteThat>[1]]>([
     /more than \d+ bytes of instances/,
     (send) => {
       for (let part = 0; part < 10; part++) {
-        const events = Array.from({ length: 500 }, (_, i) => put(`i${part}-${i}`, { metadata }));
+        const events = Array.from({ length: 110 }, (_, i) => put(`i${part}-${i}`, { metadata }));
         send({ ...next, events, more: true });
       }
     },

@@ -24,7 +24,7 @@ beforeAll(async () => {
   cluster = new ProcessCluster({ directory, members: await planMembers(3), extraConfiguration });
   cluster.startAll();
   await cluster.leader(60_000);
-  client = new RollcallClient({ servers: cluster.clientAddresses });
+  client = new RollcallClient({ servers: cluster.clientAddresses, callTimeoutMs: 60_000 });
   const metadata = { filler: 'x'.repeat(8_000) };
   for (let written = 0; written < 6 * instances; written += 10) {
     const i = written % instances;

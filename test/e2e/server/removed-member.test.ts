@@ -2,15 +2,14 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { planMembers, ProcessCluster, slowElections, waitFor } from '../../kit/processes/process-cluster.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 
 const endpoints = [{ name: 'main', protocol: 'http', address: '127.0.0.1', port: 80 }];
-// A removed member stays for an election timeout: long enough here to see that nobody waits for its end.
-const slowElections = 'raft:\n  electionTicksMin: 100\n  electionTicksMax: 110\n';
 
 it('sends its sessions to other members as soon as it is removed', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-removed-'));
+  // A removed member stays for an election timeout: long enough here to see that nobody waits for its end.
   const cluster = new ProcessCluster({ directory, members: await planMembers(3), extraConfiguration: slowElections });
   let client: RollcallClient | undefined;
   try {

@@ -10,7 +10,7 @@ import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
+import { planMembers, ProcessCluster, slowElections } from '../../kit/processes/process-cluster.ts';
 import { startPlace } from '../../kit/support/remote/places.ts';
 import { act, hasBrowser, postTo, startBrowser } from '../../kit/support/ui/browser.ts';
 
@@ -57,10 +57,10 @@ beforeAll(async () => {
   const members = await planMembers(3, true);
   // The first member trusts everybody, so that permissions can be granted.
   const trusting = 'auth: {administrators: [anonymous]}\n';
-  const extraConfiguration = new Map([[must(members[0], 'first member').id, trusting]]);
+  const extraConfiguration = new Map(members.map(({ id }, i) => [id, slowElections + (i === 0 ? trusting : '')]));
   cluster = new ProcessCluster({ directory, members, extraConfiguration });
   cluster.startAll();
-  await cluster.whole(30_000);
+  await cluster.whole(60_000);
   for (const id of ['web-1', 'web-2', 'web-3']) await register('web', id, { version: '1.4.0' });
   await register('cart', 'cart-1');
   browser = await startBrowser();

@@ -4,7 +4,7 @@ import type { ProcessCluster } from './process-cluster.ts';
 
 /** Registers `web-0` and so on. Each takes 16 kB of the state, which LevelDB cannot compress. */
 export async function fillLarge(cluster: ProcessCluster, instances: number): Promise<void> {
-  const client = new RollcallClient({ servers: cluster.clientAddresses });
+  const client = new RollcallClient({ servers: cluster.clientAddresses, callTimeoutMs: 60_000 });
   const endpoints = [{ name: 'main', protocol: 'tcp', address: '10.0.0.1', port: 1 }];
   try {
     for (let first = 0; first < instances; first += 50) {

@@ -41,6 +41,9 @@ export interface ProcessClusterOptions {
   readonly onExit?: (id: string, code: number | null, signal: NodeJS.Signals | null) => void;
 }
 
+/** Configuration under which a stall of a few seconds causes no election, and no call times out at the member. */
+export const slowElections = 'raft:\n  electionTicksMin: 100\n  electionTicksMax: 140\n';
+
 export const launcher = join(import.meta.dirname, '../../../dist/cli/launcher.cjs');
 
 /** How to start a launcher or an executable. */

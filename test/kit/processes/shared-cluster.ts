@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestProject } from 'vitest/node';
 import { setup as build } from './build.ts';
-import { planMembers, ProcessCluster } from './process-cluster.ts';
+import { planMembers, ProcessCluster, slowElections } from './process-cluster.ts';
 
 declare module 'vitest' {
   interface ProvidedContext {
@@ -19,9 +19,7 @@ declare module 'vitest' {
 export async function setup(project: TestProject): Promise<() => Promise<void>> {
   build();
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-shared-'));
-  // No test wants an election here, and on a busy machine the default timeout can cause one.
-  const extraConfiguration = 'raft:\n  electionTicksMin: 100\n  electionTicksMax: 140\n';
-  const cluster = new ProcessCluster({ directory, extraConfiguration, members: await planMembers(3) });
+  const cluster = new ProcessCluster({ directory, extraConfiguration: slowElections, members: await planMembers(3) });
   const stop = async (): Promise<void> => {
     await cluster.stop();
     rmSync(directory, { recursive: true, force: true });
