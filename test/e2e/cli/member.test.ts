@@ -7,6 +7,7 @@ import { exitCodes } from '../../../src/cli/exit-codes.ts';
 import { until } from '../../kit/doubles/fake-member.ts';
 import { launcher } from '../../kit/processes/process-cluster.ts';
 import { cli, startCli } from '../../kit/support/cli/run-cli.ts';
+import { slownessWarnings } from '../../kit/support/docs/reader.ts';
 
 /** `rollcall` in a process of its own. */
 function rollcall(...args: readonly string[]): ChildProcess & { text: string } {
@@ -159,8 +160,7 @@ describe('the command line and a real member', () => {
     dev.kill('SIGINT');
     const printed = dev.text.length;
     await ended;
-    const slowness = /^\{"level":"warn",.*"msg":"(?:the event loop stood still|a slow [a-z ]+)"\}\n/gm;
-    const said = dev.text.slice(printed).replace(slowness, '');
+    const said = dev.text.slice(printed).replace(slownessWarnings, '');
     expect([dev.exitCode, existsSync(directory), said]).toEqual([0, false, '']);
   });
 });

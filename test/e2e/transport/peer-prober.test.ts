@@ -9,6 +9,7 @@ import { transportDefaults } from '../../../src/core/transport/transport-limits.
 import { PeerProber } from '../../../src/core/transport/peer-prober.ts';
 import { Member } from '../../kit/support/transport/member.ts';
 import { grpcRig } from '../../kit/support/transport/rigs.ts';
+import { closedPort } from '../../kit/processes/free-ports.ts';
 
 const clock = new SystemClock();
 const rig = grpcRig();
@@ -46,12 +47,6 @@ async function listening(
   });
   const address = server.address();
   return { port: typeof address === 'object' && address !== null ? address.port : 0, server, open };
-}
-
-async function closedPort(): Promise<number> {
-  const { port, server } = await listening(() => {});
-  await new Promise<void>((resolve) => server.close(() => resolve()));
-  return port;
 }
 
 describe('a probe', () => {

@@ -10,7 +10,7 @@ import { RollcallClient } from '../../../src/client/client.ts';
 import { ServiceFetch } from '../../../src/client/resolve/service-fetch.ts';
 import { startRegistry } from '../../../src/testkit/index.ts';
 import { PickedService } from '../../kit/doubles/picked-service.ts';
-import { freePortRange } from '../../kit/processes/free-ports.ts';
+import { closedPort } from '../../kit/processes/free-ports.ts';
 
 const servers: Server[] = [];
 
@@ -24,9 +24,6 @@ async function serve(listener: RequestListener, tls?: { cert: string; key: strin
   await once(server, 'listening');
   return (server.address() as AddressInfo).port;
 }
-
-/** A port that refuses connections, and that no other server can get. */
-const closedPort = (): Promise<number> => freePortRange(1);
 
 function serviceAt(...ports: readonly number[]): { readonly fetch: ServiceFetch; readonly failed: readonly string[] } {
   const service = new PickedService(...ports);

@@ -19,7 +19,7 @@ import { KnownCallers, RateLimit } from '../../../src/gateway/known-callers.ts';
 import type { CallReport } from '../../../src/gateway/telemetry/call-record.ts';
 import { GatewayServer } from '../../../src/gateway/listener/gateway-server.ts';
 import { PickedService } from '../../kit/doubles/picked-service.ts';
-import { freePortRange } from '../../kit/processes/free-ports.ts';
+import { closedPort } from '../../kit/processes/free-ports.ts';
 import { TestGateway } from '../../kit/support/gateway/gateway-harness.ts';
 import { holdTimers } from '../../kit/support/held-timers.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
@@ -39,9 +39,6 @@ async function listen(server: Server): Promise<number> {
 }
 
 const serve = (listener: RequestListener): Promise<number> => listen(createServer(listener));
-
-/** A port that refuses connections, and that no other server can get. */
-const closedPort = (): Promise<number> => freePortRange(1);
 
 interface Gateway {
   readonly url: string;

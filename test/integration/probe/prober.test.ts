@@ -13,7 +13,7 @@ import { Prober, type ProberOptions } from '../../../src/registry/probe/prober.t
 import type { LookUp } from '../../../src/core/transport/shared-lookups.ts';
 import { probeTarget } from '../../kit/doubles/probe-target.ts';
 import { QuietPort } from '../../kit/doubles/quiet-port.ts';
-import { freePortRange } from '../../kit/processes/free-ports.ts';
+import { closedPort } from '../../kit/processes/free-ports.ts';
 
 const { CheckFailure } = rollcall.v1;
 const passes = { failure: CheckFailure.CHECK_FAILURE_UNSPECIFIED };
@@ -68,9 +68,6 @@ async function listen(server: NetServer): Promise<number> {
 const port = (onSocket: (socket: Socket) => void): Promise<number> =>
   listen(createServer((socket) => onSocket(socket.resume())));
 const http = (respond: RequestListener): Promise<number> => listen(createHttpServer(respond));
-
-/** A port that refuses connections, and that no other server can get. */
-const closedPort = (): Promise<number> => freePortRange(1);
 
 function prober(options: Partial<ProberOptions> = {}): Prober {
   return new Prober({ listeners: () => [], allowsLoopback: true, networks: [], ...options });

@@ -9,7 +9,7 @@ import { reasonCodes } from '../../../src/domain/errors.ts';
 import type { MethodName } from '../../../src/client/connection/methods.ts';
 import { methods } from '../../../src/client/connection/methods.ts';
 import { google, rollcall } from '../../../src/gen/rollcall.js';
-import { freePortRange } from '../processes/free-ports.ts';
+import { closedPort } from '../processes/free-ports.ts';
 
 export const v1 = rollcall.v1;
 export type Stream = ServerDuplexStream<Buffer, Buffer>;
@@ -149,7 +149,7 @@ function authorizationOf(metadata: Metadata): string | undefined {
 
 /** Returns an address with no listener. No other test gets its port. */
 export async function deadAddress(): Promise<string> {
-  return `127.0.0.1:${await freePortRange(1)}`;
+  return `127.0.0.1:${await closedPort()}`;
 }
 
 export function statusOf({ reason, retryAfterMs, field, facts }: FakeRejection): {

@@ -42,3 +42,8 @@ export async function freePortRange(count: number): Promise<number> {
 export function freePorts(count: number): Promise<number[]> {
   return Promise.all(Array.from({ length: count }, () => freePortRange(1)));
 }
+
+/** A port that refuses connections, and that no other test can get. */
+export function closedPort(): Promise<number> {
+  return freePortRange(1);
+}

@@ -16,7 +16,7 @@ const localMembers = '127.0.0.1:7410,127.0.0.1:7420,127.0.0.1:7430';
 /** Commands that go on until Ctrl-C. */
 const stays = /^(?:rollcall (?:dev|serve|gateway|run|watch)\b|node (?:\S+ 80\d\d|service\.mjs)$)/;
 /** Warnings that a member logs when other tests starve it of CPU. */
-const slownessWarnings = /^\{"level":"warn",.*"msg":"(?:the event loop stood still|a slow [a-z ]+)"\}\n/gm;
+export const slownessWarnings = /^\{"level":"warn",.*"msg":"(?:the event loop stood still|a slow [a-z ]+)"\}\n/gm;
 
 /** Runs a page's commands in a separate directory. Replaces the page's ports, which may be in use, with free ones. */
 export class Reader {
