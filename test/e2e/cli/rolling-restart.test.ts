@@ -69,16 +69,12 @@ async function keepCalling(signal: AbortSignal): Promise<Caller> {
   const client = new RollcallClient({ servers: cluster.clientAddresses });
   const web = client.resolver('web');
   await web.ready();
-  for (let turn = 1; !signal.aborted; turn++) {
-    const isResolved = turn % 2 === 1;
-    const askedMs = performance.now();
+  while (!signal.aborted) {
+    const isResolved = caller.calls++ % 2 === 0;
     try {
       const [resolved] = isResolved ? (await client.resolve('web', { limit: 1 })).endpoints : [];
       const { address, port } = resolved ?? web.pick();
-      await sleep((turn * 73) % thinkMsMax);
-      // An address is good only for the second that its instance lingers, so a caller that has stalled asks again.
-      if (performance.now() - askedMs > 500) continue;
-      caller.calls += 1;
+      await sleep((caller.calls * 73) % thinkMsMax);
       await call(address, port);
     } catch (error) {
       caller.failures.push(`${isResolved ? 'resolved' : 'picked'}: ${String(error)}`);

@@ -2,7 +2,7 @@
 import { afterAll, describe, expect, inject, it } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
-import { despiteElections, RegistryCaller } from './registry-caller.ts';
+import { RegistryCaller } from './registry-caller.ts';
 
 const servers = inject('members').split(',');
 const client = new RollcallClient({ servers });
@@ -29,8 +29,8 @@ describe('a registration of service, port and time to live', () => {
       ttlMs: 60_000,
       requestId: 'again-1',
     };
-    const first = await despiteElections(() => caller.register(request));
-    const again = await despiteElections(() => caller.register(request));
+    const first = await caller.register(request);
+    const again = await caller.register(request);
     expect(again).toMatchObject({ incarnation: first.incarnation, leaseId: first.leaseId, replaced: false });
     expect(again.instance).toEqual(first.instance);
     expect(again.instance?.id).toBe('127.0.0.1:8081');

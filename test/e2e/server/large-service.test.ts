@@ -3,11 +3,11 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { planMembers, ProcessCluster, slowElections, waitFor } from '../../kit/processes/process-cluster.ts';
 import { apiLimits } from '../../../src/domain/limits/api-limits.ts';
 import { must } from '../../../src/base/assert.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
-import { despiteElections, instanceOf, RegistryCaller } from './registry-caller.ts';
+import { instanceOf, RegistryCaller } from './registry-caller.ts';
 
 const instances = 10_000;
 /** The maximum batch size. */
@@ -20,7 +20,7 @@ const ids = Array.from({ length: instances }, (_, i) => `i${String(i).padStart(5
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'rollcall-large-service-'));
-  cluster = new ProcessCluster({ directory, members: await planMembers(3) });
+  cluster = new ProcessCluster({ directory, members: await planMembers(3), extraConfiguration: slowElections });
   cluster.startAll();
   await cluster.leader(50_000);
   callers = cluster.clientAddresses.map((address) => new RegistryCaller(address));
@@ -28,9 +28,7 @@ beforeAll(async () => {
   const metadata = { filler: 'x'.repeat(500) };
   for (let first = 0; first < instances; first += batch) {
     const items = ids.slice(first, first + batch).map((id) => ({ instance: instanceOf('large', id, { metadata }) }));
-    await despiteElections(() =>
-      must(callers[0], 'a member').batchRegister({ items, persistent: true, requestId: `batch-${first}` }),
-    );
+    await must(callers[0], 'a member').batchRegister({ items, persistent: true });
   }
 });
 
@@ -46,7 +44,7 @@ describe('a service of 10,000 instances', () => {
     const found: (string | null | undefined)[] = [];
     let [pageToken, pages] = ['', 0];
     do {
-      const page = await despiteElections(() => caller.discover({ service: 'large', pageToken }));
+      const page = await caller.discover({ service: 'large', pageToken });
       const bytes = rollcall.v1.DiscoverResponse.encode(page).finish().length;
       expect(bytes).toBeLessThanOrEqual(apiLimits.pageBytesMax);
       found.push(...page.instances.map(({ spec }) => spec?.id));
@@ -55,20 +53,18 @@ describe('a service of 10,000 instances', () => {
     } while (pageToken !== '');
     expect(found).toEqual(ids);
     expect(pages).toBe(2);
-    const counted = await despiteElections(() => caller.discover({ service: 'large', pageSize: 9_999 }));
+    const counted = await caller.discover({ service: 'large', pageSize: 9_999 });
     expect(counted.instances.length).toBeLessThan(9_999);
     expect(counted.nextPageToken).not.toBe('');
   });
 
   it.each([0, 1, 2])('is sent as a complete multi-part watch snapshot on member %i', async (member) => {
-    const parts = await waitFor('a watch that no election ends', 50_000, async () => {
-      const reader = must(callers[member], 'caller')
-        .watch()
-        .create({ watchId: 1, service: 'large', once: true })
-        .halfClose();
-      await waitFor('the end of the snapshot', 50_000, async () => reader.code);
-      return reader.of(1)[0]?.errorReason === 'NO_LEADER' ? undefined : reader.of(1);
-    });
+    const reader = must(callers[member], 'caller')
+      .watch()
+      .create({ watchId: 1, service: 'large', once: true })
+      .halfClose();
+    await waitFor('the end of the snapshot', 50_000, async () => reader.code);
+    const parts = reader.of(1);
     const found = parts.flatMap(({ events }) => events.map(({ instance }) => instance?.spec?.id));
     expect(found).toEqual(ids);
     expect(parts.map(({ more }) => more)).toEqual([...parts.slice(2).map(() => true), false, false]);

@@ -2,7 +2,6 @@ import { Client, type ClientDuplexStream, credentials } from '@grpc/grpc-js';
 import { afterEach, expect, inject, it } from 'vitest';
 import { WireReader } from '../../../src/base/encoding/wire-reader.ts';
 import { WireWriter } from '../../../src/base/encoding/wire-writer.ts';
-import { despiteElections } from './registry-caller.ts';
 
 // A time in nanoseconds, and the largest uint64.
 const ids = [1_700_000_000_123_456_789n, 2n ** 64n - 1n];
@@ -19,7 +18,6 @@ afterEach(() => {
 
 /** Resolves with the messages that come, one after the other. */
 function open(method: 'Session' | 'Watch'): AsyncIterator<Buffer> {
-  client?.close();
   client = new Client(inject('members').split(',')[0] ?? '', credentials.createInsecure());
   stream = client.makeBidiStreamRequest(`/rollcall.v1.Registry/${method}`, same, same);
   return stream[Symbol.asyncIterator]() as AsyncIterator<Buffer>;
@@ -41,13 +39,10 @@ function firstOf(message: Buffer, inner?: number): number | bigint {
 }
 
 it.each(ids)('a session echoes ping_id %s exactly', async (id) => {
-  const responses = await despiteElections(async () => {
-    const opened = open('Session');
-    writer.beginMessage(1).uint(2, 60_000).endMessage();
-    send();
-    await opened.next();
-    return opened;
-  });
+  const responses = open('Session');
+  writer.beginMessage(1).uint(2, 60_000).endMessage();
+  send();
+  await responses.next();
   writer.beginMessage(3).uint64(1, id).endMessage();
   send();
   expect(firstOf((await responses.next()).value as Buffer, 3)).toBe(id);
@@ -55,8 +50,7 @@ it.each(ids)('a session echoes ping_id %s exactly', async (id) => {
 
 it.each(ids)('a watch echoes watch_id %s, and can be cancelled by it', async (id) => {
   const responses = open('Watch');
-  // Field 5 asks for a stale snapshot, so that an election cannot end the watch.
-  writer.beginMessage(1).uint64(1, id).string(3, 'wide-ids').uint(5, 1).endMessage();
+  writer.beginMessage(1).uint64(1, id).string(3, 'wide-ids').endMessage();
   send();
   expect(firstOf((await responses.next()).value as Buffer)).toBe(id);
   writer.beginMessage(2).uint64(1, id).endMessage();

@@ -2,8 +2,8 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { planMembers, ProcessCluster, waitFor } from '../../kit/processes/process-cluster.ts';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { planMembers, ProcessCluster, slowElections, waitFor } from '../../kit/processes/process-cluster.ts';
 import { must } from '../../../src/base/assert.ts';
 import { rollcall } from '../../../src/gen/rollcall.js';
 import type { WatchReader } from '../server/registry-caller.ts';
@@ -19,15 +19,16 @@ let directory: string;
 let cluster: ProcessCluster;
 let callers: Map<string, RegistryCaller> | undefined;
 let readers: WatchReader[] | undefined;
+let leader: string;
 let takeover: Awaited<ReturnType<typeof takeOver>>;
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'rollcall-end-to-end-'));
   // Log as much as possible: at 1 ms, every call and flush counts as slow.
-  const extraConfiguration = 'log:\n  level: debug\n  slowMs: 1\n';
+  const extraConfiguration = `${slowElections}log:\n  level: debug\n  slowMs: 1\n`;
   cluster = new ProcessCluster({ directory, members: await planMembers(3), extraConfiguration });
   cluster.startAll();
-  await cluster.leader(50_000);
+  leader = await cluster.leader(50_000);
   callers = new Map(cluster.members.map(({ id, client }) => [id, new RegistryCaller(`127.0.0.1:${client}`)]));
   readers = [];
   takeover = await takeOver();
@@ -220,22 +221,18 @@ describe.each(ids)('member %s', (id) => {
   });
 
   it('serves status, health, reflection and metrics', async () => {
-    // An election may be in progress, or a peer stalled.
-    await vi.waitFor(async () => {
-      const leader = await cluster.leader(50_000);
-      const status = must(await cluster.statusOf(id, 10_000), 'a status');
-      expect(status).toMatchObject({ memberId: id, leaderId: leader, fenced: false, boot: 1 });
-      expect(status.members.map(({ memberId, reachable }) => [memberId, reachable])).toEqual(
-        ids.map((one) => [one, true]),
-      );
-      expect(status.stateHash).toMatch(/^[0-9a-f]{32}$/);
-    }, 50_000);
+    const status = must(await cluster.statusOf(id, 10_000), 'a status');
+    expect(status).toMatchObject({ memberId: id, leaderId: leader, fenced: false, boot: 1 });
+    expect(status.members.map(({ memberId, reachable }) => [memberId, reachable])).toEqual(
+      ids.map((one) => [one, true]),
+    );
+    expect(status.stateHash).toMatch(/^[0-9a-f]{32}$/);
     const { raw } = at(id);
     const serving = Buffer.from([0x08, 1]);
     const name = Buffer.from('rollcall.v1.Registry');
     const request = Buffer.concat([Buffer.from([0x0a, name.length]), name]);
     for (const asked of [Buffer.alloc(0), request]) {
-      await expect.poll(() => raw.unary('/grpc.health.v1.Health/Check', asked)).toEqual(serving);
+      expect(await raw.unary('/grpc.health.v1.Health/Check', asked)).toEqual(serving);
     }
     const symbol = Buffer.concat([Buffer.from([0x22, name.length]), name]);
     const file = await raw.unary('/grpc.reflection.v1.ServerReflection/ServerReflectionInfo', symbol);
@@ -244,11 +241,8 @@ describe.each(ids)('member %s', (id) => {
       cluster.members.find((one) => one.id === id),
       'member',
     );
-    await vi.waitFor(async () => {
-      const leader = await cluster.leader(50_000);
-      const health = await fetch(`http://127.0.0.1:${http}/healthz`);
-      expect([health.status, await health.json()]).toMatchObject([200, { status: 'serving', member: id, leader }]);
-    }, 50_000);
+    const health = await fetch(`http://127.0.0.1:${http}/healthz`);
+    expect([health.status, await health.json()]).toMatchObject([200, { status: 'serving', member: id, leader }]);
     const metrics = await (await fetch(`http://127.0.0.1:${http}/metrics`)).text();
     expect(metrics).toMatch(/rollcall_grpc_calls_total\{method="Register",code="OK"\} [1-9]/);
   });
