@@ -10,7 +10,7 @@ import { formatBytes } from '../values.ts';
 
 const mib = 1024 * 1024;
 /** Streaming a backup adds up to 27 MiB to the memory of the started program. The rest is a margin for the member. */
-export const streamingBytes: number = 32 * mib;
+const streamingBytes = 32 * mib;
 const garbageBytesMax = 4 * mib;
 
 /** @throws CliError if the container has too little free memory to stream a backup. */

@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
-import { streamingBytes } from '../../../src/cli/snapshot/command-memory.ts';
 import { fillLarge } from '../../kit/processes/large-state.ts';
 import { launcher, planMembers, ProcessCluster } from '../../kit/processes/process-cluster.ts';
 
@@ -33,7 +32,7 @@ it('saves and verifies a large backup in about the memory of an empty one', asyn
   };
   const empty = await peakOf('save', file);
   await fillLarge(cluster, 4_000);
-  expect((await peakOf('save', file, '--force')) - empty).toBeLessThan(streamingBytes);
+  expect((await peakOf('save', file, '--force')) - empty).toBeLessThan(32 * mib);
   expect((await peakOf('verify', file)) - empty).toBeLessThan(24 * mib);
   expect(statSync(file).size).toBeGreaterThan(50 * mib);
 });

@@ -22,6 +22,8 @@ it.each([1, 2] as const)('rejects a nearly full cgroup of version %i, whose page
     checkFreeMemory((path) => versions[version](limit, used, cached)[path] ?? '');
   const limit = String(512 * mib);
   expect(check(limit, 510, 8)).toThrow(/has 10(?:\.0)? MiB of free memory/);
+  expect(check(limit, 481, 0)).toThrow(/needs 32(?:\.0)? MiB/);
+  expect(check(limit, 480, 0)).not.toThrow();
   expect(check(limit, 513, 0)).toThrow('free memory');
   expect(check(limit, 512, 100)).not.toThrow();
   expect(check('max', 512, 0)).not.toThrow();
