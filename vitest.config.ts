@@ -10,7 +10,7 @@ delete process.env['NODE_EXTRA_CA_CERTS'];
 // Projects do not extend the root configuration: they would inherit its `maxWorkers` and ignore `--maxWorkers`.
 const common = {
   pool: 'forks',
-  // These only end a hang. Some tests take a minute, and three times that on a busy machine.
+  // These timeouts only detect hangs. Some tests take a minute, and three times that on a busy machine.
   testTimeout: effort === 'long' ? 3_600_000 : 300_000,
   hookTimeout: 300_000,
   // The default of 1 s would assert a time.

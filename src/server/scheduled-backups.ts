@@ -6,7 +6,7 @@ import type { LogLine } from './replica-log.ts';
 
 /** Maximum retry delay after a failure. */
 const retryMsMax = 5 * 60_000;
-/** The first retry delay without a leader, which is usual while a cluster starts. It doubles with each attempt. */
+/** Initial retry delay after NO_LEADER, a common error during startup. It doubles with each attempt. */
 const leaderRetryMsMin = 2_000;
 
 export interface ScheduledBackupsOptions {

@@ -38,7 +38,7 @@ export function unverifiedIndex(unchecked: UnverifiedCache | undefined, store: S
  * Writes the startup cache and closes the store, if the store has exactly this state and the disk has space. Never
  * rejects: without the file, the next start is only slower.
  *
- * @returns Why a state that is large enough got no file.
+ * @returns Why the file was not written. Undefined if it was written or is not needed.
  */
 export async function saveStartupCache(
   state: Pick<Registry, 'heldRanges' | 'position' | 'stateHash' | 'storedBytes'>,

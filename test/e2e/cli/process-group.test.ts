@@ -96,7 +96,7 @@ describe('a descendant of the command', () => {
 const hasNamespaces = spawnSync('unshare', ['-rpf', '--mount-proc', 'true']).status === 0;
 
 it.skipIf(!hasNamespaces)('rollcall lock leaves no zombies in a container without an init process', async () => {
-  // Until the guard of the lock has been replaced twice. A guard is a zombie for a moment, an orphan for good.
+  // Until the guard of the lock has been replaced twice. Only zombies that are never reaped count.
   const text = `guard() { ps -eo pid,args | awk '/sleep .* [k]ill/ { print $1 }'; }
     for i in 1 2; do
       last=$(guard); until now=$(guard) && [ -n "$now" ] && [ "$now" != "$last" ]; do sleep 0.1; done

@@ -50,7 +50,7 @@ function startLimited(bytes: number): void {
   cluster.start('a', [], ['--require', preload]);
 }
 
-/** Registers until a call fails for good. Returns the acknowledged ids and those with an unknown outcome. */
+/** Registers until a call fails permanently. Returns the acknowledged ids and those with an unknown outcome. */
 async function registerUntilRefused(prefix: string): Promise<{ acknowledged: string[]; failed: string[] }> {
   const acknowledged: string[] = [];
   const failed: string[] = [];

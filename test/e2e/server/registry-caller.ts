@@ -176,7 +176,7 @@ export async function reasonOf(call: Promise<unknown>): Promise<string> {
   return 'no error';
 }
 
-/** Repeats an idempotent call that an unplanned election has failed, as a client must. Other errors are thrown. */
+/** Retries an idempotent call that fails because of an election. Other errors are thrown. */
 export function despiteElections<T>(call: () => Promise<T>): Promise<T> {
   return waitFor('a call that a leader confirms', 50_000, () =>
     call().catch((error: unknown) => {

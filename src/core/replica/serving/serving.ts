@@ -279,7 +279,7 @@ export class Serving {
   async #saveStartupCache(deadlineMs: number): Promise<string | undefined> {
     const { clock, recovered, storage } = this.#options;
     const { store } = recovered.directory;
-    // The member has logged these two already.
+    // Fencing and restoring have their own log messages.
     if (this.#fenced || this.state.restore.isOpen) return undefined;
     if (unverifiedIndex(recovered.unchecked, store) !== undefined) return 'the previous one is not verified yet';
     return saveStartupCache(this.state.registry, store, storage.space, () => clock.monotonicMs() >= deadlineMs);
