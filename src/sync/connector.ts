@@ -112,6 +112,8 @@ export interface Target {
   read(signal: AbortSignal): Promise<readonly Copy[]>;
   /** @param from The name of the service in the source. */
   copyOf(service: string, original: Original, from: string): Copy | Unusable;
+  /** Combines the copies of two originals that have the same id here. Absent: the second one is left out. */
+  merge?(first: Copy, second: Copy): Copy;
   /** Creates or changes copies, and nothing else. */
   write(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]>;
   remove(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]>;

@@ -47,7 +47,7 @@ interface Mirrored {
 /** Diffs the source against the target incrementally, in time proportional to the changes. */
 export class Differences {
   readonly #names: ServiceNames;
-  readonly #target: Pick<Target, 'copyOf' | 'hasPureCopyOf'>;
+  readonly #target: Pick<Target, 'copyOf' | 'hasPureCopyOf' | 'merge'>;
   /** By the name in the target. */
   readonly #services = new Map<string, Mirrored>();
   /** The names of services that may differ. */
@@ -55,7 +55,7 @@ export class Differences {
   #copies = 0;
   #withdrawals = 0;
 
-  constructor(names: ServiceNames, target: Pick<Target, 'copyOf' | 'hasPureCopyOf'>) {
+  constructor(names: ServiceNames, target: Pick<Target, 'copyOf' | 'hasPureCopyOf' | 'merge'>) {
     this.#names = names;
     this.#target = target;
   }
@@ -251,11 +251,13 @@ export class Differences {
     });
     const wanted = new Map<string, Copy>();
     for (const each of first?.copies ?? []) {
+      const known = wanted.get(each.id);
       if (isUnusable(each)) {
         if (each.reason !== '') unusable.push(each);
         removed.add(each.id);
-      } else if (wanted.has(each.id)) unusable.push({ ...each, reason: 'another instance has the same id' });
-      else wanted.set(each.id, each);
+      } else if (known === undefined) wanted.set(each.id, each);
+      else if (this.#target.merge) wanted.set(each.id, this.#target.merge(known, each));
+      else unusable.push({ ...each, reason: 'another instance has the same id' });
     }
     const isComplete = isReported && !unusable.some(({ isUnreadable }) => isUnreadable);
     if (isComplete) for (const id of service.wanted.keys()) removed.add(id);

@@ -10,6 +10,15 @@ export function protocolOf({ appProtocol, name, protocol }: Port): string {
   return appProtocol.slice(appProtocol.lastIndexOf('/') + 1) || named || protocol || 'tcp';
 }
 
+export function transportOf(protocol: string): string {
+  return ['udp', 'sctp'].includes(protocol) ? protocol.toUpperCase() : 'TCP';
+}
+
+/** Linkerd treats any name but the standard one as plain TCP, so a drain would not reach open connections. */
+export function standardProtocol(appProtocol: string): string {
+  return ['grpc', 'h2c', 'http2'].includes(appProtocol) ? 'kubernetes.io/h2c' : appProtocol;
+}
+
 function isForMonitoring({ name }: Port): boolean {
   return /(?:^|-)(?:metrics|prometheus|exporter|monitoring|healthz?)(?:-|$)/.test(name);
 }
@@ -26,7 +35,7 @@ export function slicePorts(endpoints: readonly Endpoint[], wanted: readonly Serv
   const own = endpoints.map(({ name, port, protocol }) => ({
     name: name.replaceAll('.', '-'),
     port,
-    protocol: ['udp', 'sctp'].includes(protocol) ? protocol.toUpperCase() : 'TCP',
+    protocol: transportOf(protocol),
     appProtocol: ['tcp', 'udp', 'sctp'].includes(protocol) ? '' : protocol.replace(/[^a-z0-9]/g, '-'),
   }));
   const matches = new Map<string, Port>();
@@ -40,6 +49,8 @@ export function slicePorts(endpoints: readonly Endpoint[], wanted: readonly Serv
     (to, port) => wanted.length === 1 && port === own[0] && mayGuess(to, port),
     (to, port) => to.targetPort === port.port && isForMonitoring(to) === isForMonitoring(port),
     (to, port) => mayGuess(to, port) && port.appProtocol !== '' && [protocolOf(to), to.name].includes(port.appProtocol),
+    (to, port) =>
+      mayGuess(to, port) && port.appProtocol !== '' && to.appProtocol === standardProtocol(port.appProtocol),
     (to, port) => main.length === 1 && port === own[0] && mayGuess(to, port),
     (to, port) => to.targetPort === port.port,
     // Several ports of a Service may lead to one port of its pods.

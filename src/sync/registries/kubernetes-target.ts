@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
 import { clusterKey, syncKey } from '../../domain/instances/copy-marks.ts';
@@ -13,7 +12,6 @@ import {
 } from '../connector.ts';
 import { mapConcurrently } from '../map-concurrently.ts';
 import {
-  type EndpointSlice,
   endpointSlice,
   kubernetesService,
   listObjects,
@@ -25,23 +23,18 @@ import {
   serviceLabel,
   watchObjects,
 } from './kubernetes-objects.ts';
-import { slicePorts } from './kubernetes-ports.ts';
+import { slicePorts, standardProtocol } from './kubernetes-ports.ts';
+import { copyOf, OwnSlices, serviceOf, type Slice, sliceIn } from './kubernetes-slices.ts';
 import { type Remote, StatusError, unlessStatus } from './remote-http.ts';
 
-/** A slice as the sync writes it. */
-type Slice = Omit<EndpointSlice, 'metadata'> & {
-  readonly metadata: Omit<EndpointSlice['metadata'], 'resourceVersion'>;
-};
-
-const idAnnotation = 'rollcall-id';
 const serviceName = /^[a-z](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 
 /** A Service that must not get copies. */
 class ReadOnlyService extends SyncError {}
 
 /**
- * Copies in Kubernetes: one EndpointSlice for each instance, since all endpoints of a slice share their ports. They
- * belong to a Service without a selector, which is created if it is missing.
+ * Copies in Kubernetes: one EndpointSlice for each address and port, since all endpoints of a slice share their ports.
+ * They belong to a Service without a selector, which is created if it is missing.
  */
 export class KubernetesTarget implements Target {
   /** kube-proxy applies changes once a second. */
@@ -49,8 +42,7 @@ export class KubernetesTarget implements Target {
   readonly #remote: Remote;
   #services = new Map<string, Service>();
   #versions = { services: '', slices: '' };
-  /** This sync's slices, by name. */
-  #slices = new Map<string, EndpointSlice>();
+  readonly #slices: OwnSlices;
   /** The Services on which the copies depend. */
   readonly #used = new Set<string>();
   /** Services that have their selector back, but no ready pod yet. */
@@ -58,11 +50,12 @@ export class KubernetesTarget implements Target {
 
   constructor(remote: Remote) {
     this.#remote = remote;
+    this.#slices = new OwnSlices(remote.config.name);
   }
 
   get warnings(): readonly string[] {
     const served = new Map<string, Set<string>>();
-    for (const slice of this.#slices.values()) {
+    for (const slice of this.#slices.all) {
       const names = served.get(serviceOf(slice)) ?? new Set<string>();
       for (const { name } of slice.ports) names.add(name);
       served.set(serviceOf(slice), names);
@@ -84,7 +77,8 @@ export class KubernetesTarget implements Target {
     const services = await listObjects(this.#remote, { resource: 'services', signal }, kubernetesService);
     const { items, version } = await listObjects(this.#remote, this.#ownSlices(signal), endpointSlice);
     this.#services = new Map(services.items.map((each) => [each.metadata.name, each]));
-    this.#slices = new Map(items.map((each) => [each.metadata.name, each]));
+    this.#slices.replaceAll(items);
+    await this.#restoreShared(signal);
     this.#versions = { services: services.version, slices: version };
     this.#used.clear();
     const selecting = [...new Set(items.map(serviceOf))].filter((name) => hasSelector(this.#services.get(name)));
@@ -100,7 +94,7 @@ export class KubernetesTarget implements Target {
     const remote = this.#remote;
     const slices = async (): Promise<void> => {
       for await (const changes of watchObjects(remote, this.#ownSlices(signal), endpointSlice, this.#versions.slices))
-        if (changes.some(({ isDeleted, object }) => isDeleted && this.#slices.has(object.metadata.name))) return;
+        if (changes.some(({ isDeleted, object }) => isDeleted && this.#slices.get(object.metadata.name))) return;
     };
     const services = async (): Promise<void> => {
       const selection = { resource: 'services', signal } as const;
@@ -121,9 +115,11 @@ export class KubernetesTarget implements Target {
   }
 
   copyOf(name: string, { endpoints, id, status, zone = '' }: Original): Copy | Unusable {
-    const address = endpoints[0]?.address ?? '';
+    const [main] = endpoints;
+    if (main === undefined) return { id, reason: 'it has no port' };
+    const { address } = main;
     const family = isIP(address);
-    const sliceName = `${name}-rollcall-${hashOf(`${this.#remote.config.name} ${id} ${family}`)}`;
+    const identity = this.#slices.identify(name, id, main);
     this.#used.add(name);
     const known = this.#services.get(name);
     const usable = endpoints.filter((each) => each.address === address);
@@ -133,15 +129,22 @@ export class KubernetesTarget implements Target {
       : family === 0
         ? `Kubernetes sends calls only to IP addresses, and it has the host name ${address}`
         : known && (this.#whyReadOnly(known) ?? whyUncalled(known, { addressType: `IPv${family}`, ports }));
-    if (reason !== undefined) return { id: sliceName, reason };
+    if (reason !== undefined) return { id: identity.name, reason };
     const labels = { [serviceLabel]: name, [syncKey]: this.#remote.config.name, [clusterKey]: this.#remote.cluster };
     return copyOf({
-      metadata: { name: sliceName, labels, annotations: { [idAnnotation]: id } },
+      metadata: { labels, ...identity },
       addressType: `IPv${family}`,
       ports,
       // `serving` follows `ready`. Otherwise kube-proxy would call a drained instance if none is ready.
       endpoints: [{ addresses: [address], conditions: { ready: status === 'up' }, zone }],
     });
+  }
+
+  merge(first: Copy, second: Copy): Copy {
+    if (first.isCallable !== second.isCallable) return first.isCallable ? first : second;
+    const slice = sliceIn(first);
+    const further = sliceIn(second).ports.filter(({ name }) => slice.ports.every((port) => port.name !== name));
+    return copyOf({ ...slice, ports: [...slice.ports, ...further] });
   }
 
   async write(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
@@ -154,16 +157,20 @@ export class KubernetesTarget implements Target {
       if (reasons.has(copy.service)) throw new ReadOnlyService(reasons.get(copy.service));
       await this.#put(copy, signal);
     };
-    return changeEach(copies, put, reasonOf);
+    const rejected = await changeEach(copies, put, reasonOf);
+    await this.#restoreShared(signal);
+    return rejected;
   }
 
-  remove(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
+  async remove(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
     const remove = async ({ id }: Copy): Promise<void> => {
       // Forget the slice first, so that the watch does not mistake this for another client's deletion.
-      this.#slices.delete(id);
+      this.#slices.set(id, undefined);
       await this.#delete('endpointslices', id, signal);
     };
-    return changeEach(copies, remove, reasonOf);
+    const rejected = await changeEach(copies, remove, reasonOf);
+    await this.#restoreShared(signal);
+    return rejected;
   }
 
   async hasOthers(service: string, signal: AbortSignal): Promise<boolean> {
@@ -219,10 +226,15 @@ export class KubernetesTarget implements Target {
     const slice = sliceIn(copy);
     const ports = slice.ports.map((each, i) => ({
       ...each,
+      appProtocol: standardProtocol(each.appProtocol),
       port: (i === 0 && this.#configuredPort(name)) || each.port,
     }));
     const body = { apiVersion: 'v1', kind: 'Service', metadata, spec: { ports, ipFamilies: [slice.addressType] } };
     await http.json({ method: 'POST', path, body, signal }, kubernetesService);
+  }
+
+  #restoreShared(signal: AbortSignal): Promise<void> {
+    return this.#slices.restoreShared((copies) => changeEach(copies, (copy) => this.#put(copy, signal), reasonOf));
   }
 
   async #put(copy: Copy, signal: AbortSignal): Promise<void> {
@@ -230,7 +242,9 @@ export class KubernetesTarget implements Target {
     const path = await pathOf(this.#remote, 'endpointslices');
     const object = { apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', ...sliceIn(copy) };
     const resourceVersion = this.#slices.get(copy.id)?.metadata.resourceVersion;
-    const body = { ...object, metadata: { ...object.metadata, resourceVersion } };
+    // The API server notifies nobody of an update that changes nothing.
+    const annotations = { 'rollcall-former-version': resourceVersion, ...object.metadata.annotations };
+    const body = { ...object, metadata: { ...object.metadata, annotations, resourceVersion } };
     const changed =
       resourceVersion === undefined
         ? undefined
@@ -268,42 +282,4 @@ function whyUncalled({ spec }: Service, slice: Pick<Slice, 'addressType' | 'port
   if (names.length === 0 || slice.ports.some(({ name }) => names.includes(name))) return undefined;
   const ports = spec.ports.map(({ name, port, protocol }) => `${name || port} (${protocol || 'TCP'})`);
   return `it serves no port of the Service; name its endpoints like the ports: ${ports.join(', ')}`;
-}
-
-function serviceOf({ metadata }: Slice): string {
-  return metadata.labels[serviceLabel] ?? '';
-}
-
-function sliceIn({ content }: Copy): Slice {
-  return JSON.parse(content) as Slice;
-}
-
-/** Normalises a slice, so that the written and the returned form compare as equal. */
-function copyOf({ addressType, endpoints, metadata, ports }: Slice): Copy {
-  const { annotations, labels, name } = metadata;
-  const [service = '', cluster = ''] = [labels[serviceLabel], labels[clusterKey]];
-  const content = JSON.stringify({
-    metadata: {
-      name,
-      labels: { [serviceLabel]: service, [managerLabel]: manager, [syncKey]: labels[syncKey], [clusterKey]: cluster },
-      annotations: { [idAnnotation]: annotations[idAnnotation] },
-    },
-    addressType,
-    ports: ports.map((each) => ({
-      name: each.name,
-      port: each.port,
-      protocol: each.protocol,
-      appProtocol: each.appProtocol || undefined,
-    })),
-    endpoints: endpoints.map(({ addresses, conditions, zone }) => {
-      const ready = conditions?.ready !== false;
-      return { addresses, conditions: { ready, serving: ready }, zone: zone || undefined };
-    }),
-  });
-  const isCallable = endpoints.some(({ conditions }) => conditions?.ready !== false);
-  return { service, id: name, isCallable, content, ...(cluster && { cluster }) };
-}
-
-function hashOf(text: string): string {
-  return createHash('sha256').update(text).digest('hex').slice(0, 16);
 }

@@ -61,9 +61,11 @@ export class RollcallSource implements Source {
       const records = (name: string): readonly SourceRecord[] => {
         const instances = services.get(name) ?? new Map<string, Instance>();
         const routed = missing.called(name);
-        const called = calledIds([...instances.values()], failOpenIn(policies, name), routed);
+        // Where a registry has one record for an address, the newest registration describes it.
+        const newestFirst = [...instances.values()].sort((a, b) => b.incarnation - a.incarnation);
+        const called = calledIds(newestFirst, failOpenIn(policies, name), routed);
         return [
-          ...Array.from(instances.values(), (each) => recordOf(each, called.has(each.id), config.kind === 'consul')),
+          ...newestFirst.map((each) => recordOf(each, called.has(each.id), config.kind === 'consul')),
           ...routed.filter(({ id }) => !instances.has(id)),
         ];
       };

@@ -1,12 +1,6 @@
 import { expect, it } from 'vitest';
 import type { Copy, Original } from '../../../src/sync/connector.ts';
-import { KubernetesTarget } from '../../../src/sync/registries/kubernetes-target.ts';
-import { remoteOf, serve } from '../../kit/support/sync/helpers.ts';
-
-interface Stored {
-  readonly spec?: object;
-  readonly metadata: { readonly name: string; readonly resourceVersion?: string; readonly labels?: object };
-}
+import { mockKubernetes, type Stored } from '../../kit/support/sync/mock-kubernetes.ts';
 
 const { signal } = new AbortController();
 
@@ -14,40 +8,8 @@ function original(id: string, address = '10.0.0.1', status: Original['status'] =
   return { id, status, zone: 'a', endpoints: [{ name: 'main', protocol: 'http', address, port: 8_080 }] };
 }
 
-/** A fake Kubernetes API server that stores objects by `KIND/NAME`. */
-async function cluster(services: Readonly<Record<string, object>> = {}, fields: object = {}) {
-  const objects = new Map<string, Stored>();
-  let version = 0;
-  const put = (kind: string, object: Stored): Stored => {
-    const stored = { ...object, metadata: { ...object.metadata, resourceVersion: String(++version) } };
-    objects.set(`${kind}/${object.metadata.name}`, stored);
-    return stored;
-  };
-  for (const [name, spec] of Object.entries(services)) put('services', { metadata: { name }, spec });
-  const url = await serve(({ body, method, url: { pathname, searchParams } }, response) => {
-    const [, kind = '', name] = /\/namespaces\/shop\/(\w+)(?:\/(.+))?$/.exec(pathname) ?? [];
-    const reject = (status: number, message = ''): undefined =>
-      void response.writeHead(status).end(JSON.stringify({ message }));
-    const known = objects.get(`${kind}/${name}`);
-    if (name !== undefined && known === undefined) return reject(404);
-    if (method === 'DELETE') return objects.delete(`${kind}/${name}`);
-    const wantsOwn = searchParams.get('labelSelector')?.includes('managed-by=') === true;
-    const isListed = (key: string): boolean => key.startsWith(kind) && key.includes('-rollcall-') === wantsOwn;
-    const items = [...objects].flatMap(([key, each]) => (isListed(key) ? each : []));
-    if (method === 'GET') return known ?? { metadata: { resourceVersion: String(version) }, items };
-    if (body.includes('127.0.0.1')) return reject(422, 'may not be in the loopback range');
-    if (body.includes('over-quota')) return reject(403, 'exceeded quota');
-    const object = JSON.parse(body) as Stored;
-    const present = objects.get(`${kind}/${object.metadata.name}`);
-    return present?.metadata.resourceVersion === object.metadata.resourceVersion ? put(kind, object) : reject(409);
-  });
-  const target = new KubernetesTarget(remoteOf({ kind: 'kubernetes', url, scope: 'shop', ...fields }));
-  await target.read(signal);
-  return { objects, put, target, copyOf: (service: string, of: Original) => target.copyOf(service, of) as Copy };
-}
-
 it('creates a Service without a selector, changes its slices, and reads back what it wrote', async () => {
-  const { copyOf, objects, target } = await cluster();
+  const { copyOf, objects, target } = await mockKubernetes();
   await target.write([copyOf('web', original('1'))], signal);
   const drained = copyOf('web', original('1', '10.0.0.1', 'down'));
   expect(await target.write([drained], signal)).toEqual([]);
@@ -61,7 +23,7 @@ it('creates a Service without a selector, changes its slices, and reads back wha
 });
 
 it("uses the Service's port name, and deletes only its own Services", async () => {
-  const { copyOf, objects, target } = await cluster({ web: { ports: [{ name: 'public' }] } });
+  const { copyOf, objects, target } = await mockKubernetes({ web: { ports: [{ name: 'public' }] } });
   const copies = [copyOf('web', original('1')), copyOf('db', original('1'))];
   await target.write(copies, signal);
   expect(objects.get(`endpointslices/${copies[0]?.id}`)).toMatchObject({ ports: [{ name: 'public' }] });
@@ -71,7 +33,7 @@ it("uses the Service's port name, and deletes only its own Services", async () =
 });
 
 it('never writes to a Service with a selector, even a new one', async () => {
-  const { copyOf, objects, put, target } = await cluster({ web: { selector: { app: 'web' } } });
+  const { copyOf, objects, put, target } = await mockKubernetes({ web: { selector: { app: 'web' } } });
   const rejection = { reason: expect.stringContaining('has a selector') };
   expect(copyOf('web', original('1'))).toMatchObject(rejection);
   put('services', { metadata: { name: 'db' }, spec: { selector: { app: 'db' } } });
@@ -80,7 +42,7 @@ it('never writes to a Service with a selector, even a new one', async () => {
 });
 
 it('skips instances that Kubernetes cannot represent, and writes the rest', async () => {
-  const { copyOf, target } = await cluster();
+  const { copyOf, target } = await mockKubernetes();
   expect(copyOf('a_b', original('1'))).toMatchObject({ reason: expect.stringContaining('rename') });
   expect(copyOf('web', original('1', 'db.example.com'))).toMatchObject({
     reason: expect.stringContaining('host name'),
@@ -93,7 +55,7 @@ it('skips instances that Kubernetes cannot represent, and writes the rest', asyn
 });
 
 it('leaves out only the Service that exceeds a quota', async () => {
-  const { copyOf, target } = await cluster();
+  const { copyOf, target } = await mockKubernetes();
   const copies = [copyOf('over-quota', original('1')), copyOf('web', original('1'))];
   expect(await target.write(copies, signal)).toEqual([
     { copy: copies[0], reason: 'Kubernetes rejects it: exceeded quota' },
@@ -121,7 +83,7 @@ it.each([
     address: '10.0.0.1',
     port: Number(port),
   }));
-  const copy = (await cluster({ web: { ports } })).target.copyOf('web', { ...original('1'), endpoints });
+  const copy = (await mockKubernetes({ web: { ports } })).target.copyOf('web', { ...original('1'), endpoints });
   const portsOf = ({ content }: Copy): string[] =>
     (JSON.parse(content) as { ports: { name: string; port: number }[] }).ports.map(
       ({ name, port }) => `${name}=${port}`,
@@ -130,7 +92,7 @@ it.each([
 });
 
 it('creates a Service with the configured port and the family of its instance', async () => {
-  const { copyOf, objects, target } = await cluster({}, { ports: { web: 80, '*': 81 } });
+  const { copyOf, objects, target } = await mockKubernetes({}, { ports: { web: 80, '*': 81 } });
   await target.write([copyOf('web', original('1', 'fd00::1')), copyOf('db', original('1'))], signal);
   expect(objects.get('services/web')?.spec).toMatchObject({ ipFamilies: ['IPv6'], ports: [{ port: 80 }] });
   expect(objects.get('services/db')?.spec).toMatchObject({ ipFamilies: ['IPv4'], ports: [{ port: 81 }] });
@@ -138,15 +100,22 @@ it('creates a Service with the configured port and the family of its instance', 
   expect(copyOf('web', original('2'))).toMatchObject({ reason: expect.stringContaining('no IPv4 address') });
 });
 
+it('declares gRPC in a new Service as both Istio and Linkerd understand it', async () => {
+  const { copyOf, objects, target } = await mockKubernetes();
+  const endpoints = [{ name: 'main', protocol: 'grpc', address: '10.0.0.1', port: 1 }];
+  await target.write([copyOf('web', { ...original('1'), endpoints })], signal);
+  expect(objects.get('services/web')?.spec).toMatchObject({ ports: [{ appProtocol: 'kubernetes.io/h2c' }] });
+});
+
 it("adds nothing to the API server's Service", async () => {
-  const { copyOf, put, target } = await cluster();
+  const { copyOf, put, target } = await mockKubernetes();
   put('services', { metadata: { name: 'kubernetes', labels: { component: 'apiserver' } }, spec: {} });
   const rejected = await target.write([copyOf('kubernetes', original('1'))], signal);
   expect(rejected).toMatchObject([{ reason: expect.stringContaining('its API server') }]);
 });
 
 it('keeps its copies after the selector has returned, until a pod is ready', async () => {
-  const { copyOf, put, target } = await cluster();
+  const { copyOf, put, target } = await mockKubernetes();
   const copy = copyOf('web', original('1'));
   await target.write([copy], signal);
   put('services', { metadata: { name: 'web' }, spec: { selector: { app: 'web' } } });
