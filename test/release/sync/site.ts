@@ -50,8 +50,13 @@ export class Site {
   }
 
   /** Runs a command of Rollcall, which must succeed. */
-  async rollcall(args: string): Promise<string> {
-    const command = this.sandbox.start(`exec ${rollcall} --timeout 60s ${args}`);
+  rollcall(args: string): Promise<string> {
+    return this.script(`rollcall ${args}`);
+  }
+
+  /** Runs lines of the manual. */
+  async script(lines: string): Promise<string> {
+    const command = this.sandbox.start(`rollcall() { ${rollcall} --timeout 60s "$@"; }\n${lines}`);
     await command.until('its end', () => false, 180_000);
     return command.outputAtEnd();
   }
