@@ -5,7 +5,7 @@ import { SyncError } from '../connector.ts';
 /** The addresses of a registry, and the current credentials for it. */
 export interface Connection {
   readonly servers: readonly string[];
-  readonly headers: Readonly<Record<string, string>>;
+  readonly headers: Readonly<Record<string, string | string[]>>;
   readonly tls: {
     readonly ca?: string;
     readonly cert?: string;

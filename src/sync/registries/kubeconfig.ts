@@ -11,11 +11,22 @@ import {
 } from '@kubernetes/client-node/dist/config_types.js';
 import { ExecAuth } from '@kubernetes/client-node/dist/exec_auth.js';
 import { parse } from 'yaml';
+import * as z from 'zod';
 import type { Environment } from '../../daemon/config/data-directory.ts';
 import { SyncError } from '../connector.ts';
 import { type Connection, secretIn } from './connection.ts';
+import { maybeList, maybeText } from './fields.ts';
 
 const pluginMsMax = 60_000;
+const pluginExtension = 'client.authentication.k8s.io/exec';
+
+/** The fields of a user that the library's parser drops. */
+const moreOfUser = z.object({
+  tokenFile: maybeText,
+  'as-uid': z.coerce.string().nullish(),
+  'as-groups': maybeList(z.coerce.string()),
+  'as-user-extra': z.record(z.string(), maybeList(z.coerce.string())).nullish(),
+});
 
 /** Paths are relative to the file of their entry. */
 type Located<Entry> = Entry & { readonly folder: string };
@@ -24,16 +35,21 @@ export interface KubeContext {
   readonly name: string;
   readonly isCurrent: boolean;
   readonly namespace: string;
-  readonly cluster: Located<Cluster>;
-  readonly user: Located<User & { readonly tokenFile: string | undefined }> | undefined;
+  readonly cluster: Located<Cluster & { readonly pluginConfig: unknown }>;
+  readonly user: Located<User & z.output<typeof moreOfUser>> | undefined;
 }
 
 interface KubeconfigFile {
   readonly 'current-context'?: string;
-  readonly clusters?: unknown;
+  readonly clusters?: readonly {
+    readonly name?: string;
+    readonly cluster?: { readonly extensions?: readonly { readonly name?: string; readonly extension?: unknown }[] };
+  }[];
   readonly contexts?: unknown;
-  readonly users?: readonly { readonly user?: { readonly tokenFile?: string } }[];
+  readonly users?: readonly { readonly user?: unknown }[];
 }
+
+type Credentials = Readonly<Partial<Record<'authorization' | 'cert' | 'key', string | undefined>>>;
 
 interface Plugin {
   readonly command?: string;
@@ -64,11 +80,23 @@ async function entriesIn(path: string) {
   try {
     // Detailed errors would quote the file, which has secrets.
     const file = (parse(text, { prettyErrors: false, logLevel: 'error' }) ?? {}) as KubeconfigFile;
+    const pluginConfigOf = (cluster: Cluster): unknown => {
+      const extensions = file.clusters?.find(({ name }) => name === cluster.name)?.cluster?.extensions;
+      return extensions?.find(({ name }) => name === pluginExtension)?.extension;
+    };
     return {
       current: file['current-context'],
       contexts: newContexts(file.contexts, options),
-      clusters: newClusters(file.clusters, options).map((each) => ({ ...each, folder })),
-      users: newUsers(file.users).map((each, i) => ({ ...each, folder, tokenFile: file.users?.[i]?.user?.tokenFile })),
+      clusters: newClusters(file.clusters, options).map((each) => ({
+        ...each,
+        folder,
+        pluginConfig: pluginConfigOf(each),
+      })),
+      users: newUsers(file.users).map((each, i) => ({
+        ...each,
+        folder,
+        ...moreOfUser.parse(file.users?.[i]?.user ?? {}),
+      })),
     };
   } catch (cause) {
     throw new SyncError(`${path} is not a valid kubeconfig; \`kubectl config view\` shows the mistake`, { cause });
@@ -90,15 +118,15 @@ export class KubeLogin {
       throw new SyncError(`the user ${user.name} of the kubeconfig has an \`auth-provider\`; use an \`exec\` plugin`);
     }
     const ca = await pemOf(cluster.caData, cluster.caFile, cluster.folder);
-    const issued = await this.#runPlugin(context, ca);
-    const cert = issued.cert ?? (user && (await pemOf(user.certData, user.certFile, user.folder)));
-    const key = issued.key ?? (user && (await pemOf(user.keyData, user.keyFile, user.folder)));
-    const authorization = issued.headers?.['Authorization'] ?? (await authorizationOf(context));
+    const own = await credentialsOf(context);
+    // As in kubectl, a plugin runs only for a user without other credentials.
+    const { authorization, cert, key } =
+      own.authorization || (own.cert && own.key) ? own : await this.#runPlugin(context, ca);
     return {
       servers: [cluster.server.includes('://') ? cluster.server : `https://${cluster.server}`],
       headers: {
         ...(authorization && { authorization }),
-        ...(user?.impersonateUser && { 'impersonate-user': user.impersonateUser }),
+        ...impersonationOf(context),
       },
       tls: {
         ...(ca && { ca }),
@@ -111,11 +139,18 @@ export class KubeLogin {
     };
   }
 
-  async #runPlugin({ cluster, user }: KubeContext, ca: string) {
+  async #runPlugin({ cluster, user }: KubeContext, ca: string): Promise<Credentials> {
     const issued: { cert?: string; key?: string; headers?: Record<string, string> } = {};
-    if (!user?.exec) return issued;
+    if (!user?.exec) return {};
     const { apiVersion, command = '', env: variables, provideClusterInfo } = user.exec as Plugin;
-    const info = { server: cluster.server, 'certificate-authority-data': Buffer.from(ca).toString('base64') };
+    const info = {
+      server: cluster.server,
+      'tls-server-name': cluster.tlsServerName,
+      'insecure-skip-tls-verify': cluster.skipTLSVerify,
+      'proxy-url': cluster.proxyUrl,
+      config: cluster.pluginConfig,
+      'certificate-authority-data': Buffer.from(ca).toString('base64'),
+    };
     const spec = { interactive: false, ...(provideClusterInfo && { cluster: info }) };
     const env = {
       ...this.#environment,
@@ -127,12 +162,37 @@ export class KubeLogin {
     this.#plugins['execFn'] = (_: string, args: readonly string[] | null) =>
       spawn(program, args ?? [], { env, stdio: ['ignore', 'pipe', 'pipe'], signal: AbortSignal.timeout(pluginMsMax) });
     await this.#plugins.applyAuthentication(user, issued).catch((error: Error) => {
+      // The library also caches invalid output.
+      this.#plugins['tokenCache'][user.name] = null;
       const isOfOutput = error instanceof SyntaxError || error instanceof TypeError;
       const detail = isOfOutput ? 'it has printed no ExecCredential' : error.message.trim().slice(0, 200);
       throw new SyncError(`the kubeconfig's plugin ${command} has failed: ${detail}; check that kubectl can log in`);
     });
-    return issued;
+    // A credential without expiry is valid until the server rejects it, but the library treats it as expired.
+    const cached = this.#plugins['tokenCache'][user.name] as { status: { expirationTimestamp?: string } } | null;
+    if (cached) cached.status.expirationTimestamp ??= '9999-01-01T00:00:00Z';
+    return { authorization: issued.headers?.['Authorization'], cert: issued.cert, key: issued.key };
   }
+}
+
+function impersonationOf({ user }: KubeContext): Connection['headers'] {
+  if (!user?.impersonateUser) return {};
+  const extras = Object.entries(user['as-user-extra'] ?? {});
+  return {
+    'impersonate-user': user.impersonateUser,
+    'impersonate-group': user['as-groups'],
+    ...(user['as-uid'] && { 'impersonate-uid': user['as-uid'] }),
+    ...Object.fromEntries(extras.map(([name, values]) => [`impersonate-extra-${encodeURIComponent(name)}`, values])),
+  };
+}
+
+async function credentialsOf(context: KubeContext): Promise<Credentials> {
+  const { user } = context;
+  return {
+    authorization: await authorizationOf(context),
+    cert: user && (await pemOf(user.certData, user.certFile, user.folder)),
+    key: user && (await pemOf(user.keyData, user.keyFile, user.folder)),
+  };
 }
 
 async function authorizationOf({ user }: KubeContext): Promise<string> {

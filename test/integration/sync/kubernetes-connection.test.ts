@@ -1,5 +1,5 @@
 // Each test passes its own environment, so none reads the kubeconfig or the variables of this machine.
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import type { TLSSocket } from 'node:tls';
 import { expect, it, onTestFinished } from 'vitest';
@@ -17,8 +17,10 @@ const configOf = (fields: object, environment: Environment) => ({
 });
 
 /** The server responds with the credentials that it got. */
-async function cluster() {
-  const server = await serveTls('api.test', ({ headers: { authorization }, socket }) => {
+async function cluster(more: object = {}) {
+  const server = await serveTls('api.test', ({ headers: { authorization }, headersDistinct, socket }) => {
+    const impersonation = Object.entries(headersDistinct).filter(([name]) => name.startsWith('impersonate-'));
+    if (impersonation.length > 0) return JSON.stringify(Object.fromEntries(impersonation));
     if (authorization?.includes('revoked')) return undefined;
     return (socket as TLSSocket).authorized ? 'certificate' : (authorization ?? 'anonymous');
   });
@@ -26,7 +28,7 @@ async function cluster() {
   const kubeconfig = (user: object, current: string = 'prod'): string =>
     JSON.stringify({
       'current-context': current,
-      clusters: [{ name: 'one', cluster: fields }],
+      clusters: [{ name: 'one', cluster: { ...fields, ...more } }],
       contexts: ['prod', 'staging'].map((name) => ({ name, context: { cluster: 'one', user: name, namespace: name } })),
       users: [
         { name: 'prod', user },
@@ -87,6 +89,39 @@ it('runs an exec plugin, and again after its token was rejected', async () => {
     printf '{"status":{"token":"%s","expirationTimestamp":"2999-01-01T00:00:00Z"}}' $(cat $FILE); echo fresh > $FILE`;
   const exec = { command: '/bin/sh', args: ['-ec', script], env: [{ name: 'FILE', value: secretFile('revoked') }] };
   expect(await identity({ kubeconfig: secretFile(kubeconfig({ exec })) })).toBe('Bearer fresh');
+});
+
+it("gives a plugin the cluster's settings, and keeps a credential without expiry", async () => {
+  const extensions = [{ name: 'client.authentication.k8s.io/exec', extension: { audience: 'shop' } }];
+  const { kubeconfig } = await cluster({ extensions });
+  const log = secretFile('');
+  const script = `echo "$KUBERNETES_EXEC_INFO" >> ${log}; echo '{"status":{"token":"issued"}}'`;
+  const exec = { command: '/bin/sh', args: ['-ec', script], provideClusterInfo: true };
+  const connection = new KubernetesConnection(configOf({ kubeconfig: secretFile(kubeconfig({ exec })) }, {}));
+  await connection.load();
+  expect((await connection.load()).headers).toEqual({ authorization: 'Bearer issued' });
+  const runs = readFileSync(log, 'utf8').trim().split('\n');
+  expect(runs.map((line): unknown => JSON.parse(line))).toMatchObject([
+    { spec: { cluster: { config: { audience: 'shop' }, 'tls-server-name': 'api.test' } } },
+  ]);
+});
+
+it('prefers a token or a certificate to a plugin', async () => {
+  const { cert, key, kubeconfig } = await cluster();
+  const identityOf = (user: object): Promise<string> =>
+    identity({ kubeconfig: secretFile(kubeconfig({ exec: { command: './absent' }, ...user })) });
+  expect(await identityOf({ token: 'own' })).toBe('Bearer own');
+  expect(await identityOf({ 'client-certificate-data': btoa(cert), 'client-key-data': btoa(key) })).toBe('certificate');
+});
+
+it('impersonates a user with its uid, groups and extra fields', async () => {
+  const user = { as: 'me', 'as-uid': '7', 'as-groups': ['a', 'b'], 'as-user-extra': { 'acme.com/team': ['c'] } };
+  expect(JSON.parse(await identity({ kubeconfig: secretFile((await cluster()).kubeconfig(user)) }))).toEqual({
+    'impersonate-user': ['me'],
+    'impersonate-uid': ['7'],
+    'impersonate-group': ['a', 'b'],
+    'impersonate-extra-acme.com%2fteam': ['c'],
+  });
 });
 
 it.each([
