@@ -66,6 +66,8 @@ export class Mirror {
   #updatedMs: number | undefined;
   #isAfterRestart = false;
   #hasRead = false;
+  /** The last successful read has found no copy of another cluster. */
+  #isOwner = false;
   #currentMs: number;
   #failures = 0;
   #targetProblem = '';
@@ -151,12 +153,21 @@ export class Mirror {
     const { clock, target } = this.#options;
     const updatedMs = this.#reader.problem === '' ? this.#updatedMs : undefined;
     if (updatedMs === undefined && target.renewal === undefined) return;
-    try {
-      if (clock.monotonicMs() >= this.#dueMs.read) await this.#readTarget(signal);
+    const apply = async (): Promise<void> => {
       await this.#renew(signal);
       await this.#write(signal);
+      if (updatedMs !== undefined) await this.#remove(signal);
+    };
+    try {
+      try {
+        if (clock.monotonicMs() >= this.#dueMs.read) await this.#readTarget(signal);
+      } catch (error) {
+        // A registry that cannot list may still accept changes, and would otherwise lose the copies.
+        if (this.#isOwner && target.renewal !== undefined) await apply().catch(() => undefined);
+        throw error;
+      }
+      await apply();
       if (updatedMs !== undefined) {
-        await this.#remove(signal);
         this.#scheduleAcknowledgement();
         this.#currentMs = updatedMs;
       }
@@ -174,8 +185,10 @@ export class Mirror {
     const { clock, owner, target } = this.#options;
     this.#targetWatch.abort();
     const copies = await target.read(signal);
+    this.#isOwner = false;
     // The instances of a cluster that replaces another one may not have registered yet.
     if (owner.check(copies)) this.#isAfterRestart = true;
+    this.#isOwner = true;
     this.#differences.read(copies);
     this.#hasRead = true;
     const readMs = clock.monotonicMs();

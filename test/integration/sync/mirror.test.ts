@@ -203,6 +203,25 @@ describe('a mirror', () => {
     expect(target.log).toEqual(['+web/1', '+web/2', '+web/2']);
   });
 
+  it.each([
+    ['keeps expiring copies current', 'ours', ['web/1']],
+    ['leaves the copies of another cluster alone', 'theirs', ['web/2']],
+  ])('%s while the target cannot be listed, and acknowledges nothing', async (_, cluster, names) => {
+    const world = new World([]);
+    const { target } = world;
+    const isLost = ({ id, service }: Copy): boolean => !target.copies.has(`${service}/${id}`);
+    target.renewal = { everyMs: 5_000, renew: (copies) => Promise.resolve(copies.filter(isLost)) };
+    await world.start(['web/1', 'web/2']);
+    target.copies.set('web/2', target.copyOf('web', { id: '2', status: 'up' }, '', cluster));
+    await world.pass(mirrorTimes.rereadTargetMs);
+    target.read = () => Promise.reject(new SyncError('no list'));
+    await world.pass(mirrorTimes.rereadTargetMs);
+    target.copies.delete('web/1');
+    await world.report('web/1');
+    await world.pass(5_000 + retryMsMax);
+    expect([target.names, world.mirror.status.problem, world.acknowledged]).toEqual([names, 'no list', 0]);
+  });
+
   it('reads a target again when it reports a change', async () => {
     const world = new World([]);
     let report = (): void => undefined;
