@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import type { Unusable } from '../connector.ts';
 import { maybeText, pairs } from './fields.ts';
-import type { Remote } from './remote-http.ts';
+import type { RemoteHttp } from './remote-http.ts';
 
 /** Older servers encode a single-item list as the bare item. */
 const oneOrMore = <Item extends z.ZodType>(item: Item) => z.preprocess((value) => [value ?? []].flat(), z.array(item));
@@ -30,7 +30,7 @@ const applications = z.object({
 
 /** Lists instances from the server's cache, which is up to 30 s old. */
 export async function listEureka(
-  { http }: Remote,
+  http: RemoteHttp,
   path: string,
   signal: AbortSignal,
 ): Promise<(readonly [app: string, instance: EurekaInstance | Unusable])[]> {

@@ -78,7 +78,7 @@ export function eurekaSource(remote: Remote, lookup?: Lookup): Source {
     return securePort !== undefined || hosts.differs(withoutBrackets(hostName), ipAddr) ? hostName : ipAddr;
   };
   return polled(remote, async (signal) => {
-    const all = (await listEureka(remote, '/apps', signal)).filter(([app]) => !isExcepted(app));
+    const all = (await listEureka(remote.http, '/apps', signal)).filter(([app]) => !isExcepted(app));
     const virtual = new Set(all.flatMap(([, instance]) => virtualNamesOf(instance)));
     const selected = all.flatMap(([app, instance]) => {
       // Spring finds by virtual name, and other clients by application. In a conflict, the virtual name wins.

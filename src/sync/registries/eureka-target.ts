@@ -11,6 +11,7 @@ import {
 } from '../connector.ts';
 import { mapConcurrently } from '../map-concurrently.ts';
 import { type EurekaInstance, eurekaInstance, listEureka } from './eureka-api.ts';
+import { EurekaPeers } from './eureka-peers.ts';
 import {
   endpointOf,
   hostOf,
@@ -23,7 +24,7 @@ import {
   springWeightOf,
   whileCallable,
 } from './exported-copies.ts';
-import { type Remote, StatusError, unlessStatus } from './remote-http.ts';
+import { type Remote, type RemoteHttp, StatusError, unlessStatus } from './remote-http.ts';
 
 /** Eureka's default for heartbeats, for its response cache, and for its clients' polls. */
 const intervalMs = 30_000;
@@ -32,30 +33,60 @@ const leaseSeconds = 86_400;
 
 const oneInstance = z.object({ instance: eurekaInstance });
 
-/** Registers copies in Eureka, and sends their heartbeats. */
+/** The content of a copy on which the peers disagree. The mirror then writes it again, or removes it. */
+const diverged = '';
+
+/**
+ * Registers copies in Eureka, and sends their heartbeats. It reads and changes every peer itself: Eureka gives up
+ * replicating after 30 s and relies on expiry, which the long lease defeats.
+ */
 export class EurekaTarget implements Target {
   readonly drainDelayMs = 2 * intervalMs + springCacheMs;
   readonly renewal: Renewal;
   readonly #remote: Remote;
   /** The paths of copies that may exist, even if Eureka's cached list lacks them. */
   readonly #paths = new Set<string>();
+  /** By path: removed copies that a peer may still have. */
+  readonly #unconfirmed = new Map<string, Copy>();
+  readonly #peers: EurekaPeers;
   #heartbeatMs = 0;
+  /** The peers may differ from what the last read has found. */
+  #hasChanged = false;
+  #onChanged: (() => void) | undefined;
 
   constructor(remote: Remote) {
     this.#remote = remote;
+    this.#peers = new EurekaPeers(remote, () => this.#changed());
     this.renewal = { everyMs: 1_000, renew: (copies, signal) => this.#renew(copies, signal) };
   }
 
+  get warnings(): readonly string[] {
+    return this.#peers.warnings;
+  }
+
   async read(signal: AbortSignal): Promise<readonly Copy[]> {
-    for (const [service, each] of await listEureka(this.#remote, '/apps', signal)) {
-      if (!isUnusable(each) && this.#isOwn(each)) this.#paths.add(pathOf({ service, id: each.instanceId }));
-    }
-    const copies = await mapConcurrently([...this.#paths], async (path) => {
-      const instance = await this.#get(path, signal);
-      if (instance === undefined) this.#paths.delete(path);
-      return instance === undefined ? [] : [copyOf(instance)];
+    this.#hasChanged = false;
+    const rejections = await this.#peers.onEach((http) => this.#findPaths(http, signal));
+    if (!rejections.includes(undefined)) throw rejections[0];
+    const paths = [...this.#paths];
+    const byPeer = await this.#peers.onEach((http) => mapConcurrently(paths, (path) => copyAt(http, path, signal)));
+    return paths.flatMap((path, i) => {
+      const found = byPeer.map((copies) => copies[i]);
+      const copy = found.find((each) => each !== undefined) ?? this.#unconfirmed.get(path);
+      if (copy === undefined) {
+        this.#paths.delete(path);
+        return [];
+      }
+      const isAgreed = !this.#unconfirmed.has(path) && found.every((each) => each?.content === copy.content);
+      return isAgreed ? copy : { ...copy, content: diverged };
     });
-    return copies.flat();
+  }
+
+  untilChanged(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onChanged = resolve;
+      if (this.#hasChanged) resolve();
+    });
   }
 
   copyOf(service: string, original: Original): Copy | Unusable {
@@ -80,52 +111,113 @@ export class EurekaTarget implements Target {
     return whileCallable(original, copy);
   }
 
-  write(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
-    const register = (copy: Copy): Promise<unknown> => {
+  /** A copy exists if any peer accepts it. */
+  async write(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
+    const accepted = new Set<Copy>();
+    const register = async (http: RemoteHttp, copy: Copy): Promise<void> => {
       this.#paths.add(pathOf(copy));
       const path = `/apps/${copy.service.toUpperCase()}`;
-      return this.#remote.http.text({ method: 'POST', path, body: { instance: registrationOf(copy) }, signal });
+      await http.text({ method: 'POST', path, body: { instance: registrationOf(copy) }, signal });
+      this.#unconfirmed.delete(pathOf(copy));
+      accepted.add(copy);
     };
-    return changeEach(copies, register, reasonOf);
+    const [rejected = []] = await this.#peers.onEach((http) =>
+      changeEach(copies, (copy) => register(http, copy), reasonOf),
+    );
+    return rejected.filter(({ copy }) => !accepted.has(copy));
   }
 
-  remove(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
-    return changeEach(copies, (copy) => this.#send('DELETE', copy, signal), reasonOf);
+  /** A copy is gone once no peer can have it. */
+  async remove(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
+    for (const copy of copies) this.#unconfirmed.set(pathOf(copy), copy);
+    // A skipped peer may return during the removal.
+    const skipped = this.#peers.unreachable;
+    const byPeer = await this.#peers.onEach((http) =>
+      changeEach(copies, (copy) => send(http, 'DELETE', copy, signal), reasonOf),
+    );
+    const reasons = new Map(byPeer.flat().map(({ copy, reason }) => [copy, reason]));
+    const url = skipped ?? this.#peers.unreachable;
+    const ofPeer = url && `${url} may still list it; repair that server, or remove it from \`url\``;
+    return copies.flatMap((copy) => {
+      const reason = reasons.get(copy) ?? ofPeer;
+      if (reason === undefined) this.#unconfirmed.delete(pathOf(copy));
+      // The mirror must learn that some peers lack the copy, in case its instance becomes callable again.
+      else if (copy.content !== diverged) this.#changed();
+      return reason === undefined ? [] : { copy, reason };
+    });
   }
 
   async hasOthers(service: string, signal: AbortSignal): Promise<boolean> {
-    const found = await listEureka(this.#remote, `/vips/${encodeURIComponent(service)}`, signal).catch(
-      unlessStatus(404),
-    );
+    const path = `/vips/${encodeURIComponent(service)}`;
+    const found = await this.#peers.onFirst((http) => listEureka(http, path, signal).catch(unlessStatus(403, 404)));
     return (found ?? []).some(([, each]) => !isUnusable(each) && each.status === 'UP' && !this.#isOwn(each));
   }
 
-  /** Eureka's self-preservation counts heartbeats, so they keep their rate. In between, one read detects a restart. */
-  async #renew(copies: readonly Copy[], signal: AbortSignal): Promise<readonly Copy[]> {
+  close(): void {
+    this.#peers.close();
+  }
+
+  /** Resolves to the rejection of a peer that hides its lists after an empty start, but accepts other requests. */
+  async #findPaths(http: RemoteHttp, signal: AbortSignal): Promise<StatusError | undefined> {
+    try {
+      for (const [service, each] of await listEureka(http, '/apps', signal)) {
+        if (!isUnusable(each) && this.#isOwn(each)) this.#paths.add(pathOf({ service, id: each.instanceId }));
+      }
+      return undefined;
+    } catch (error) {
+      if (error instanceof StatusError && error.status === 403) return error;
+      throw error;
+    }
+  }
+
+  /**
+   * Eureka's self-preservation counts heartbeats, so they keep their rate and go to one peer. In between, one read
+   * detects a restart.
+   */
+  #renew(present: readonly Copy[], signal: AbortSignal): Promise<readonly Copy[]> {
+    this.#peers.probe((http) => this.#findPaths(http, signal));
+    // A replicated heartbeat would bring a removed copy back to the other peers.
+    const copies = present.filter((copy) => copy.content !== diverged && !this.#unconfirmed.has(pathOf(copy)));
     const nowMs = this.#remote.clock.monotonicMs();
     const [first] = copies;
-    if (first === undefined || (nowMs < this.#heartbeatMs && (await this.#get(pathOf(first), signal)))) return [];
-    // If a heartbeat is rejected, the new registration reports why.
-    const renewed = await mapConcurrently(copies, (copy) =>
-      this.#send('PUT', copy, signal).catch(unlessStatus(400, 403)),
-    );
-    this.#heartbeatMs = nowMs + intervalMs;
-    return copies.filter((_, i) => renewed[i] === undefined);
+    if (first === undefined) return Promise.resolve([]);
+    return this.#peers.onFirst(async (http) => {
+      if (nowMs < this.#heartbeatMs && (await copyAt(http, pathOf(first), signal))) return [];
+      // If a heartbeat is rejected, the new registration reports why.
+      const renewed = await mapConcurrently(copies, (copy) =>
+        send(http, 'PUT', copy, signal).catch(unlessStatus(400, 403)),
+      );
+      this.#heartbeatMs = nowMs + intervalMs;
+      // Another peer may still have what this one has forgotten.
+      if (renewed.includes(undefined)) this.#changed();
+      return copies.filter((_, i) => renewed[i] === undefined);
+    });
   }
 
-  /** Not cached, unlike the lists. */
-  async #get(path: string, signal: AbortSignal): Promise<EurekaInstance | undefined> {
-    return (await this.#remote.http.json({ path, signal }, oneInstance).catch(unlessStatus(404)))?.value.instance;
-  }
-
-  /** Undefined: Eureka does not have the copy. */
-  #send(method: 'PUT' | 'DELETE', copy: Copy, signal: AbortSignal): Promise<string | undefined> {
-    return this.#remote.http.text({ method, path: pathOf(copy), signal }).catch(unlessStatus(404));
+  #changed(): void {
+    this.#hasChanged = true;
+    this.#onChanged?.();
   }
 
   #isOwn({ instanceId }: EurekaInstance): boolean {
     return instanceId.startsWith(idPrefixOf(this.#remote));
   }
+}
+
+/** Not cached, unlike the lists. */
+async function copyAt(http: RemoteHttp, path: string, signal: AbortSignal): Promise<Copy | undefined> {
+  const response = await http.json({ path, signal }, oneInstance).catch(unlessStatus(404));
+  return response && copyOf(response.value.instance);
+}
+
+/** Undefined: the peer does not have the copy. */
+function send(
+  http: RemoteHttp,
+  method: 'PUT' | 'DELETE',
+  copy: Copy,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  return http.text({ method, path: pathOf(copy), signal }).catch(unlessStatus(404));
 }
 
 /** Omits the status, which an operator may override in Eureka. */

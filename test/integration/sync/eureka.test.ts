@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import {
   eurekaSource,
   HostAddresses,
@@ -9,6 +9,8 @@ import { EurekaTarget } from '../../../src/sync/registries/eureka-target.ts';
 import { readText } from '../../kit/project/project.ts';
 import { copyIn, originalWith } from '../../kit/support/sync/copies.ts';
 import { follow, linesOf, remoteOf, secretFile, serve } from '../../kit/support/sync/helpers.ts';
+import { MockEureka } from '../../kit/support/sync/mock-eureka.ts';
+import { deadAddress } from '../../kit/doubles/fake-member.ts';
 import { ManualClock } from '../../kit/fakes/manual-clock.ts';
 
 const { signal } = new AbortController();
@@ -93,25 +95,27 @@ describe('the source', () => {
   });
 });
 
-/** Its cached list stays empty. It rejects the application BAD. */
-async function openTarget() {
-  const instances = new Map<string, object>();
-  const methods: string[] = [];
-  const url = await serve(({ body, method, url: { pathname } }, response) => {
-    methods.push(method);
-    if (pathname === '/apps') return recorded.empty;
-    if (pathname === '/apps/BAD') return void response.writeHead(400).end('invalid');
-    if (method === 'POST') {
-      const { instance } = JSON.parse(body) as { instance: { instanceId: string } };
-      instances.set(`${pathname}/${instance.instanceId}`, instance);
-      return void response.writeHead(204).end();
-    }
-    const instance = instances.get(pathname);
-    if (method === 'DELETE') instances.delete(pathname);
-    return instance === undefined ? void response.writeHead(404).end() : { instance };
-  });
+function targetAt(...urls: readonly string[]) {
   const clock = new ManualClock();
-  return { clock, instances, methods, target: new EurekaTarget({ ...remoteOf({ kind: 'eureka', url }), clock }) };
+  const target = new EurekaTarget({ ...remoteOf({ kind: 'eureka', url: urls.join() }), clock });
+  onTestFinished(() => target.close());
+  return { clock, target };
+}
+
+async function openTarget() {
+  const eureka = Object.assign(new MockEureka(), { rejected: 'BAD' });
+  return { instances: eureka.instances, methods: eureka.methods, ...targetAt(await eureka.listen()) };
+}
+
+/** Both peers have the copy. */
+async function openPeers() {
+  const [first, second] = [new MockEureka(), new MockEureka()];
+  const urls = [await first.listen(), await second.listen()];
+  const { clock, target } = targetAt(...urls);
+  const copy = copyIn(target, 'web');
+  await target.write([copy], signal);
+  expect([first.instances.size, second.instances.size]).toEqual([1, 1]);
+  return { clock, copy, first, second, target, urls };
 }
 
 describe('the target', () => {
@@ -122,7 +126,7 @@ describe('the target', () => {
       metadata: { 'a b': 'c', bell: '\u0007', 'rollcall-cluster': 'x' },
     });
     expect(await target.write([copyIn(target, 'bad'), copy], signal)).toMatchObject([
-      { reason: 'Eureka rejects it with 400: invalid' },
+      { reason: 'Eureka rejects it with 400: Missing hostname' },
     ]);
     const metadata = { 'rollcall-cluster': 'ours', 'rollcall-sync': 'there', weight: '3' };
     expect([...instances.values()]).toEqual([expect.objectContaining({ vipAddress: 'web', metadata })]);
@@ -142,5 +146,66 @@ describe('the target', () => {
     expect(methods.join(' ')).toBe('POST POST PUT PUT GET PUT PUT');
     instances.clear();
     expect(await target.renewal.renew(copies, signal)).toEqual(copies);
+  });
+});
+
+describe('the target with two peers', () => {
+  it('finds a copy that only one has, does not renew it, and removes it', async () => {
+    const { copy, first, second, urls } = await openPeers();
+    first.instances.clear();
+    second.refreshCache();
+    const { target } = targetAt(...urls);
+    const found = await target.read(signal);
+    expect(found).toEqual([{ ...copy, content: '' }]);
+    expect(await target.renewal.renew(found, signal)).toEqual([]);
+    expect([await target.remove(found, signal), second.instances.size]).toEqual([[], 0]);
+  });
+
+  it('sends each heartbeat to one peer', async () => {
+    const { copy, first, second, target } = await openPeers();
+    await target.renewal.renew([copy], signal);
+    expect([first.methods, second.methods]).toEqual([['POST', 'PUT'], ['POST']]);
+  });
+
+  it('goes on without an unreachable peer, but confirms a removal only after its return', async () => {
+    const { clock, copy, first, second, target, urls } = await openPeers();
+    first.state = 'unreachable';
+    expect(await target.remove([copy], signal)).toEqual([{ copy, reason: expect.stringContaining(`${urls[0]}`) }]);
+    expect([second.instances.size, target.warnings.length]).toEqual([0, 1]);
+    expect(await target.renewal.renew([copy], signal)).toEqual([]);
+    expect(await target.read(signal)).toEqual([{ ...copy, content: '' }]);
+    expect(await target.write([copyIn(target, 'cart')], signal)).toEqual([]);
+    expect(first.methods).toEqual(['POST', 'DELETE']);
+
+    first.state = 'up';
+    clock.advance(5_000);
+    await Promise.all([target.untilChanged(), target.renewal.renew([], signal)]);
+    expect([await target.remove([copy], signal), first.instances.size, target.warnings]).toEqual([[], 0, []]);
+    expect(await target.read(signal)).toMatchObject([{ service: 'cart', content: '' }]);
+  });
+
+  it('does not wait for a stopped peer, which has lost its copies', async () => {
+    const { target } = targetAt(`http://${await deadAddress()}`, await new MockEureka().listen());
+    const copies = [copyIn(target, 'web')];
+    expect([await target.write(copies, signal), await target.read(signal)]).toEqual([[], copies]);
+    expect(await target.remove(copies, signal)).toEqual([]);
+  });
+
+  it('fails while all peers fail', async () => {
+    const { copy, first, second, target } = await openPeers();
+    first.state = second.state = 'unreachable';
+    await expect(target.read(signal)).rejects.toThrow('does not answer');
+    second.state = 'up';
+    expect(await target.read(signal)).toEqual([copy]);
+  });
+
+  it('registers on peers that still hide their lists', async () => {
+    const { copy, first, second, target } = await openPeers();
+    second.state = 'starting';
+    second.instances.clear();
+    expect(await target.read(signal)).toEqual([{ ...copy, content: '' }]);
+    first.state = 'starting';
+    await expect(target.read(signal)).rejects.toThrow('403');
+    expect([await target.write([copy], signal), second.instances.size]).toEqual([[], 1]);
   });
 });
