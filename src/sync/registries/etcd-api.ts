@@ -49,7 +49,8 @@ export class EtcdApi {
       if (this.#token === undefined || nowMs >= this.#token.untilMs) {
         this.#token = { value: this.#login(signal), untilMs: nowMs + remoteHttpLimits.credentialsMs };
       }
-      headers['authorization'] = await this.#token.value;
+      const token = await this.#token.value;
+      if (token !== '') headers['authorization'] = token;
     }
     return { method: 'POST', path, body, headers, signal };
   }
@@ -92,10 +93,16 @@ export class EtcdApi {
     }
   }
 
+  /** Resolves to '' while authentication is off, so that a sync can get its user first. */
   async #login(signal: AbortSignal): Promise<string> {
     const { config, http } = this.#remote;
     const body = { name: config.user, password: await secretIn(config.passwordFile) };
     const call = { method: 'POST', path: '/v3/auth/authenticate', body, signal } as const;
-    return (await http.json(call, z.object({ token: z.string() }))).value.token;
+    try {
+      return (await http.json(call, z.object({ token: z.string() }))).value.token;
+    } catch (error) {
+      if (error instanceof StatusError && error.detail.includes('authentication is not enabled')) return '';
+      throw error;
+    }
   }
 }

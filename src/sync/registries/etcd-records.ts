@@ -26,8 +26,7 @@ export class EtcdRecords {
 
   /** @param key Without the scope. */
   parse(key: string, value: string): readonly [service: string, records: readonly SourceRecord[]] {
-    // An id may be a URL.
-    const folders = (key.split('://')[0] ?? '').split('/').slice(0, -1);
+    const folders = foldersOf(key);
     if (folders[0] === '') return this.#outsideScope(folders, key, value);
     const service = this.#serviceOf(folders);
     const id = key.slice(service.length + 1);
@@ -54,6 +53,11 @@ export class EtcdRecords {
     const reason = `its key starts with a slash; write \`scope: ${folders.slice(0, -1).join('/') || '/'}\``;
     return [service, [{ id: key.slice(folders.join('/').length + 1), reason }]];
   }
+}
+
+/** The parts of a key before its id, which may be a URL. */
+export function foldersOf(key: string): readonly string[] {
+  return (key.split('://')[0] ?? '').split('/').slice(0, -1);
 }
 
 function recordOf(id: string, text: string): SourceRecord {

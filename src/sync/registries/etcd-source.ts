@@ -12,6 +12,7 @@ const watched = z.object({
     .object({
       header: header.partial(),
       canceled: z.boolean().optional(),
+      cancel_reason: maybeText,
       events: maybeList(z.object({ type: z.string().optional(), kv: pair })),
     })
     .optional(),
@@ -39,7 +40,9 @@ export class EtcdSource implements Source {
       for await (const results of this.#watch(known, signal)) {
         for (const { error, result } of results) {
           if (result === undefined) throw new SyncError(`etcd has ended the watch: ${error?.message}`);
-          if (result.canceled === true) throw new SyncError('etcd has ended the watch, perhaps after a compaction');
+          // etcd gives no reason after a compaction.
+          if (result.canceled === true)
+            throw new SyncError(`etcd has ended the watch: ${result.cancel_reason || 'its revision was compacted'}`);
           if ((result.header.revision ?? known) < known) throw new SyncError('etcd has gone back to an older state');
           for (const { kv, type } of result.events) {
             this.#take(records, kv, type === 'DELETE');

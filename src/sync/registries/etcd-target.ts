@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { changeEach, type Copy, type Original, type RejectedCopy, type Target, type Unusable } from '../connector.ts';
 import { mapConcurrently } from '../map-concurrently.ts';
 import { decoded, encoded, EtcdApi, header } from './etcd-api.ts';
+import { foldersOf } from './etcd-records.ts';
 import {
   endpointOf,
   idPrefixOf,
@@ -12,7 +13,8 @@ import {
   whileCallable,
 } from './exported-copies.ts';
 import { formatKratos } from './kratos-records.ts';
-import { type Remote, StatusError } from './remote-http.ts';
+import { type Remote, sizeErrors, StatusError } from './remote-http.ts';
+import { Spellings } from './spellings.ts';
 
 const changed = z.object({ header });
 
@@ -20,22 +22,30 @@ const changed = z.object({ header });
 export class EtcdTarget implements Target {
   readonly drainDelayMs = watchDelayMs;
   readonly #remote: Remote;
+  readonly #spellings: Spellings;
   readonly #api: EtcdApi;
   readonly #mark: string;
 
   constructor(remote: Remote) {
     this.#remote = remote;
+    this.#spellings = new Spellings(remote);
     this.#api = new EtcdApi(remote);
     this.#mark = `/${idPrefixOf(remote)}`;
+  }
+
+  get warnings(): readonly string[] {
+    return this.#spellings.warnings;
   }
 
   async read(signal: AbortSignal): Promise<readonly Copy[]> {
     const { prefix } = this.#api;
     const services = new Set<string>();
+    const others = new Set<string>();
     // Without values, since the scope may hold much besides services.
     await this.#api.scan(prefix, { keys_only: true }, signal, ({ key }) => {
       const [service = '', id] = decoded(key).slice(prefix.length).split(this.#mark);
       if (id !== undefined) services.add(service);
+      else others.add(foldersOf(service).join('/'));
     });
     const copies: Copy[] = [];
     await mapConcurrently([...services], (service) =>
@@ -43,10 +53,12 @@ export class EtcdTarget implements Target {
         copies.push(markedCopy(service, decoded(key).slice(`${prefix}${service}/`.length), decoded(value)));
       }),
     );
+    this.#spellings.listed(others);
     return copies;
   }
 
   copyOf(service: string, original: Original): Copy | Unusable {
+    this.#spellings.exported(service);
     const id = markedId(this.#remote, original);
     const endpoint = endpointOf(original, ['grpc', 'grpcs']);
     if (endpoint === undefined) return { id, reason: 'it has no port' };
@@ -85,6 +97,7 @@ export class EtcdTarget implements Target {
 
 /** A full database still accepts removals. */
 function reasonOf(error: unknown): string | undefined {
-  const isOfCopy = error instanceof StatusError && /permission denied|too large|space exceeded/.test(error.detail);
+  const isOfCopy =
+    error instanceof StatusError && (/permission denied|too large/.test(error.detail) || sizeErrors.test(error.detail));
   return isOfCopy ? `etcd rejects it: ${error.detail}` : undefined;
 }

@@ -48,6 +48,9 @@ const advices: ReadonlyMap<number, string> = new Map([
   [429, "; raise the registry's rate limit, or copy fewer services"],
 ]);
 
+/** etcd reports these with 429, but a slower rate does not help. */
+export const sizeErrors = /database space exceeded|message larger than max/;
+
 /** The registry returned an error status. */
 export class StatusError extends SyncError {
   readonly status: number;
@@ -55,7 +58,7 @@ export class StatusError extends SyncError {
   readonly detail: string;
 
   constructor(what: string, status: number, detail: string) {
-    const advice = advices.get(status) ?? '';
+    const advice = sizeErrors.test(detail) ? '' : (advices.get(status) ?? '');
     super(`${what} was answered with ${status}${detail === '' ? '' : `: ${detail}`}${advice}`);
     this.status = status;
     this.detail = detail;
@@ -197,6 +200,7 @@ export class RemoteHttp {
       if (status < 300) return response;
       let text = '';
       for await (const chunk of chunks) if ((text += chunk.toString()).length > 64 * 1024) break;
+      if (status === 429 && sizeErrors.test(text)) throw new StatusError(what, status, detailOf(text));
       const retryAfter = String(headers['retry-after'] ?? '');
       const isLimited = status === 429 || (status === 503 && retryAfter !== '');
       if (isLimited) this.#throttle.rejected(sentMs, retryAfter);
@@ -324,8 +328,9 @@ export function jsonIn(text: string): unknown {
   }
 }
 
-/** Kubernetes and etcd explain an error in a field of JSON. */
+/** Kubernetes and etcd explain an error in `message`. Nacos 3 has only a category there, and the rest in `data`. */
 function detailOf(text: string): string {
-  const { message } = (jsonIn(text) ?? {}) as { readonly message?: unknown };
-  return (typeof message === 'string' ? message : text).slice(0, detailUnitsMax).replace(/\s+/g, ' ').trim();
+  const { data, message } = (jsonIn(text) ?? {}) as { readonly data?: unknown; readonly message?: unknown };
+  const detail = [data || undefined, message].find((each) => typeof each === 'string') ?? text;
+  return detail.slice(0, detailUnitsMax).replace(/\s+/g, ' ').trim();
 }

@@ -2,18 +2,27 @@ import { expect, it } from 'vitest';
 import { EtcdSource } from '../../../src/sync/registries/etcd-source.ts';
 import { EtcdTarget } from '../../../src/sync/registries/etcd-target.ts';
 import { copyIn } from '../../kit/support/sync/copies.ts';
-import { follow, linesOf, remoteOf, serve } from '../../kit/support/sync/helpers.ts';
+import { follow, linesOf, remoteOf, secretFile, serve } from '../../kit/support/sync/helpers.ts';
 
 const { signal } = new AbortController();
 const address = '10.0.0.5:80';
 const kratos = JSON.stringify({ id: '1', endpoints: [`http://${address}?isSecure=true`] });
 
-/** It rejects changes of the service `locked`. */
-async function open(keys: Map<string, string>, fields: object) {
+/**
+ * Follows the JSON gateway of etcd 3.7.4, without authentication. It rejects changes of the service `locked`, has no
+ * space for the service `full`, and cancels each watch with the fields of `cancellation`.
+ */
+async function open(keys: Map<string, string>, fields: object, cancellation: object = {}) {
   const url = await serve(({ body, url: { pathname } }, response) => {
     const request = JSON.parse(body) as Record<string, string>;
     const [key = '', end = '', value = ''] = ['key', 'range_end', 'value'].map((name) => atob(request[name] ?? ''));
-    if (key.includes('locked/')) return void response.writeHead(403).end('{"message":"etcdserver: permission denied"}');
+    const fail = (status: number, code: number, text: string): undefined =>
+      void response.writeHead(status).end(JSON.stringify({ code, message: `etcdserver: ${text}` }));
+    if (pathname === '/v3/auth/authenticate') return fail(400, 9, 'authentication is not enabled');
+    if (key.includes('locked/')) return fail(403, 7, 'permission denied');
+    if (key.includes('full/') && pathname === '/v3/kv/put') return fail(429, 8, 'mvcc: database space exceeded');
+    if (pathname === '/v3/watch')
+      return void response.write(`${JSON.stringify({ result: { header: {}, canceled: true, ...cancellation } })}\n`);
     if (pathname === '/v3/kv/put') keys.set(key, value);
     if (pathname === '/v3/kv/deleterange') keys.delete(key);
     const found = [...keys].filter(([each]) => each >= key && (end === '\0' || each < end));
@@ -81,4 +90,37 @@ it('says what to do about a certificate with a CommonName', async () => {
   await expect(follow(new EtcdSource(remoteOf({ kind: 'etcd', url })))()).rejects.toThrow(
     'a `certificate` without one',
   );
+});
+
+it('a full database is no rate limit', async () => {
+  const { remote, target } = await open(new Map(), { format: 'grpc' });
+  const rejected = await target.write([copyIn(target, 'full')], signal);
+  expect([rejected, remote.http.warnings]).toMatchObject([[{ reason: expect.stringContaining('space exceeded') }], []]);
+});
+
+it('goes on without a token while authentication is off', async () => {
+  const { next } = await open(new Map([['web/1', address]]), { user: 'me', passwordFile: secretFile('pw') });
+  expect(linesOf(await next())).toEqual(['list', `web/1 grpc://${address} up`]);
+});
+
+it.each([
+  [{ cancel_reason: 'etcdserver: permission denied' }, 'permission denied'],
+  [{ compact_revision: '8' }, 'compact'],
+])('reports why a watch was cancelled with %j', async (cancellation, message) => {
+  const { next } = await open(new Map(), {}, cancellation);
+  await next();
+  await expect(next()).rejects.toThrow(message);
+});
+
+it.each([
+  ['OrderService/1', 'orderservice', {}, 1],
+  ['acme/web/grpc://10.0.0.5:80', 'acme-web', {}, 1],
+  ['web/1', 'web', {}, 0],
+  ['OrderService/1', 'orderservice', { orderservice: 'orderservice' }, 0],
+  ['orderservice/1', 'OrderService', { OrderService: 'orderservice' }, 0],
+])('beside the key %s, an export as %s with the `rename` %j has %i warnings', async (key, service, rename, count) => {
+  const { target } = await open(new Map([[key, address]]), { format: 'grpc', rename });
+  await target.read(signal);
+  copyIn(target, service);
+  expect(target.warnings).toHaveLength(count);
 });
