@@ -10,8 +10,8 @@ registries:
   consul:
     # Required. The type of the registry.
     kind: consul
-    # The registry's URL, or host:port for ZooKeeper and Dubbo. Separate several servers by commas. Only Kubernetes
-    # needs none: it uses the kubeconfig, or the cluster of this pod. Default: ""
+    # The registry's URL, or host:port for ZooKeeper and Dubbo. Separate several servers by commas, and list all
+    # peers of Eureka. Only Kubernetes needs none: it uses the kubeconfig, or the cluster of this pod. Default: ""
     url: http://127.0.0.1:8500
     # The part of the registry: a datacenter of Consul, a namespace of Kubernetes, NAMESPACE/GROUP of Nacos, the path
     # above the services in ZooKeeper, the prefix of the keys in etcd. Empty: the registry's usual one. Default: ""
@@ -74,3 +74,9 @@ registries:
     # Only for Eureka: the address to import: hostname, ip, or auto, which takes the host name if it leads to another
     # address or the instance has TLS. Default: auto
     address: auto
+    # Only for Nacos: clusters and their zones in Rollcall, such as `HZ: zone-a`, for both directions. Copies from other
+    # zones are in the cluster DEFAULT. Default: {}
+    clusters: {}
+    # Only for Dubbo's providers, in ZooKeeper or Nacos: the values of `dubbo.tag` to import, or ["*"] for all. Their
+    # copies get ordinary calls. Providers with another tag are left out. Default: []
+    dubboTags: []

@@ -25,6 +25,7 @@ const registryName = /^[a-z0-9](?:[a-z0-9-]{0,38}[a-z0-9])?$/;
 const nodePath = /^(?:\/(?!\.\.?(?:\/|$))[^/]+)*$/;
 
 const portAdvice = 'write the name of a Service and a port from 1 to 65535, such as `web: 80`';
+const clusterAdvice = 'write a cluster of Nacos and its zone in Rollcall, such as `HZ: zone-a`';
 
 const line = (instead: string) => matching(/^\P{Cc}{0,1024}$/u, instead);
 
@@ -69,6 +70,12 @@ const registrySchema = z.strictObject({
   ports: z.record(z.string(), z.int(portAdvice).min(1, portAdvice).max(65_535, portAdvice), portAdvice).default({}),
   format: line('write the name of a format, such as "grpc"').default(''),
   address: choice(['auto', 'hostname', 'ip']).default('auto'),
+  clusters: z.record(z.string(), matching(/^\P{Cc}{1,64}$/u, clusterAdvice), clusterAdvice).default({}),
+  dubboTags: listOf(matching(/^(?:[^*\p{Cc}]{1,512}|\*)$/u, 'write a whole tag, or "*" for all'), {
+    other: 'write a list of tags, such as [gray], or ["*"] for all',
+    max: namesMax,
+    tooMany: `has more than ${namesMax} tags; write ["*"] for all`,
+  }).default([]),
 });
 
 /** The configuration file of a sync. This is the only place for the defaults of optional keys. */
@@ -172,6 +179,8 @@ const keyKinds: Readonly<Partial<Record<keyof CheckedRegistry, readonly Kind[]>>
   ports: ['kubernetes'],
   format: ['etcd', 'zookeeper'],
   address: ['eureka'],
+  clusters: ['nacos'],
+  dubboTags: ['dubbo', 'nacos', 'zookeeper'],
 };
 
 function unsupportedKeys(registry: CheckedRegistry): readonly string[] {
@@ -182,9 +191,10 @@ function unsupportedKeys(registry: CheckedRegistry): readonly string[] {
 }
 
 function mistakesIn(name: string, registry: CheckedRegistry): (readonly [key: readonly string[], text: string])[] {
-  const { certificate, key, kind, passwordFile, proxy, rename, scope, user } = registry;
+  const { certificate, clusters, key, kind, passwordFile, proxy, rename, scope, user } = registry;
   const isPath = kind === 'zookeeper' || kind === 'dubbo';
   const renamed = Object.values(rename);
+  const zones = Object.values(clusters);
   const wrongUrl = urlMistake(registry);
   const wrongFormat = formatMistake(registry);
   const checks: readonly (readonly [isWrong: boolean, key: string, text: string])[] = [
@@ -193,6 +203,12 @@ function mistakesIn(name: string, registry: CheckedRegistry): (readonly [key: re
     [wrongFormat !== undefined, 'format', wrongFormat ?? ''],
     [isPath && !nodePath.test(scope), 'scope', 'is not a path; write one such as "/services"'],
     [new Set(renamed).size < renamed.length, 'rename', 'gives two services the same name; give each its own'],
+    [new Set(zones).size < zones.length, 'clusters', 'gives two clusters the same zone; give each its own'],
+    [
+      Object.keys(clusters).some((each) => !/^[\w-]{1,64}$/.test(each)),
+      'clusters',
+      'has a name that Nacos rejects; write 1 to 64 letters, digits, "-" and "_"',
+    ],
     [(certificate === '') !== (key === ''), 'certificate', 'and `key` belong together; write both'],
     [(user === '') !== (passwordFile === ''), 'user', 'and `passwordFile` belong together; write both'],
     [

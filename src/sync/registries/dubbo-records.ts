@@ -1,14 +1,19 @@
-// Dubbo's providers by interface. In ZooKeeper, the name of a provider's node is its percent-encoded URL.
+// Dubbo's providers. In ZooKeeper, the node of an interface's provider is named by its percent-encoded URL.
+import * as z from 'zod';
 import type { Endpoint } from '../../client/types.ts';
-import type { Original, SourceRecord } from '../connector.ts';
+import { originOf } from '../../domain/instances/copy-marks.ts';
+import type { RegistryConfig } from '../config.ts';
+import { isUnusable, type Original, type SourceRecord } from '../connector.ts';
 import { endpointOf, markedId, type Metadata, metadataOf, serverOf } from './exported-copies.ts';
 import { described, endpointAt } from './fields.ts';
-import type { Remote } from './remote-http.ts';
+import { jsonIn, type Remote } from './remote-http.ts';
 
 /** Consumers apply at most one change in this time. */
 export const dubboDelayMs = 5_000;
 export const noDubboEndpoint = 'it has no endpoint with the protocol dubbo, tri or grpc';
+export const dubboTagKey = 'dubbo.tag';
 
+const applicationPorts = z.array(z.object({ port: z.number(), protocol: z.string() }));
 const protocols = ['dubbo', 'tri', 'grpc'];
 /** Dubbo has no way to escape the other characters. */
 const plainParameter = /^[\w.-]+=[\w.,:$*-]+$/;
@@ -20,6 +25,23 @@ export function dubboProviderOf(endpoint: Endpoint, parameters: Metadata): Origi
   const id = [serverOf(endpoint), group, version].filter(Boolean).join(':');
   const isOut = disabled === 'true' || enabled === 'false';
   return { ...described(parameters), id, endpoints: [endpoint], status: isOut ? 'draining' : 'up' };
+}
+
+/** Dubbo sends a tagged provider only the calls with its tag, but its copy would get all calls. */
+export function unlessTagged(record: SourceRecord, { dubboTags }: RegistryConfig): SourceRecord {
+  const metadata = isUnusable(record) ? {} : (record.metadata ?? {});
+  const tag = metadata[dubboTagKey];
+  if (!tag || originOf(metadata) !== undefined || dubboTags.includes(tag) || dubboTags.includes('*')) return record;
+  return {
+    id: record.id,
+    reason: `it serves only calls with the Dubbo tag ${tag}; to ignore this tag, add it to \`dubboTags\``,
+  };
+}
+
+/** The endpoints of a Dubbo 3 application. Other instances have none. */
+export function dubboEndpointsIn(metadata: Metadata, address: string): readonly Endpoint[] {
+  const ports = applicationPorts.safeParse(jsonIn(metadata['dubbo.endpoints'] ?? 'null')).data ?? [];
+  return ports.map((each) => ({ name: each.protocol, address, ...each }));
 }
 
 export function parseDubboNode(name: string): SourceRecord {
@@ -58,8 +80,8 @@ export function dubboNodeOf(
   }
   const own = { ...dubboParametersOf(service, original), dynamic: 'false', 'rollcall-id': '' };
   const parameters = metadataOf(remote, original, own).map((each) => each.join('='));
-  // Without it, the copy would get the calls of another group or version.
-  const lost = parameters.find((each) => /^(?:group|version)=/.test(each) && !plainParameter.test(each));
+  // Without it, the copy would get the calls of another group, version or tag.
+  const lost = parameters.find((each) => /^(?:group|version|dubbo\.tag)=/.test(each) && !plainParameter.test(each));
   if (lost !== undefined) return `Dubbo's URL cannot hold its metadata ${lost}`;
   const query = parameters.filter((each) => plainParameter.test(each)).join('&');
   const url = `${endpoint.protocol}://${serverOf(endpoint)}/${service}?${query}`;

@@ -5,6 +5,8 @@ import { secretIn } from './connection.ts';
 import { maybeList, maybeText, pairs } from './fields.ts';
 import { type Call, jsonIn, type Remote, StatusError, unlessStatus } from './remote-http.ts';
 
+export const defaultCluster = 'DEFAULT';
+
 const pageSize = 1_000;
 
 const host = z.object({
@@ -14,11 +16,12 @@ const host = z.object({
   healthy: z.boolean(),
   enabled: z.boolean(),
   ephemeral: z.boolean().default(true),
-  clusterName: maybeText,
+  clusterName: maybeText.transform((name) => name || defaultCluster),
   metadata: pairs,
 });
 const hosts = z.object({ hosts: z.array(host) });
 const hiddenHost = host.extend({ enabled: z.boolean().default(false) });
+const clusterHosts = z.object({ data: z.array(host) });
 const namePage = z.object({ count: z.number(), doms: maybeList(z.string()) });
 const detail = z.object({
   serviceName: z.string(),
@@ -26,7 +29,7 @@ const detail = z.object({
   clusterMap: z.record(z.string(), hosts).nullish(),
 });
 const detailPage = z.object({ data: z.object({ totalCount: z.number(), pageItems: maybeList(detail) }) });
-const result = z.object({ code: z.number(), message: maybeText });
+const result = z.object({ code: z.number(), message: maybeText, data: maybeText.catch('') });
 
 export type NacosHost = z.output<typeof host>;
 export type NacosAddress = Pick<NacosHost, 'ip' | 'port' | 'clusterName'>;
@@ -64,6 +67,11 @@ export class NacosApi {
     this.#remote = remote;
   }
 
+  /** The version that the server had when it was last reached. */
+  get version(): NacosSession['version'] {
+    return this.#session?.version ?? 'v1';
+  }
+
   /** Version 1 omits disabled instances. @param selection Names, or a filter for all services. */
   async list(
     selection: ReadonlySet<string> | ((name: string) => boolean),
@@ -72,7 +80,7 @@ export class NacosApi {
     const isFilter = typeof selection === 'function';
     try {
       if (this.#session === undefined || this.#remote.clock.monotonicMs() >= this.#session.untilMs) {
-        this.#session = await openNacosSession(this.#remote, this.scope, signal);
+        this.#session = await openNacosSession(this.#remote, this.scope, this.#session, signal);
       }
       if (this.#session.version === 'v3') {
         const [only = ''] = !isFilter && selection.size === 1 ? selection : [];
@@ -83,7 +91,7 @@ export class NacosApi {
       return new Map(await mapConcurrently(names, async (name) => [name, await this.#hosts(name, signal)] as const));
     } catch (error) {
       // A server that has restarted may not know the token, or may have been upgraded.
-      this.#session = undefined;
+      this.#session &&= { ...this.#session, untilMs: -Infinity };
       throw error;
     }
   }
@@ -94,11 +102,20 @@ export class NacosApi {
     { clusterName, ip, port }: NacosAddress,
     signal: AbortSignal,
   ): Promise<NacosHost | undefined> {
-    if (this.#session?.version !== 'v1') return undefined;
-    const call = this.#call(instancePaths.v1, { serviceName, ip, port, clusterName }, signal);
+    if (this.version !== 'v1') return undefined;
     // r-nacos reports a missing instance with 500.
-    const text = await this.#remote.http.text(call).catch(unlessStatus(400, 403, 404, 500));
-    return hiddenHost.safeParse(jsonIn(text ?? '')).data;
+    const get = async (path: string, query: Query): Promise<unknown> => {
+      const call = this.#call(path, { serviceName, clusterName, ...query }, signal);
+      return jsonIn((await this.#remote.http.text(call).catch(unlessStatus(400, 403, 404, 500))) ?? '');
+    };
+    try {
+      return hiddenHost.safeParse(await get(instancePaths.v1, { ip, port })).data;
+    } catch (error) {
+      unlessRemoved(error);
+      // Nacos 3.0 and 3.1 disable that request by default. Its direct successor needs the permission to write.
+      const listed = clusterHosts.safeParse(await get('/v3/admin/ns/instance/list', {})).data;
+      return listed?.data.find((each) => each.ip === ip && each.port === port);
+    }
   }
 
   /** @throws NacosRejection */
@@ -108,7 +125,7 @@ export class NacosApi {
     fields: Query,
     signal: AbortSignal,
   ): Promise<void> {
-    const version = this.#session?.version ?? 'v1';
+    const { version } = this;
     const call = this.#call(instancePaths[version], { serviceName, ...fields }, signal);
     // Metadata can be too long for a URL.
     const { metadata = '', ...query } = call.query ?? {};
@@ -127,7 +144,7 @@ export class NacosApi {
     const { data } = result.safeParse(jsonIn(text));
     if (data === undefined) throw new SyncError(`the response of ${call.path} is not from Nacos; check \`url\``);
     if (!successCodes.includes(data.code))
-      throw new NacosRejection(`Nacos rejects it with code ${data.code}: ${data.message}`);
+      throw new NacosRejection(`Nacos rejects it with code ${data.code}: ${data.data || data.message}`);
   }
 
   #names(signal: AbortSignal): Promise<readonly string[]> {
@@ -175,7 +192,9 @@ export class NacosApi {
 
 /** Describes an error about one service or instance, and rethrows any other. */
 function objectProblemOf(error: unknown): string {
-  if (!(error instanceof StatusError) || /token|user not found|unknown user/i.test(error.detail)) throw error;
+  if (!(error instanceof StatusError)) throw error;
+  // A failed login has the same status as a missing permission.
+  if (error.status === 403 && /Code: 401|token|signature|user not found|unknown user/i.test(error.detail)) throw error;
   if ([400, 403].includes(error.status) || /(?:persistent|ephemeral) service/.test(error.detail)) return error.detail;
   throw error;
 }
@@ -200,12 +219,27 @@ export function dubboServiceIn(service: string): Readonly<Record<'path' | 'versi
 }
 
 /** Logs in, and detects the version of the API. */
-async function openNacosSession(remote: Remote, scope: Call['query'], signal: AbortSignal): Promise<NacosSession> {
+async function openNacosSession(
+  remote: Remote,
+  scope: Call['query'],
+  former: NacosSession | undefined,
+  signal: AbortSignal,
+): Promise<NacosSession> {
   const { accessToken, tokenTtl } = await logIn(remote, signal);
   const query = { ...scope, accessToken, pageNo: 1, pageSize: 1 };
-  const response = await remote.http.text({ path: '/v1/ns/service/list', query, signal }).catch(unlessRemoved);
+  const version = await remote.http
+    .text({ path: '/v1/ns/service/list', query, signal })
+    .catch(unlessRemoved)
+    .then(
+      (response) => (response === undefined ? 'v3' : 'v1'),
+      (error: unknown) => {
+        // Heartbeats must go on while only this list fails.
+        if (former === undefined) throw error;
+        return former.version;
+      },
+    );
   const untilMs = remote.clock.monotonicMs() + tokenTtl * 500;
-  return { version: response === undefined ? 'v3' : 'v1', accessToken, untilMs };
+  return { version, accessToken, untilMs };
 }
 
 async function logIn({ config, http }: Remote, signal: AbortSignal): Promise<z.output<typeof login>> {

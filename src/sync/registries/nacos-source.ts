@@ -1,9 +1,10 @@
+import type { Endpoint } from '../../client/types.ts';
 import { byService, isUnusable, type Original, type Source, type SourceRecord } from '../connector.ts';
 import { mapConcurrently } from '../map-concurrently.ts';
-import { dubboProviderOf } from './dubbo-records.ts';
+import { dubboEndpointsIn, dubboProviderOf, unlessTagged } from './dubbo-records.ts';
 import { serverOf } from './exported-copies.ts';
 import { described, distinctNames, exceptionsOf, withoutBrackets } from './fields.ts';
-import { dubboServiceIn, NacosApi, type NacosHost, type NacosServices } from './nacos-api.ts';
+import { defaultCluster, dubboServiceIn, NacosApi, type NacosHost, type NacosServices } from './nacos-api.ts';
 import { polled } from './polled.ts';
 import type { Remote } from './remote-http.ts';
 
@@ -16,6 +17,7 @@ export function nacosSource(remote: Remote): Source {
   const namesOf = (service: string): readonly string[] =>
     isExcepted(service) ? [] : distinctNames(names, [service, dubboServiceIn(service)?.path ?? service]);
   const isSelected = (service: string): boolean => namesOf(service).length > 0;
+  const zones = new Map(Object.entries(config.clusters));
   let services: NacosServices = new Map();
   const { groupName, namespaceId } = api.scope;
   return polled(
@@ -26,7 +28,7 @@ export function nacosSource(remote: Remote): Source {
         namesOf(service).flatMap((name) => {
           const all: readonly SourceRecord[] = isUnusable(hosts)
             ? [hosts]
-            : hosts.map((host) => originalOf(service, name, host));
+            : hosts.map((host) => unlessTagged(originalOf(service, name, host, zones.get(host.clusterName)), config));
           return all.map((record) => [name, record] as const);
         }),
       );
@@ -59,11 +61,11 @@ async function withDisabled(
 
 function idOf({ clusterName, ip, port }: NacosHost): string {
   const server = serverOf({ address: withoutBrackets(ip), port });
-  return ['', 'DEFAULT'].includes(clusterName) ? server : `${server}#${clusterName}`;
+  return clusterName === defaultCluster ? server : `${server}#${clusterName}`;
 }
 
-/** @param name The service, or its Dubbo interface. */
-function originalOf(service: string, name: string, host: NacosHost): Original {
+/** @param name The service, or its Dubbo interface. @param zone That of its cluster. */
+function originalOf(service: string, name: string, host: NacosHost, zone: string | undefined): Original {
   const { enabled, healthy, ip, metadata, port, weight } = host;
   // kratos names the protocol `kind`, appends it to the service, and has a default weight of 100.
   const kind = /^(?:grpc|http)s?$/.exec(metadata['kind'] ?? '')?.[0];
@@ -71,8 +73,9 @@ function originalOf(service: string, name: string, host: NacosHost): Original {
   const endpoint = { name: 'main', protocol, address: withoutBrackets(ip), port };
   const original: Original = {
     ...described(metadata),
+    ...(zone && { zone }),
     id: idOf(host),
-    endpoints: [endpoint],
+    endpoints: withDubboEndpoints(endpoint, host),
     weight: Math.ceil(weight * (service.endsWith(`.${kind}`) ? 1 : 100)),
     // Its clients call no instance of weight 0.
     status: !enabled || weight <= 0 ? 'draining' : healthy ? 'up' : 'down',
@@ -86,4 +89,11 @@ function originalOf(service: string, name: string, host: NacosHost): Original {
     status,
     weight: provider.weight ?? original.weight,
   };
+}
+
+/** A Dubbo application registers one of its ports, and names the protocols of all in its metadata. */
+function withDubboEndpoints(main: Endpoint, { metadata }: NacosHost): readonly Endpoint[] {
+  const all = dubboEndpointsIn(metadata, main.address);
+  const registered = all.find(({ port }) => port === main.port) ?? main;
+  return [{ ...main, protocol: registered.protocol }, ...all.filter((each) => each !== registered)];
 }

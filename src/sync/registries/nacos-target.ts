@@ -9,7 +9,7 @@ import {
   type Target,
   type Unusable,
 } from '../connector.ts';
-import { dubboEndpointOf, dubboParametersOf, noDubboEndpoint } from './dubbo-records.ts';
+import { dubboEndpointOf, dubboParametersOf, dubboTagKey, noDubboEndpoint } from './dubbo-records.ts';
 import {
   endpointOf,
   hostOf,
@@ -19,16 +19,25 @@ import {
   springCacheMs,
   whileCallable,
 } from './exported-copies.ts';
-import { dubboServiceIn, type NacosAddress, NacosApi, type NacosHost, NacosRejection } from './nacos-api.ts';
+import {
+  defaultCluster,
+  dubboServiceIn,
+  type NacosAddress,
+  NacosApi,
+  type NacosHost,
+  NacosRejection,
+  type NacosServices,
+} from './nacos-api.ts';
 import type { Remote } from './remote-http.ts';
+import { Spellings } from './spellings.ts';
 
 /** Nacos' limit for all keys and values. */
 const metadataUnitsMax = 1_024;
 const clientPollMs = 10_000;
-/** A day instead of 15 and 30 s, so that the copies outlive a stopped sync. */
+/** Instead of 15 and 30 s. The server's `nacos.naming.client.expired.time`, three minutes by default, still applies. */
 const timeouts = { 'preserved.heart.beat.timeout': '86400000', 'preserved.ip.delete.timeout': '86400000' };
 
-type Content = Pick<NacosHost, 'ip' | 'port' | 'weight' | 'metadata'>;
+type Content = NacosAddress & Pick<NacosHost, 'weight' | 'metadata'>;
 
 /**
  * Registers copies in Nacos, and sends their heartbeats. Nacos identifies an instance by its address, so each change
@@ -38,6 +47,7 @@ export class NacosTarget implements Target {
   readonly drainDelayMs = clientPollMs + springCacheMs;
   readonly renewal: Renewal = { everyMs: 5_000, renew: (copies, signal) => this.#renew(copies, signal) };
   readonly #remote: Remote;
+  readonly #spellings: Spellings;
   readonly #api: NacosApi;
   /** Copies that wait for an original to release their address. */
   #blocked: Copy[] = [];
@@ -45,16 +55,28 @@ export class NacosTarget implements Target {
    * Copies that are assumed to exist while their service is unreadable, so that a drain does not count them as removed.
    */
   #renewed: readonly Copy[] = [];
+  #clusterWarnings: readonly string[] = [];
   #onReleased: (() => void) | undefined;
 
   constructor(remote: Remote) {
     this.#remote = remote;
+    this.#spellings = new Spellings(remote);
     this.#api = new NacosApi(remote);
   }
 
+  get warnings(): readonly string[] {
+    return [...this.#spellings.warnings, ...this.#clusterWarnings];
+  }
+
   async read(signal: AbortSignal): Promise<readonly Copy[]> {
+    const services = await this.#api.list(() => true, signal);
     this.#blocked = [];
-    return [...(await this.#api.list(() => true, signal))].flatMap(([service, hosts]) =>
+    this.#spellings.listed(services.keys(), (service) => dubboServiceIn(service)?.path);
+    this.#clusterWarnings = this.#unmappedClusters(services).map(
+      (name) =>
+        `callers that prefer the cluster ${name} skip the copies while it has instances; give it a zone in \`clusters\``,
+    );
+    return [...services].flatMap(([service, hosts]) =>
       isUnusable(hosts)
         ? this.#renewed.filter((copy) => copy.service === service)
         : hosts.filter((host) => this.#isOwn(host)).map((host) => copyOf(service, host)),
@@ -68,6 +90,7 @@ export class NacosTarget implements Target {
   }
 
   copyOf(service: string, original: Original): Copy | Unusable {
+    this.#spellings.exported(service);
     const dubbo = dubboServiceIn(service);
     // kratos has a service for each protocol, such as `web.grpc`.
     const kind = /\.(grpc|http)s?$/.exec(service)?.[0].slice(1);
@@ -84,7 +107,9 @@ export class NacosTarget implements Target {
     const metadata = withinLimit(metadataOf(this.#remote, original, own), own);
     // The default weight is 1, except in kratos.
     const weight = Math.min(10_000, Math.max(1, original.weight ?? 100) / (kind === undefined ? 100 : 1));
-    return whileCallable(original, copyOf(service, { ip: hostOf(endpoint), port, weight, metadata }));
+    const clusters = Object.entries(this.#remote.config.clusters);
+    const clusterName = clusters.find(([, zone]) => zone === original.zone)?.[0] ?? defaultCluster;
+    return whileCallable(original, copyOf(service, { ip: hostOf(endpoint), port, clusterName, weight, metadata }));
   }
 
   write(copies: readonly Copy[], signal: AbortSignal): Promise<readonly RejectedCopy[]> {
@@ -115,9 +140,9 @@ export class NacosTarget implements Target {
 
   async hasOthers(service: string, signal: AbortSignal): Promise<boolean> {
     const hosts = (await this.#api.list(new Set([service]), signal)).get(service) ?? [];
-    return (
-      !isUnusable(hosts) && hosts.some((host) => host.healthy && host.enabled && host.weight > 0 && !this.#isOwn(host))
-    );
+    const isCalled = ({ enabled, healthy, metadata, weight }: NacosHost): boolean =>
+      healthy && enabled && weight > 0 && !metadata[dubboTagKey];
+    return !isUnusable(hosts) && hosts.some((host) => isCalled(host) && !this.#isOwn(host));
   }
 
   /**
@@ -128,16 +153,22 @@ export class NacosTarget implements Target {
     this.#renewed = copies;
     const blocked = new Set(this.#blocked);
     const forgotten: Copy[] = [];
-    await this.#changeEach([...copies, ...blocked], signal, async (copy, present) => {
+    const beat = (copy: Copy): Promise<void> => this.#api.change('beat', copy.service, addressOf(copy), signal);
+    const renew = async (copy: Copy, present: NacosHost | undefined): Promise<void> => {
       if (blocked.has(copy)) {
         if (present === undefined) this.#onReleased?.();
       } else if (present === undefined || !this.#isOwn(present)) forgotten.push(copy);
       else if (present.ephemeral) {
-        await this.#api.change('beat', copy.service, addressOf(copy), signal).catch((error: unknown) => {
+        await beat(copy).catch((error: unknown) => {
           forgotten.push(copy);
           throw error;
         });
       }
+    };
+    await this.#changeEach([...copies, ...blocked], signal, renew).catch(async (error: unknown) => {
+      // Version 3 lists in its admin API, which can fail alone. Its heartbeats never create an instance.
+      if (this.#api.version === 'v3') await changeEach(copies, beat, reasonOf);
+      throw error;
     });
     return forgotten;
   }
@@ -167,20 +198,31 @@ export class NacosTarget implements Target {
     return changeEach(copies, changeOne, reasonOf);
   }
 
+  /** The clusters of exported services that no copy can be in. */
+  #unmappedClusters(services: NacosServices): readonly string[] {
+    const others = [...services.values()].flatMap((hosts) =>
+      !isUnusable(hosts) && hosts.some((host) => this.#isOwn(host)) ? hosts.filter((host) => !this.#isOwn(host)) : [],
+    );
+    const names = new Set(others.map(({ clusterName }) => clusterName));
+    return [...names].filter((name) => name !== defaultCluster && !Object.hasOwn(this.#remote.config.clusters, name));
+  }
+
   #isOwn({ metadata }: NacosHost): boolean {
     return metadata[syncKey] === this.#remote.config.name;
   }
 }
 
+/** Without the cluster: a registration replaces that of the same address in another cluster. */
 function idOf({ ip, port }: Content): string {
   return `${ip}:${port}`;
 }
 
 function copyOf(service: string, host: Content): Copy {
-  const { ip, metadata, port, weight } = host;
+  const { clusterName, ip, metadata, port, weight } = host;
   const content = JSON.stringify({
     ip,
     port,
+    clusterName,
     weight: Number(weight.toFixed(2)),
     metadata: sorted(Object.entries(metadata)),
   });
@@ -189,13 +231,14 @@ function copyOf(service: string, host: Content): Copy {
 }
 
 function addressOf({ content }: Copy): NacosAddress {
-  const { ip, port } = JSON.parse(content) as Content;
-  return { ip, port, clusterName: 'DEFAULT' };
+  const { clusterName, ip, port } = JSON.parse(content) as Content;
+  return { ip, port, clusterName };
 }
 
-/** Drops the entries that do not fit, but never the marker keys or `own`. */
+/** Drops the entries that do not fit, but never the marker keys, Dubbo's tag or `own`. */
 function withinLimit(entries: readonly (readonly [string, string])[], own: Metadata): Metadata {
-  const rankOf = (key: string): number => (key === syncKey || key === clusterKey || Object.hasOwn(own, key) ? 0 : 1);
+  const rankOf = (key: string): number =>
+    [syncKey, clusterKey, dubboTagKey].includes(key) || Object.hasOwn(own, key) ? 0 : 1;
   let capacity = metadataUnitsMax;
   const fitting = entries
     .toSorted(([a], [b]) => rankOf(a) - rankOf(b))

@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import type { RegistryConfig } from '../config.ts';
 import type { Original, SourceRecord } from '../connector.ts';
-import { dubboDelayMs, dubboNodeOf, dubboParametersIn, parseDubboNode } from './dubbo-records.ts';
+import { dubboDelayMs, dubboEndpointsIn, dubboNodeOf, dubboParametersIn, parseDubboNode } from './dubbo-records.ts';
 import {
   copyRecordOf,
   endpointOf,
@@ -14,7 +14,7 @@ import {
   springWeightOf,
   watchDelayMs,
 } from './exported-copies.ts';
-import { described, maybeList, maybeText, pairs, webEndpoints } from './fields.ts';
+import { described, maybeText, pairs, webEndpoints } from './fields.ts';
 import { formatKratos, kratosScope, parseKratos } from './kratos-records.ts';
 import { jsonIn, type Remote } from './remote-http.ts';
 
@@ -54,8 +54,6 @@ const curator = z.object({
   payload: z.object({ '@class': maybeText, metadata: pairs }).catch({ '@class': '', metadata: {} }),
 });
 
-const dubboEndpoints = maybeList(z.object({ port: z.number(), protocol: z.string() }));
-
 export function layoutOf({ format, kind, scope }: RegistryConfig): Layout {
   if (kind === 'dubbo') {
     return {
@@ -88,11 +86,8 @@ function parseJsonNode(id: string, value: unknown): SourceRecord {
     return parseKratos(id, value) ?? { id, reason: 'its data is not in the format of Curator or kratos' };
   const { address, enabled = true, payload, port, sslPort } = instance;
   const { metadata } = payload;
-  const ofDubbo = dubboEndpoints.safeParse(jsonIn(metadata['dubbo.endpoints'] ?? '')).data ?? [];
-  const endpoints =
-    ofDubbo.length === 0
-      ? webEndpoints(address, port, sslPort)
-      : ofDubbo.map((each) => ({ ...each, name: each.protocol, address }));
+  const ofDubbo = dubboEndpointsIn(metadata, address);
+  const endpoints = ofDubbo.length === 0 ? webEndpoints(address, port, sslPort) : ofDubbo;
   const isOut = !enabled || (metadata['instance_status'] ?? 'UP') !== 'UP';
   const defaultWeight = payload['@class'] === springPayload ? 1 : 100;
   return { ...described(metadata, defaultWeight), id, endpoints, status: isOut ? 'draining' : 'up' };

@@ -1,7 +1,9 @@
 import { changeEach, type Copy, type Original, type RejectedCopy, type Target, type Unusable } from '../connector.ts';
 import { mapConcurrently } from '../map-concurrently.ts';
+import { dubboParametersIn, dubboTagKey } from './dubbo-records.ts';
 import { idPrefixOf, markedCopy, markedId, whileCallable } from './exported-copies.ts';
 import type { Remote } from './remote-http.ts';
+import { Spellings } from './spellings.ts';
 import { type InstanceNode, type Layout, layoutOf } from './zookeeper-layouts.ts';
 import { NodeError, nodeError, ZooKeeperSession } from './zookeeper-session.ts';
 
@@ -9,6 +11,7 @@ import { NodeError, nodeError, ZooKeeperSession } from './zookeeper-session.ts';
 export class ZooKeeperTarget implements Target {
   readonly drainDelayMs: number;
   readonly #remote: Remote;
+  readonly #spellings: Spellings;
   readonly #layout: Layout;
   #session: ZooKeeperSession | undefined;
   /**
@@ -18,15 +21,21 @@ export class ZooKeeperTarget implements Target {
 
   constructor(remote: Remote) {
     this.#remote = remote;
+    this.#spellings = new Spellings(remote);
     this.#layout = layoutOf(remote.config);
     this.drainDelayMs = this.#layout.drainDelayMs;
+  }
+
+  get warnings(): readonly string[] {
+    return this.#spellings.warnings;
   }
 
   async read(signal: AbortSignal): Promise<readonly Copy[]> {
     const session = await this.#connect(signal);
     const { base, readsData } = this.#layout;
     const unreadable = new Set<string>();
-    const nodes = await mapConcurrently((await session.children(base)) ?? [], async (service) => {
+    const services = (await session.children(base)) ?? [];
+    const nodes = await mapConcurrently(services, async (service) => {
       const names = (await session.children(this.#parentOf(service)).catch(nodeError)) ?? [];
       if (!(names instanceof NodeError))
         return names.filter((name) => this.#isOwn(name)).map((name) => ({ service, name }));
@@ -39,10 +48,12 @@ export class ZooKeeperTarget implements Target {
     });
     const copies = [...found.flat(), ...[...this.#known.values()].filter(({ service }) => unreadable.has(service))];
     this.#known = new Map(copies.map((copy) => [this.#pathOf(copy), copy]));
+    this.#spellings.listed(services);
     return copies;
   }
 
   copyOf(service: string, original: Original): Copy | Unusable {
+    this.#spellings.exported(service);
     const isValid = !/^\.{0,2}$|[/\p{Cc}]/u.test(service) && !this.#layout.others.includes(service);
     const node = isValid
       ? this.#layout.nodeOf(this.#remote, service, original)
@@ -72,7 +83,9 @@ export class ZooKeeperTarget implements Target {
   /** Runs concurrently, so it opens no session. If the current session has ended, the error triggers a new read. */
   async hasOthers(service: string): Promise<boolean> {
     const names = (await this.#session?.children(this.#parentOf(service)).catch(nodeError)) ?? [];
-    return !(names instanceof NodeError) && names.some((name) => !this.#isOwn(name));
+    return (
+      !(names instanceof NodeError) && names.some((name) => !this.#isOwn(name) && !dubboParametersIn(name)[dubboTagKey])
+    );
   }
 
   close(): void {

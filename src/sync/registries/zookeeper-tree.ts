@@ -1,5 +1,6 @@
 import { isUnusable, type SourceRecord, type Unusable } from '../connector.ts';
 import { mapConcurrently } from '../map-concurrently.ts';
+import { unlessTagged } from './dubbo-records.ts';
 import { type DubboRule, isConditional, parseRules, rulesPathOf, withRules } from './dubbo-rules.ts';
 import type { Remote } from './remote-http.ts';
 import { SourceRecords } from './source-records.ts';
@@ -87,7 +88,7 @@ export class ServiceTree {
     const data = this.#layout.readsData ? await this.#session.data(path).catch(nodeError) : '';
     if (data === undefined) return undefined;
     if (data instanceof NodeError) return this.#rejected(path, name, data);
-    const record = this.#layout.parse(name, data);
+    const record = unlessTagged(this.#layout.parse(name, data), this.#remote.config);
     if (isUnusable(record) || record.metadata?.['dubbo.endpoints'] === undefined) return record;
     const rulesPath = rulesPathOf(service);
     const rules = this.#rules.get(rulesPath) ?? { service, value: this.#readRules(rulesPath) };

@@ -11,6 +11,7 @@ function entry(node: string, id: string, check: string = '', more: object = {}) 
 }
 type Entry = ReturnType<typeof entry>;
 
+/** Follows the catalog and health API of Consul 1.7.3, with the header by which later versions report ACL filtering. */
 class FakeConsul {
   /** Paths that ACLs filter. */
   readonly hidden = new Set<string>();
@@ -41,7 +42,7 @@ class FakeConsul {
       const respond = (): void => {
         const service = this.#services.get(path.replace('health/service/', ''));
         response.setHeader('x-consul-index', service?.index ?? this.index);
-        response.setHeader('x-consul-results-filtered-by-acls', String(this.hidden.has(path)));
+        if (this.hidden.has(path)) response.setHeader('x-consul-results-filtered-by-acls', 'true');
         response.end(JSON.stringify(request.searchParams.has('tag') ? [] : (service?.entries ?? this.#overview(path))));
       };
       if (request.searchParams.get('index') === String(this.index)) this.#waiting.push(respond);

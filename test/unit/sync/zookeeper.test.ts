@@ -10,7 +10,11 @@ const url = '127.0.0.1:1';
 const rulesPath = '/dubbo/config/dubbo/app.configurators';
 const curator = (payload: object | null): string => JSON.stringify({ address: '10.0.0.7', port: 80, payload });
 
-async function treeOf(nodes: Record<string, string>, hidden: ReadonlySet<string> = new Set()): Promise<ServiceTree> {
+async function treeOf(
+  nodes: Record<string, string>,
+  hidden: ReadonlySet<string> = new Set(),
+  fields: object = {},
+): Promise<ServiceTree> {
   const read = <T>(path: string, value: T): Promise<T> =>
     hidden.has(path) ? Promise.reject(new NodeError(path)) : Promise.resolve(value);
   const children = (path: string): Promise<string[] | undefined> => {
@@ -22,7 +26,7 @@ async function treeOf(nodes: Record<string, string>, hidden: ReadonlySet<string>
   };
   const tree = new ServiceTree(
     { children, data: (path) => read(path, nodes[path]), watch: (path) => read(path, path in nodes) },
-    remoteOf({ kind: 'zookeeper', url }),
+    remoteOf({ kind: 'zookeeper', url, ...fields }),
   );
   await tree.read([tree.base]);
   return tree;
@@ -90,6 +94,15 @@ it.each([
   expect([tree.records.list().services.get('app'), tree.warnings.length]).toMatchObject([[{ status }], warnings]);
 });
 
+it.each([
+  [{}, { reason: expect.stringContaining('add it to `dubboTags`') }],
+  [{ dubboTags: ['gray'] }, { status: 'up' }],
+])('with %j, a tagged provider of Dubbo is imported only if its tag is listed', async (fields, record) => {
+  const path = `/dubbo/a.B/providers/${encodeURIComponent('dubbo://10.0.0.7:20880/a.B?dubbo.tag=gray')}`;
+  const { records } = await treeOf({ [path]: '' }, new Set(), { kind: 'dubbo', ...fields });
+  expect(records.list().services.get('a.B')).toMatchObject([record]);
+});
+
 it('metadata cannot corrupt a Dubbo URL, and a copy that Dubbo could not call is reported', () => {
   const remote = remoteOf({ kind: 'dubbo', url, rename: { 'a.B': 'b' } });
   const endpoints = [{ name: 'main', protocol: 'grpc', address: '10.0.0.2', port: 9 }];
@@ -108,4 +121,5 @@ it('metadata cannot corrupt a Dubbo URL, and a copy that Dubbo could not call is
   expect(dubboNodeOf(remote, 'a.b', original)).toContain('`rename`');
   expect(dubboNodeOf(remote, 'a.B', originalWith())).toContain('no endpoint with the protocol');
   expect(dubboNodeOf(remote, 'a.B', { ...original, metadata: { group: 'a&b' } })).toContain('cannot hold');
+  expect(dubboNodeOf(remote, 'a.B', { ...original, metadata: { 'dubbo.tag': 'a|b' } })).toContain('cannot hold');
 });
