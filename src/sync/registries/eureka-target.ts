@@ -66,8 +66,8 @@ export class EurekaTarget implements Target {
 
   async read(signal: AbortSignal): Promise<readonly Copy[]> {
     this.#hasChanged = false;
-    const rejections = await this.#peers.onEach((http) => this.#findPaths(http, signal));
-    if (!rejections.includes(undefined)) throw rejections[0];
+    const [rejection, ...others] = await this.#peers.onEach((http) => this.#findPaths(http, signal));
+    if (rejection !== undefined && !others.includes(undefined)) throw rejection;
     const paths = [...this.#paths];
     const byPeer = await this.#peers.onEach((http) => mapConcurrently(paths, (path) => copyAt(http, path, signal)));
     return paths.flatMap((path, i) => {

@@ -161,15 +161,16 @@ export class KubeLogin {
     // By itself, the library would wait for ever for a plugin that prompts.
     this.#plugins['execFn'] = (_: string, args: readonly string[] | null) =>
       spawn(program, args ?? [], { env, stdio: ['ignore', 'pipe', 'pipe'], signal: AbortSignal.timeout(pluginMsMax) });
+    const cache = this.#plugins['tokenCache'] as Record<string, { status: { expirationTimestamp?: string } } | null>;
     await this.#plugins.applyAuthentication(user, issued).catch((error: Error) => {
       // The library also caches invalid output.
-      this.#plugins['tokenCache'][user.name] = null;
+      cache[user.name] = null;
       const isOfOutput = error instanceof SyntaxError || error instanceof TypeError;
       const detail = isOfOutput ? 'it has printed no ExecCredential' : error.message.trim().slice(0, 200);
       throw new SyncError(`the kubeconfig's plugin ${command} has failed: ${detail}; check that kubectl can log in`);
     });
     // A credential without expiry is valid until the server rejects it, but the library treats it as expired.
-    const cached = this.#plugins['tokenCache'][user.name] as { status: { expirationTimestamp?: string } } | null;
+    const cached = cache[user.name];
     if (cached) cached.status.expirationTimestamp ??= '9999-01-01T00:00:00Z';
     return { authorization: issued.headers?.['Authorization'], cert: issued.cert, key: issued.key };
   }
