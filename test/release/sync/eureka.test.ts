@@ -1,7 +1,7 @@
 import { it } from 'vitest';
-import type { TerminalCommand } from '../../kit/support/docs/terminal.ts';
 import { moveAndReturn } from './move.ts';
-import { expectCopyReturns, java, restart, springMove, startDocumentedSync } from './registries.ts';
+import { expectCopyReturns, restart, springMove, startDocumentedSync } from './registries.ts';
+import { startEureka } from './servers.ts';
 import { Site } from './site.ts';
 
 const apps = 'http://127.0.0.1:8761/eureka/apps';
@@ -18,9 +18,7 @@ const withoutPort = {
 
 it('a service of Spring Cloud moves and returns, and copies return after a restart', { timeout: 900_000 }, async () => {
   const site = await Site.open();
-  const start = (): Promise<TerminalCommand> =>
-    site.start(`${java} registries.EurekaServer --spring.profiles.active=server`, 'server is ready');
-  const server = await start();
+  const server = await startEureka(site);
   await site.sandbox.untilSucceeds(
     `curl -fsS --json '${JSON.stringify({ instance: withoutPort })}' ${apps}/CART`,
     server,
@@ -29,7 +27,7 @@ it('a service of Spring Cloud moves and returns, and copies return after a resta
   const calls = await moveAndReturn(site, springMove(site, 'eureka'));
   await site.expectStatus(/cart-1.*no port/);
   await expectCopyReturns(site, calls, { name: 'eureka', process }, async () => {
-    await restart(site, server, start);
+    await restart(site, server, () => startEureka(site));
     await site.sandbox.untilSucceeds(`curl -fsS ${apps}/WEB | grep '~later~'`, process);
   });
 });

@@ -1,20 +1,13 @@
 // No package registry has Alibaba's server, so this runs r-nacos, with API version 1. Integration tests mock version 3.
 import { expect, it, vi } from 'vitest';
-import type { TerminalCommand } from '../../kit/support/docs/terminal.ts';
 import { moveAndReturn } from './move.ts';
 import { dubboMove, expectCopyReturns, java, restart, startDocumentedSync, webMove } from './registries.ts';
+import { listIn, nacosInstances, startNacos } from './servers.ts';
 import { Site } from './site.ts';
 
 vi.setConfig({ testTimeout: 900_000 });
 
-const instances = 'http://127.0.0.1:8848/nacos/v1/ns/instance';
-const list = `curl -fsS '${instances}/list?serviceName=web'`;
-
-async function startNacos(site: Site): Promise<TerminalCommand> {
-  const server = await site.start('env RNACOS_SDK_HOST=127.0.0.1 RNACOS_DATA_DIR=nacos RUST_LOG=warn rnacos', '');
-  await site.sandbox.untilSucceeds(list, server);
-  return server;
-}
+const list = listIn.nacos('web');
 
 it("a service of Nacos' client moves and returns, and copies return after a restart", async () => {
   const site = await Site.open();
@@ -22,7 +15,7 @@ it("a service of Nacos' client moves and returns, and copies return after a rest
   const process = await startDocumentedSync(site, 'nacos', { drainDelay: '10s' });
   const client = `${java} registries.NacosClient`;
   const calls = await moveAndReturn(site, webMove(site, `${client} call`, `${client} provide`));
-  await site.sandbox.outputOf(`curl -fsS -d 'serviceName=cart&ip=no+host&port=80&ephemeral=false' ${instances}`);
+  await site.sandbox.outputOf(`curl -fsS -d 'serviceName=cart&ip=no+host&port=80&ephemeral=false' ${nacosInstances}`);
   await site.expectStatus(/cart.*its address/);
   await expectCopyReturns(site, calls, { name: 'nacos', process }, async () => {
     await restart(site, server, () => startNacos(site));
@@ -39,4 +32,17 @@ it('a service of Dubbo moves and returns', async () => {
   });
   const calls = await moveAndReturn(site, dubboMove(site, 'nacos://127.0.0.1:8848'));
   expect(calls.failures).toEqual([]);
+});
+
+it('an existing copy moves to the cluster of its zone, and a drain removes it there', async () => {
+  const site = await Site.open();
+  await startNacos(site);
+  await site.rollcall('register web --id moved --persistent --zone a --endpoint main=http://127.0.0.1:8082');
+  const first = await startDocumentedSync(site, 'nacos', {});
+  await site.sandbox.untilSucceeds(`${list} | grep '"clusterName":"DEFAULT"'`, first);
+  await first.interrupt('SIGTERM');
+  const second = await startDocumentedSync(site, 'nacos', { clusters: { HZ: 'a' }, drainDelay: '1s' });
+  await site.sandbox.untilSucceeds(`${list} | grep '"clusterName":"HZ"' | grep -v '"clusterName":"DEFAULT"'`, second);
+  await site.rollcall('drain web --id moved --wait 2m');
+  expect(await site.sandbox.outputOf(list)).toContain('"hosts":[]');
 });

@@ -15,11 +15,14 @@ const jvm = 'java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData -Xms
 
 export const java = `${jvm} -cp '${target}/classes:${target}/dependency/*'`;
 
-/** Starts the sync with the guide's file for this registry. */
-export function startDocumentedSync(site: Site, name: string, changes: object): Promise<TerminalCommand> {
+/** The guide's settings for this registry. */
+export function documentedRegistry(name: string): object | undefined {
   const text = blockStarting('docs/guides/sync-registries.md', `registries:\n  ${name}:`);
-  const { registries } = parse(text) as { registries: Record<string, object> };
-  return site.startSync({ registries: { [name]: { ...registries[name], ...changes } } });
+  return (parse(text) as { registries: Record<string, object> }).registries[name];
+}
+
+export function startDocumentedSync(site: Site, name: string, changes: object): Promise<TerminalCommand> {
+  return site.startSync({ registries: { [name]: { ...documentedRegistry(name), ...changes } } });
 }
 
 /** @param provider Deregisters when the file `deregister` appears. @param server Unless the provider serves itself. */

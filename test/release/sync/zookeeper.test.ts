@@ -1,29 +1,17 @@
-import { createRequire } from 'node:module';
 import { expect, it, vi } from 'vitest';
-import type { TerminalCommand } from '../../kit/support/docs/terminal.ts';
-import { quoted } from '../deployment/sandbox.ts';
 import { moveAndReturn } from './move.ts';
 import { dubboMove, java, restart, springMove, startDocumentedSync, webMove } from './registries.ts';
+import { startZooKeeper, zooKeeperCommand } from './servers.ts';
 import { Site } from './site.ts';
 
 vi.setConfig({ testTimeout: 900_000 });
 
-async function startZooKeeper(site: Site): Promise<TerminalCommand> {
-  const main = 'org.apache.zookeeper.server.ZooKeeperServerMain';
-  const server = await site.start(`${java} -Dzookeeper.admin.enableServer=false ${main} 2181 zookeeper`, '');
-  await site.sandbox.untilSucceeds('echo srvr | curl -sm 5 telnet://127.0.0.1:2181 | grep standalone', server);
-  return server;
-}
-
 /** Creates a node that only another machine may read. */
 async function createUnreadable(site: Site, parent: string, name: string): Promise<void> {
   const script = `
-    const { ACL, createClient, Id, Permission } = require('${createRequire(import.meta.url).resolve('node-zookeeper-client')}');
-    const client = createClient('127.0.0.1:2181');
     const acl = [new ACL(Permission.ALL, new Id('ip', '10.0.0.99'))];
-    client.connect();
-    client.mkdirp('${parent}', () => client.create('${parent}/${name}', acl, (error) => process.exit(error ? 1 : 0)));`;
-  await site.sandbox.outputOf(`${process.execPath} -e ${quoted(script)}`);
+    client.mkdirp('${parent}', () => client.create('${parent}/${name}', acl, done));`;
+  await site.sandbox.outputOf(zooKeeperCommand(script));
 }
 
 it('a service of Curator moves and returns, despite a restart and an unreadable node', async () => {
