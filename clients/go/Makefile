@@ -11,7 +11,7 @@ OUT ?= build
 .PHONY: check lint-modules generate generate-check build/pb programs matrix package
 
 check: build/tools/staticcheck
-	gofmt -d *.go internal rollcallgrpc $(ROOT)/examples $(ROOT)/scripts $(ROOT)/test
+	gofmt -d *.go internal rollcallgrpc rollcallotel $(ROOT)/examples $(ROOT)/scripts $(ROOT)/test
 	go vet ./...
 	build/tools/staticcheck ./...
 	cd $(EXAMPLE) && go vet . && "$(CURDIR)/build/tools/staticcheck" .
@@ -20,7 +20,7 @@ check: build/tools/staticcheck
 
 # Apart from `check`, since their dependencies take minutes to compile.
 lint-modules: build/tools/staticcheck
-	for module in examples/mesh/go test/release/sync/go; do \
+	for module in examples/mesh/go test/release/sync/go test/release/mesh/tracing/go/collector test/release/mesh/tracing/go; do \
 	  (cd $(ROOT)/$$module && go vet . && "$(CURDIR)/$<" .) || exit; \
 	done
 
@@ -65,7 +65,7 @@ build/go-newest:
 package:
 	rm -rf build/_package
 	mkdir -p build/_package/rollcall-go "$(OUT)"
-	cp -R go.mod go.sum *.go internal rollcallgrpc README.md $(ROOT)/LICENSE build/_package/rollcall-go
+	cp -R go.mod go.sum *.go internal rollcallgrpc rollcallotel README.md $(ROOT)/LICENSE build/_package/rollcall-go
 	tar -czf "$(OUT)/rollcall-go-$(VERSION).tar.gz" -C build/_package rollcall-go
 
 build/tools/staticcheck: tools/go.mod

@@ -46,6 +46,8 @@ type Config struct {
 	StartTimeout time.Duration
 	// Logger receives warnings about background work. Default: [slog.Default].
 	Logger *slog.Logger
+	// Tracer gives each attempt of a call a span. For OpenTelemetry, use rollcallotel.Trace. Default: no spans.
+	Tracer Tracer
 	// Dial opens connections to members, for example through a tunnel. Default: TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 }

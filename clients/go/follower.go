@@ -66,6 +66,11 @@ func (fl *follower) feed(query routing.Query) (*feed, error) {
 
 func (fl *follower) add(query routing.Query) (*feed, error) {
 	f := &feed{client: fl.client, query: query, service: routing.NewService(query)}
+	if tracer := fl.client.config.Tracer; tracer != nil {
+		f.service.Tracer = func(ctx context.Context, target *routing.Target) (context.Context, routing.Span) {
+			return tracer(ctx, query.Namespace, query.Service, targetOf(target))
+		}
+	}
 	err := cmp.Or(checkService(query.Service), checkNamespace(query.Namespace), checkEncoding("options", f.request(false)))
 	if err != nil {
 		return nil, err

@@ -93,6 +93,7 @@ func (c *Client) Pick(
 	if err != nil {
 		return Target{}, nil, err
 	}
+	_, span := a.service.StartSpan(ctx, a.target)
 	var once sync.Once
 	done = func(err error) {
 		outcome := routing.NoResponse
@@ -101,7 +102,10 @@ func (c *Client) Pick(
 		} else if errors.Is(err, context.Canceled) {
 			outcome = routing.Erred
 		}
-		once.Do(func() { a.service.Done(a.target, a.start, outcome) })
+		once.Do(func() {
+			a.service.Done(a.target, a.start, outcome)
+			span.End(outcome)
+		})
 	}
 	return targetOf(a.target), done, nil
 }

@@ -71,12 +71,18 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	defer s.finish()
 	var tried []*routing.Target
 	for {
+		ctx, span := a.service.StartSpan(request.Context(), a.target)
+		if span != nil {
+			s.request = request.WithContext(ctx)
+		}
 		response, err := t.send(&s, a.target)
 		if failure, ok := err.(bodyError); ok {
+			span.End(routing.Erred)
 			return nil, failure.error
 		}
 		outcome := outcomeOf(&s, response, err)
 		a.service.Done(a.target, a.start, outcome)
+		span.End(outcome)
 		if (outcome == routing.Unavailable || outcome == routing.NoResponse) && mayRetry(&s) {
 			tried, a.start = append(tried, a.target), time.Now()
 			if next := a.next(tried, err); next != nil {

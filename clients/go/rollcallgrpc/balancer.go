@@ -186,7 +186,7 @@ func (b *serviceBalancer) ExitIdle() {
 func (*serviceBalancer) ResolverError(error)                                        {}
 func (*serviceBalancer) UpdateSubConnState(balancer.SubConn, balancer.SubConnState) {}
 
-func (b *serviceBalancer) Pick(balancer.PickInfo) (balancer.PickResult, error) {
+func (b *serviceBalancer) Pick(call balancer.PickInfo) (balancer.PickResult, error) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	// Read before the pick, which could otherwise just miss the first answer and fail.
@@ -194,11 +194,15 @@ func (b *serviceBalancer) Pick(balancer.PickInfo) (balancer.PickResult, error) {
 	target, wait := b.pick(start)
 	switch {
 	case target != nil:
+		_, span := service.StartSpan(call.Ctx, target)
 		return balancer.PickResult{SubConn: b.connections[target.Key].subConn, Done: func(info balancer.DoneInfo) {
+			outcome := routing.NoResponse
 			// Otherwise gRPC has discarded the pick.
 			if info.Err != nil || info.BytesSent {
-				service.Done(target, start, outcomeOf(info))
+				outcome = outcomeOf(info)
+				service.Done(target, start, outcome)
 			}
+			span.End(outcome)
 		}}, nil
 	case wait || problem == nil:
 		return balancer.PickResult{}, balancer.ErrNoSubConnAvailable

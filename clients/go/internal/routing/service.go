@@ -3,6 +3,7 @@
 package routing
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -87,6 +88,8 @@ func (t *Target) TimedOut() *atomic.Bool { return &t.health.timedOut }
 
 // Service holds the targets of one query.
 type Service struct {
+	Tracer func(context.Context, *Target) (context.Context, Span) // Optional; set before the first use.
+
 	selectsRole bool // A tag may name a role, such as primary, which two instances must not have at once.
 
 	mu      sync.Mutex
