@@ -9,6 +9,7 @@ from ._balancer import Balancer, Outcome, Server, Target
 from ._clock import monotonic
 from ._config import Query
 from ._errors import NoInstanceError
+from ._spans import start_span
 from ._threads import mutex
 
 
@@ -100,6 +101,7 @@ class Pick:
         self._started = monotonic()
         self._server = feed.pick(self._started)
         self._done = False
+        self._span = start_span(feed.query.namespace, feed.service, self.target)
 
     @property
     def target(self) -> Target:
@@ -123,3 +125,5 @@ class Pick:
         if not self._done:
             self._done = True
             self._feed.record(self._server, outcome, self._started)
+            if self._span:
+                self._span.end(outcome)

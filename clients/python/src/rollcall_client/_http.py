@@ -11,6 +11,7 @@ from ._clock import monotonic
 from ._config import HttpOptions, Query, text, texts
 from ._engine import Core, process_mutex
 from ._feed import Feed
+from ._spans import start_span
 
 _IDEMPOTENT = frozenset(("DELETE", "GET", "HEAD", "OPTIONS", "PUT", "TRACE"))
 _UNAVAILABLE = frozenset((502, 503, 504))
@@ -58,7 +59,10 @@ class Services:
 
 
 class Call:
-    """The attempts of one request. `responded` and `failed` return whether to try again, at the new `server`."""
+    """The attempts of one request, each in a `with` block.
+
+    `responded` and `failed` return whether to try again, at the new `server`.
+    """
 
     def __init__(
         self,
@@ -82,6 +86,17 @@ class Call:
         self._tried: list[Server] = []
         self._started = monotonic()
         self._aim(feed.pick(self._started))
+
+    def __enter__(self) -> None:
+        self._outcome = Outcome.NO_RESPONSE
+        self._span = start_span(self._feed.query.namespace, self._feed.service, self.server.target)
+        if self._span:
+            self._span.enter()
+
+    def __exit__(self, kind: object, error: object, traceback: object) -> None:
+        if self._span:
+            self._span.leave()
+            self._span.end(self._outcome)
 
     def _aim(self, server: Server) -> None:
         self.server = server
@@ -124,9 +139,9 @@ class Call:
     def responded(self, status: int) -> bool:
         self.server.certified_by_name = self._by_name
         if status in _UNAVAILABLE:
-            self._feed.record(self.server, Outcome.UNAVAILABLE, self._started)
+            self._record(Outcome.UNAVAILABLE)
             return self._is_repeatable() and self._retry()
-        self._feed.record(self.server, Outcome.SUCCESS if status < 500 else Outcome.ERROR, self._started)
+        self._record(Outcome.SUCCESS if status < 500 else Outcome.ERROR)
         return False
 
     def failed(self, error: BaseException, *, sent: bool, timed_out: bool) -> bool:
@@ -135,14 +150,18 @@ class Call:
             # A handshake verifies only one name, so the other one needs a second connection.
             self._has_other_name, self._by_name = False, not self._by_name
             return True
-        self._feed.record(self.server, Outcome.NO_RESPONSE, self._started)
+        self._record(Outcome.NO_RESPONSE)
         target = self.server.target
         note = f"instance {target.id} at {target.authority}; see `rollcall explain {self._feed.service}`"
         vars(error).setdefault("__notes__", []).append(note)  # Python 3.10 has no `add_note`.
         return (not sent or (not timed_out and self._is_repeatable())) and self._retry()
 
     def abandoned(self) -> None:
-        self._feed.record(self.server, Outcome.ERROR, self._started)
+        self._record(Outcome.ERROR)
+
+    def _record(self, outcome: Outcome) -> None:
+        self._outcome = outcome
+        self._feed.record(self.server, outcome, self._started)
 
     def _is_repeatable(self) -> bool:
         return self._replayable and (self._method in _IDEMPOTENT or "idempotency-key" in self._headers)

@@ -103,7 +103,7 @@ class Runtime:
         if not self.inherited:
             with self._mutex:
                 if not self.stopped:
-                    return schedule(guarded())
+                    return Context().run(schedule, guarded())  # Timers and connections outlive the request.
         work.close()
         raise ClosedError
 

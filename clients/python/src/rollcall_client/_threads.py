@@ -12,6 +12,7 @@ import threading
 import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager
+from contextvars import Context
 from typing import Any
 
 from . import _limits as limits
@@ -85,6 +86,7 @@ class Thread:
     def _run(self, target: Callable[[], None]) -> None:
         self._ident = threading.get_ident()
         try:
-            target()
+            # OpenTelemetry and some builds of Python give a thread the context of the request that starts it.
+            Context().run(target)
         finally:
             self.ended.set()

@@ -35,19 +35,20 @@ class Middleware:
             return await handler(request)
         call = await self._begin(request)
         while True:
-            try:
-                response = await _send(call, request, handler)
-            except (aiohttp.ClientConnectionError, aiohttp.ClientResponseError, asyncio.TimeoutError) as error:
-                sent = not isinstance(error, aiohttp.ClientConnectorError | aiohttp.ConnectionTimeoutError)
-                if not call.failed(error, sent=sent, timed_out=isinstance(error, asyncio.TimeoutError)):
+            with call:
+                try:
+                    response = await _send(call, request, handler)
+                except (aiohttp.ClientConnectionError, aiohttp.ClientResponseError, asyncio.TimeoutError) as error:
+                    sent = not isinstance(error, aiohttp.ClientConnectorError | aiohttp.ConnectionTimeoutError)
+                    if not call.failed(error, sent=sent, timed_out=isinstance(error, asyncio.TimeoutError)):
+                        raise
+                except asyncio.CancelledError:
+                    call.abandoned()
                     raise
-            except asyncio.CancelledError:
-                call.abandoned()
-                raise
-            else:
-                if not call.responded(response.status):
-                    return _redirected(call, response)
-                response.close()
+                else:
+                    if not call.responded(response.status):
+                        return _redirected(call, response)
+                    response.close()
 
     async def _begin(self, request: aiohttp.ClientRequest) -> Call:
         services, scheme = self._services, "https" if request.is_ssl() else "http"

@@ -58,15 +58,16 @@ class Transport(_Sync):
             raise _discovery_error(library, error, request) from error
         while True:
             base = self._pools.get(library, call.server_name)
-            try:
-                response = base.handle_request(_addressed(library, call, request))
-            except library.TransportError as error:
-                if not _failed(library, call, error):
-                    raise
-            else:
-                if not call.responded(response.status_code):
-                    return _redirected(call, response)
-                response.close()
+            with call:
+                try:
+                    response = base.handle_request(_addressed(library, call, request))
+                except library.TransportError as error:
+                    if not _failed(library, call, error):
+                        raise
+                else:
+                    if not call.responded(response.status_code):
+                        return _redirected(call, response)
+                    response.close()
 
     def close(self) -> None:
         for base in self._pools.all():
@@ -92,18 +93,19 @@ class AsyncTransport(_Async):
             raise _discovery_error(library, error, request) from error
         while True:
             base = self._pools.get(library, call.server_name)
-            try:
-                response = await base.handle_async_request(_addressed(library, call, request))
-            except library.TransportError as error:
-                if not _failed(library, call, error):
+            with call:
+                try:
+                    response = await base.handle_async_request(_addressed(library, call, request))
+                except library.TransportError as error:
+                    if not _failed(library, call, error):
+                        raise
+                except asyncio.CancelledError:
+                    call.abandoned()
                     raise
-            except asyncio.CancelledError:
-                call.abandoned()
-                raise
-            else:
-                if not call.responded(response.status_code):
-                    return _redirected(call, response)
-                await response.aclose()
+                else:
+                    if not call.responded(response.status_code):
+                        return _redirected(call, response)
+                    await response.aclose()
 
     async def aclose(self) -> None:
         for base in self._pools.all():

@@ -63,19 +63,20 @@ class Adapter(BaseAdapter):
                 isinstance(request.body, bytes | str) and len(request.body) <= _SMALL_BODY
             )
             limit: Any = (call.connect_timeout(connect), read) if is_small and not is_object else timeout
-            try:
-                response = base.send(addressed, timeout=limit, proxies={}, **options)
-            except (requests.ConnectionError, requests.Timeout) as error:
-                if not call.failed(error, sent=_was_sent(error), timed_out=isinstance(error, requests.Timeout)):
-                    raise
-                continue
-            if not call.responded(response.status_code):
-                if response.is_redirect:
-                    response.headers["Location"] = call.redirect(response.headers["Location"])
-                # Redirects and digest authentication continue with the name of the service.
-                vars(response).update(url=request.url, request=request, connection=self)
-                return response
-            response.close()
+            with call:
+                try:
+                    response = base.send(addressed, timeout=limit, proxies={}, **options)
+                except (requests.ConnectionError, requests.Timeout) as error:
+                    if not call.failed(error, sent=_was_sent(error), timed_out=isinstance(error, requests.Timeout)):
+                        raise
+                    continue
+                if not call.responded(response.status_code):
+                    if response.is_redirect:
+                        response.headers["Location"] = call.redirect(response.headers["Location"])
+                    # Redirects and digest authentication continue with the name of the service.
+                    vars(response).update(url=request.url, request=request, connection=self)
+                    return response
+                response.close()
 
     def close(self) -> None:
         self._base.close()

@@ -1,0 +1,53 @@
+"""The spans of attempts, made with the program's OpenTelemetry. The library never imports it first."""
+
+import sys
+from functools import cache
+from typing import Any
+
+from ._balancer import Outcome, Target
+
+
+class AttemptSpan:
+    """Each attempt has its own span, since concurrent calls may share the current one."""
+
+    def __init__(self, trace: Any, span: Any) -> None:
+        self._trace = trace
+        self._span = span
+        self._scope: Any = None
+
+    def enter(self) -> None:
+        """Makes it the parent of the spans of an instrumented client, until `leave`."""
+        self._scope = self._trace.use_span(self._span)
+        self._scope.__enter__()
+
+    def leave(self) -> None:
+        self._scope.__exit__(None, None, None)
+
+    def end(self, outcome: Outcome) -> None:
+        if outcome is not Outcome.SUCCESS:
+            self._span.set_attribute("error.type", outcome.name)
+            self._span.set_status(self._trace.Status(self._trace.StatusCode.ERROR))
+        self._span.end()
+
+
+def start_span(namespace: str, service: str, target: Target) -> AttemptSpan | None:
+    """Returns None outside of a recorded trace."""
+    trace: Any = sys.modules.get("opentelemetry.trace")
+    # Another thread may still be importing the module.
+    if not hasattr(trace, "get_current_span") or not trace.get_current_span().is_recording():
+        return None
+    attributes = {
+        "rollcall.namespace": namespace,
+        "rollcall.service": service,
+        "rollcall.instance.id": target.id,
+        "rollcall.instance.version": target.version,
+        "rollcall.instance.zone": target.zone,
+    }
+    span = _tracer(trace).start_span(service, attributes={key: value for key, value in attributes.items() if value})
+    # Without a global provider, the result is a placeholder or the current span itself.
+    return AttemptSpan(trace, span) if span.is_recording() and span is not trace.get_current_span() else None
+
+
+@cache
+def _tracer(trace: Any) -> Any:
+    return trace.get_tracer("rollcall")
