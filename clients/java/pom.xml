@@ -128,6 +128,7 @@
             <directory>${project.basedir}/../../../examples/mesh/java/src</directory>
             <directory>${project.basedir}/../../../test/release/examples</directory>
             <directory>${project.basedir}/../../../test/release/sync/java/src</directory>
+            <directory>${project.basedir}/../../../test/release/mesh/tracing/java/src</directory>
           </additionalSourceDirectories>
         </configuration>
       </plugin>
@@ -170,6 +171,12 @@
       <id>matrix</id>
       <modules>
         <module>matrix</module>
+      </modules>
+    </profile>
+    <profile>
+      <id>tracing</id>
+      <modules>
+        <module>../../test/release/mesh/tracing/java</module>
       </modules>
     </profile>
   </profiles>

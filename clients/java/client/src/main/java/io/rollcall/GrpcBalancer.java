@@ -14,6 +14,7 @@ final class GrpcBalancer extends LoadBalancer {
   private final Helper helper;
   private final Map<String, GrpcConnection> connections = new ConcurrentHashMap<>();
   private final Runnable onAnswer;
+  private Resolvers resolvers;
   private Resolver resolver;
   private Loop loop;
   private Map<String, Balancer.Node> nodes = Map.of();
@@ -33,7 +34,8 @@ final class GrpcBalancer extends LoadBalancer {
     } else if (resolver == null) {
       try {
         loop = source.loop();
-        resolver = source.resolvers().subscribe(source.query(), onAnswer);
+        resolvers = source.resolvers();
+        resolver = resolvers.subscribe(source.query(), onAnswer);
         update();
       } catch (RollcallException e) {
         handleNameResolutionError(statusOf(e));
@@ -175,7 +177,8 @@ final class GrpcBalancer extends LoadBalancer {
     @Override
     public ClientStreamTracer newClientStreamTracer(
         ClientStreamTracer.StreamInfo info, Metadata headers) {
-      var pick = new Pick(resolver, node, null);
+      var pick =
+          new Pick(resolver, node, null, GrpcParentSpan.of(info.getCallOptions(), resolvers));
       return new ClientStreamTracer() {
         private volatile boolean responded;
 

@@ -43,6 +43,7 @@ final class HttpCall<T> {
       throw unresolved(e.getCause());
     }
     while (true) {
+      Runnable leave = Spans.enter(attempt.pick.span());
       try {
         HttpResponse<T> response = attempt.http.send(attempt.request(), attempt);
         if (attempt.next == null) {
@@ -54,6 +55,7 @@ final class HttpCall<T> {
           throw e;
         }
       } finally {
+        leave.run();
         if (attempt.next == null) {
           attempt.pick.done(Outcome.ABANDONED);
         }
@@ -195,18 +197,21 @@ final class HttpCall<T> {
             if (next != null) {
               next.sendAsync(pushes, result);
             } else if (error != null) {
-              result.completeExceptionally(error);
+              Spans.within(pick.parent(), () -> result.completeExceptionally(error));
             } else {
-              result.complete(response);
+              Spans.within(pick.parent(), () -> result.complete(response));
             }
           });
     }
 
     private CompletableFuture<HttpResponse<T>> start(PushPromiseHandler<T> pushes) {
+      Runnable leave = Spans.enter(pick.span());
       try {
         return http.sendAsync(request(), this, pushes);
       } catch (ConnectException | RuntimeException e) {
         return CompletableFuture.failedFuture(e);
+      } finally {
+        leave.run();
       }
     }
 

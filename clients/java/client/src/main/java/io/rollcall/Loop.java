@@ -20,7 +20,8 @@ import java.util.concurrent.TimeUnit;
 
 /**
  * The threads and the clock of a client. One thread owns all protocol state. The program's
- * callbacks and the cache run on workers, so that they cannot delay a lease renewal.
+ * callbacks and the cache run on workers, so that they cannot delay a lease renewal. No task
+ * inherits a trace.
  */
 class Loop implements Executor {
   static final Logger LOG = System.getLogger("io.rollcall");
@@ -125,7 +126,7 @@ class Loop implements Executor {
   static Runnable logging(Runnable task) {
     return () -> {
       try {
-        task.run();
+        Spans.outside(task);
       } catch (RuntimeException | LinkageError e) {
         LOG.log(Level.ERROR, "a callback failed", e);
       }

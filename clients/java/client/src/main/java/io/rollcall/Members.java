@@ -93,11 +93,12 @@ final class Members {
   }
 
   /**
-   * Runs the task in the context that created the client. A tracing agent would otherwise add a
-   * stream and all its reconnections to the trace of the request that first needed it.
+   * Runs the task in the context that created the client, without its trace. A tracing agent would
+   * otherwise add a stream and all its reconnections to the trace of the request that first needed
+   * it.
    */
   void outsideOfRequests(Runnable task) {
-    origin.run(task);
+    origin.run(() -> Spans.outside(task));
   }
 
   /** Starts a call, whose callbacks run on the loop. Even a regular end counts as an error. */

@@ -17,14 +17,19 @@ public final class Pick {
   private final Resolver resolver;
   private final Balancer.Node node;
   private final Pick previous;
+  private final CallTracer.Span parent;
+  private final CallTracer.Span span;
   private final int ticket;
   private final long startNanos = System.nanoTime();
   private final AtomicBoolean done = new AtomicBoolean();
 
-  Pick(Resolver resolver, Balancer.Node node, Pick previous) {
+  Pick(Resolver resolver, Balancer.Node node, Pick previous, CallTracer.Span parent) {
     this.resolver = resolver;
     this.node = node;
     this.previous = previous;
+    this.parent = parent;
+    this.span =
+        parent == null ? null : Spans.startAttempt(parent, resolver.service(), node.destination());
     this.ticket = resolver.balancer().started(node, previous == null);
   }
 
@@ -43,6 +48,9 @@ public final class Pick {
     Objects.requireNonNull(outcome, "outcome");
     if (!done.getAndSet(true)) {
       resolver.ended(node, ticket, outcome, (System.nanoTime() - startNanos) / 1_000);
+      if (span != null) {
+        span.end(outcome == Outcome.SUCCESS ? null : outcome.name());
+      }
     }
   }
 
@@ -64,6 +72,14 @@ public final class Pick {
     return next(previous == null || !previous.node.authority().equals(node.authority()));
   }
 
+  CallTracer.Span parent() {
+    return parent;
+  }
+
+  CallTracer.Span span() {
+    return span;
+  }
+
   String authority() {
     return node.authority();
   }
@@ -79,6 +95,6 @@ public final class Pick {
             .or(
                 () ->
                     Optional.ofNullable(mayReconnect ? resolver.balancer().reconnect(node) : null))
-            .map(next -> new Pick(resolver, next, this));
+            .map(next -> new Pick(resolver, next, this, parent));
   }
 }

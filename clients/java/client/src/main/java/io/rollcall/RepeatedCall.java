@@ -11,6 +11,7 @@ final class RepeatedCall<Q, R> {
   private final MethodDescriptor<Q, R> method;
   private final Supplier<Q> request;
   private final CompletableFuture<R> result;
+  private final CallTracer.Span caller = Spans.ofAgent();
   private Supplier<CompletableFuture<?>> retryCheck = () -> CompletableFuture.completedFuture(null);
   private RollcallException failure;
 
@@ -65,9 +66,12 @@ final class RepeatedCall<Q, R> {
   }
 
   private void attempt(long attemptMs, int failures) {
-    if (result.isDone()) {
-      return;
+    if (!result.isDone()) {
+      Spans.within(caller, () -> send(attemptMs, failures));
     }
+  }
+
+  private void send(long attemptMs, int failures) {
     Members.Member member = members.current();
     CompletableFuture<R> attempt =
         members.call(

@@ -71,6 +71,10 @@ final class Resolver {
     failStart(ready, reason);
   }
 
+  CallReporter.Service service() {
+    return service;
+  }
+
   Balancer balancer() {
     return balancer;
   }
@@ -93,13 +97,13 @@ final class Resolver {
   }
 
   /** Call it only after {@link #ready}. */
-  Pick pick() {
+  Pick pick(CallTracer.Span parent) {
     Balancer.Node node = balancer.pick(any -> true);
     if (node == null) {
       countMiss();
       throw whyEmpty();
     }
-    return new Pick(this, node, null);
+    return new Pick(this, node, null, parent);
   }
 
   /** Returns null while the first answer is still expected. */

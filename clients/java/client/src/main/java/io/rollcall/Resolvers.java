@@ -16,6 +16,7 @@ final class Resolvers {
   /** The least recently used comes first. */
   private final Map<Query, Resolver> byQuery = new LinkedHashMap<>(16, 0.75f, true);
 
+  private volatile CallTracer tracer = OpenTelemetryApi.LIBRARY;
   private boolean closed;
 
   Resolvers(Context context, CallReporter reporter) {
@@ -50,13 +51,22 @@ final class Resolvers {
   CompletableFuture<Pick> pick(Query query) {
     try {
       Resolver resolver = get(query);
+      CallTracer.Span parent = currentSpan();
       if (resolver.hasAnswer()) {
-        return CompletableFuture.completedFuture(resolver.pick());
+        return CompletableFuture.completedFuture(resolver.pick(parent));
       }
-      return context.loop().exposed(resolver.ready()).thenApply(ready -> resolver.pick());
+      return context.loop().exposed(resolver.ready()).thenApply(ready -> resolver.pick(parent));
     } catch (RollcallException e) {
       return CompletableFuture.failedFuture(e);
     }
+  }
+
+  void traceWith(CallTracer given) {
+    tracer = given;
+  }
+
+  CallTracer.Span currentSpan() {
+    return Spans.current(tracer);
   }
 
   synchronized void close() {

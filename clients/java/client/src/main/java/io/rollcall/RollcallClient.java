@@ -127,6 +127,7 @@ public final class RollcallClient implements AutoCloseable {
   public ManagedChannelBuilder<?> channelBuilder(String target, ChannelCredentials credentials) {
     return Grpc.newChannelBuilder(target, credentials)
         .nameResolverFactory(new GrpcResolverProvider(resolvers, context.loop(), false))
+        .intercept(new GrpcParentSpan(resolvers))
         .defaultLoadBalancingPolicy(GrpcResolverProvider.NAME);
   }
 
@@ -136,6 +137,14 @@ public final class RollcallClient implements AutoCloseable {
    */
   public NameResolverProvider nameResolverProvider() {
     return new GrpcResolverProvider(resolvers, context.loop(), true);
+  }
+
+  /**
+   * Makes the spans of calls with this tracer instead of OpenTelemetry's global SDK. In a trace of
+   * the Java agent, the agent makes them.
+   */
+  public void traceWith(CallTracer tracer) {
+    resolvers.traceWith(Objects.requireNonNull(tracer, "tracer"));
   }
 
   /** Picks an instance of {@code SERVICE} or {@code NAMESPACE/SERVICE}. */

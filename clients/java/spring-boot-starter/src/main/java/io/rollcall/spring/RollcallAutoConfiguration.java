@@ -3,6 +3,7 @@ package io.rollcall.spring;
 import feign.Capability;
 import io.rollcall.RollcallClient;
 import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnBean;
@@ -56,6 +57,15 @@ public class RollcallAutoConfiguration {
     return imported == null
         ? properties.newClient(properties.serviceName(Binder.get(environment)))
         : imported.sharedClient(properties);
+  }
+
+  /** Runs late, since the tracer's exporter may itself need the client. */
+  @Bean
+  SmartInitializingSingleton rollcallTracing(
+      ObjectProvider<RollcallClient> clients, ApplicationContext context) {
+    return () ->
+        Tracing.tracerOf(context)
+            .ifPresent(tracer -> clients.forEach(client -> client.traceWith(tracer)));
   }
 
   @Bean

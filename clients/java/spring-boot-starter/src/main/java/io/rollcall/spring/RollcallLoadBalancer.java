@@ -58,9 +58,12 @@ final class RollcallLoadBalancer
     return Mono.deferContextual(
             context -> {
               Attempts attempts = context.getOrDefault(Attempts.class, blocking);
-              return attempts == null || !attempts.isFor(service)
-                  ? Mono.fromFuture(discovery.pickAsync(service, false))
-                  : attempts.next(discovery, service);
+              return Tracing.within(
+                  context,
+                  () ->
+                      attempts == null || !attempts.isFor(service)
+                          ? Mono.fromFuture(discovery.pickAsync(service, false))
+                          : attempts.next(discovery, service));
             })
         .<Response<ServiceInstance>>map(
             pick -> new DefaultResponse(new RollcallInstance(service, pick.destination(), pick)))
