@@ -49,6 +49,7 @@ import { registerServer } from './serve/register-server.ts';
 import type { Session, SessionOptions } from './session/session-types.ts';
 import { Sessions } from './session/sessions.ts';
 import { StreamLanes } from './connection/stream-lanes.ts';
+import { backgroundClock } from './tracing/background.ts';
 import { CallReporter } from './tracing/call-reporter.ts';
 import { ClientSpans, endRegistrySpan } from './tracing/client-spans.ts';
 import { readCallStats, readMap } from './traffic/call-map.ts';
@@ -116,7 +117,7 @@ export class RollcallClient {
     const { attemptTimeoutMs = clientLimits.attemptTimeoutMs } = options;
     checkWithin('callTimeoutMs', callTimeoutMs, 1, clientLimits.callTimeoutMsMax);
     checkWithin('attemptTimeoutMs', attemptTimeoutMs, 1, clientLimits.callTimeoutMsMax);
-    const clock = (this.#clock = options.clock ?? new SystemClock());
+    const clock = (this.#clock = backgroundClock(options.clock ?? new SystemClock()));
     const random = options.random ?? new SystemRandom();
     const { addresses, given, preferred, spread } = memberOrderOf(options, random);
     this.#servers = given;

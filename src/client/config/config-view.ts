@@ -4,6 +4,7 @@ import { ClientError } from '../client-error.ts';
 import { valuesFor } from './config-release.ts';
 import { isSchemaKey } from './schema-check.ts';
 import type { ConfigChange, ConfigEntry, ViewConfigOptions } from './config-types.ts';
+import { inBackground } from '../tracing/background.ts';
 
 type Listener<T> = (present: T, before: T) => void;
 
@@ -44,7 +45,7 @@ export class ConfigView<T> {
     const view = new ConfigView(clock, options);
     return new Promise((resolve, reject) => {
       view.#settle = { resolve, reject };
-      void view.#run(follow(view.#ended.signal));
+      void inBackground(() => view.#run(follow(view.#ended.signal)));
     });
   }
 

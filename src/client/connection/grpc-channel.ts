@@ -16,6 +16,7 @@ import { type ClientTls, TlsCredentials, tlsFrom } from './client-tls.ts';
 import { checkTokenIsSafe, ClientToken, tokenFrom } from './client-token.ts';
 import { HeldSockets, heldTarget } from './held-sockets.ts';
 import { clientLimits } from '../limits.ts';
+import { inBackground } from '../tracing/background.ts';
 
 const channelOptions = {
   'grpc.max_receive_message_length': clientLimits.receiveBytesMax,
@@ -214,7 +215,11 @@ class Connection {
   }
 
   stream(path: string, metadata: Metadata): ByteStream {
-    return this.#counted(this.#client.makeBidiStreamRequest(path, same, same, metadata, callOptions));
+    const stream = inBackground(() => this.#client.makeBidiStreamRequest(path, same, same, metadata, callOptions));
+    // Events may have the context of the request that has opened the connection.
+    const emit = stream.emit.bind(stream) as (...event: unknown[]) => boolean;
+    stream.emit = (...event: unknown[]) => inBackground(() => emit(...event));
+    return this.#counted(stream);
   }
 
   /** Closes the connection after the last call that uses it or waits for it. */

@@ -5,6 +5,7 @@ import type { ResolvedEndpoint } from '../traffic/traffic-types.ts';
 import { chooserName, type InstanceEndpoint } from './choosing-balancer.ts';
 import type { FollowedService, FollowedServices, ServiceUpdate, ServiceName } from './followed-services.ts';
 import { guardName, type GuardOptions } from './guarded-balancer.ts';
+import { inBackground } from '../tracing/background.ts';
 
 /** The listener interface of grpc-js before 1.14. */
 interface FormerListener {
@@ -92,9 +93,7 @@ export class ChannelResolver implements experimental.Resolver {
       else listener.onSuccessfulResolution(list, config, null, null, {});
     };
     // grpc-js starts the waiting calls from here. They must not inherit the trace of the first one.
-    const spans = chooser?.resolver.spans;
-    if (spans === undefined) report();
-    else spans.outside(report);
+    inBackground(report);
   }
 }
 
@@ -113,13 +112,14 @@ function calledInTurn(endpoints: readonly ResolvedEndpoint[]): ResolvedEndpoint[
 export function authorityOf(target: experimental.GrpcUri): string {
   const { service } = serviceOf(target);
   // With a proxy in the environment, grpc-js would bypass the resolver. It skips the proxy for targets that are not
-  // valid hosts, such as one with an empty port.
-  target.path = `${service}:`;
+  // valid hosts, such as one with a negative port. For an empty one, OpenTelemetry's instrumentation records NaN, and
+  // Jaeger then cannot show the trace.
+  target.path = `${service}:-1`;
   return service;
 }
 
 function serviceOf({ authority: namespace = '', path }: experimental.GrpcUri): ServiceName {
-  const service = path.replace(/:$/, '');
+  const service = path.replace(/:(?:-1)?$/, '');
   if (service === '' || !isService(service) || !isNamespace(namespace)) {
     const wanted = 'rollcall:///SERVICE or rollcall://NAMESPACE/SERVICE, in lowercase';
     throw ClientError.invalidField('target', `is "rollcall://${namespace}/${service}", must be ${wanted}`);

@@ -7,6 +7,7 @@ import { gatewayProtocol } from '../../domain/routing/fallback.ts';
 import { priorities } from '../../domain/routing/routing.ts';
 import { checkArguments } from '../arguments.ts';
 import { ClientError } from '../client-error.ts';
+import { defaultNamespace } from '../convert.ts';
 import { KeptTargets } from '../follow/kept-targets.ts';
 import type { RoutedEndpoint, RoutingAnswer } from '../follow/routing-answer.ts';
 import { type FeedParts, RoutingFeed } from '../follow/routing-feed.ts';
@@ -183,7 +184,7 @@ export class ServiceResolver {
     const excluded = this.#answer?.excluded ?? [];
     const avoided = [...failing.map(({ id }) => `${id}: calls have failed`), ...excluded].slice(0, avoidedMax);
     span.set({
-      'rollcall.namespace': this.#options.namespace,
+      'rollcall.namespace': this.#options.namespace || defaultNamespace,
       'rollcall.service': this.service,
       'rollcall.instance.id': picked?.id,
       'rollcall.instance.version': picked?.version || undefined,

@@ -12,6 +12,7 @@ import { ownAddress } from '../connection/own-address.ts';
 import { checkWithin } from '../input-checks.ts';
 import type { ListeningServer, ServerOptions, ServerRegistration } from './server-types.ts';
 import { SharedRegistration, type SharedRegistrationParts } from './shared-registration.ts';
+import { inBackground } from '../tracing/background.ts';
 
 /** @internal */
 export interface ServerParts extends Omit<SharedRegistrationParts, 'warn'> {
@@ -69,7 +70,7 @@ export async function registerServer(
     ttlMs,
   });
   server.once('close', () => void shared.retire());
-  await shared.start();
+  await inBackground(() => shared.start());
   const retire = (): Promise<void> => {
     // Closing a connection between two requests would lose the second one.
     server.prependListener('request', (_: unknown, response: object) =>

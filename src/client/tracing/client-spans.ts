@@ -80,11 +80,6 @@ export class ClientSpans {
     const { context } = this.#api;
     return context.with(context.active().setValue(suppressed, true), work);
   }
-
-  /** Runs work outside any trace. */
-  outside(work: () => void): void {
-    this.#api.context.with(this.#api.ROOT_CONTEXT, work);
-  }
 }
 
 /**

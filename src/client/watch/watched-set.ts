@@ -4,6 +4,7 @@ import { instanceKey, keyOfInstance } from './batch-queue.ts';
 import { ClientError } from '../client-error.ts';
 import type { Instance, InstanceKey, SetChange, WatchBatch, WatchedSetOptions } from '../types.ts';
 import type { Watch } from './watch.ts';
+import { inBackground } from '../tracing/background.ts';
 
 /** @internal */
 type SetListener = {
@@ -46,7 +47,7 @@ export class WatchedSet {
     });
     // Callers that do not use `ready` get failures by `onFailed`.
     this.#ready.catch(() => undefined);
-    void this.#run();
+    void inBackground(() => this.#run());
   }
 
   /** Resolves once the first set has arrived. Rejects with ClientError if none can arrive, CLOSED after `close`. */

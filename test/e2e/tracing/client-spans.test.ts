@@ -1,4 +1,5 @@
 // The client library in a program with an SDK, against a real member.
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { once } from 'node:events';
 import { createServer, type IncomingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -80,6 +81,7 @@ describe('client.fetch', () => {
     expect(span?.attributes).toEqual({
       'http.request.method': 'GET',
       'http.response.status_code': 200,
+      'rollcall.namespace': 'default',
       'rollcall.service': 'web',
       'rollcall.instance.id': 'web-1',
       'rollcall.instance.version': '1.4.0',
@@ -142,6 +144,35 @@ describe('calls to the registry', () => {
   it('require the real @opentelemetry/api module', () => {
     const openTelemetry = { trace: {}, context: {}, propagation: {} };
     expect(() => new RollcallClient({ openTelemetry })).toThrow('openTelemetry: is not the module @opentelemetry/api');
+  });
+});
+
+describe('background work', () => {
+  it('has neither the trace nor the storage of the request that starts it, even without the option', async () => {
+    const storage = new AsyncLocalStorage<string>();
+    const seen: Record<string, unknown> = {};
+    const note = (name: string) => (): void => {
+      seen[name] ||= storage.getStore() ?? api.trace.getActiveSpan() ?? false;
+    };
+    const { makeUnaryRequest } = grpc.Client.prototype as unknown as { makeUnaryRequest: () => grpc.ClientUnaryCall };
+    const spy = vi.spyOn(grpc.Client.prototype, 'makeUnaryRequest');
+    onTestFinished(() => spy.mockRestore());
+    spy.mockImplementation(function (this: grpc.Client, ...call) {
+      if (call[0].endsWith('ReportCalls') && call[3]?.toString().includes('late-caller')) note('report')();
+      return Reflect.apply(makeUnaryRequest, this, call) as grpc.ClientUnaryCall;
+    });
+    await storage.run('request', inTrace, async () => {
+      const late = new RollcallClient({ servers: registry.address, serviceName: 'late-caller' });
+      onTestFinished(() => late.close());
+      await Promise.all([late.resolve('web'), late.fetch('web', '/')]);
+      late.watchSet({ service: 'web', onChange: note('watch') });
+      await late.config.view({ parse: note('view') });
+      await late
+        .openSession({ onLost: note('session') })
+        .register({ service: 'late', id: 'late-1', endpoints: [{ address: '127.0.0.1', port }] });
+    });
+    await client.deregister({ service: 'late', id: 'late-1' });
+    await vi.waitFor(() => expect(seen).toEqual({ report: false, watch: false, view: false, session: false }), 20_000);
   });
 });
 
