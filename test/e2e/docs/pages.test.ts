@@ -29,6 +29,9 @@ const pages = [
 followPages(pages, {
   'npm ci': 'installs packages',
   'otelcol ': 'needs a collector; test/release/examples/tracing.test.ts runs the example with its own',
+  'jaeger-all-in-one': 'needs Jaeger; test/release/mesh/tracing.test.ts runs it',
+  'java -jar zipkin.jar': 'needs Zipkin; test/release/mesh/tracing.test.ts runs it',
+  'export OTEL_': 'needs one of them; test/release/mesh/tracing.test.ts uses these variables',
   'shop: GET': 'is shown by Zipkin; test/release/examples/tracing.test.ts expects these spans',
   'npm install @grpc/grpc-js ': 'installs packages',
   'node caller.js': 'needs those packages; test/release/examples/mesh.test.ts runs it',
