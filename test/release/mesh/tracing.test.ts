@@ -14,6 +14,7 @@ import { type Backend, jaeger, type StoredSpan, zipkin } from './tracing/backend
 const guide = 'docs/guides/tracing.md';
 const programs = join(import.meta.dirname, 'tracing');
 const build = join(programs, 'build');
+const target = join(programs, 'java/target');
 const node = process.execPath;
 const otlp = 'http://127.0.0.1:4318';
 /** The site's own member has no tracing. */
@@ -33,7 +34,7 @@ const ports: Record<string, number> = { python: 8001, go: 8002, java: 8003, node
 
 async function startBackend(site: Site, backend: Backend): Promise<void> {
   await site.sandbox.outputOf(`
-    ln -s ${build}/java/dependency/zipkin-server-exec.jar zipkin.jar
+    ln -s ${target}/dependency/zipkin-server-exec.jar zipkin.jar
     cp ${root}/examples/tracing/collector.yaml .`);
   for (const [index, command] of commandsOf(blockStarting(guide, backend.commands)).entries()) {
     await site.start(`env PATH="${build}:$PATH" ${quickJvm} ${command}`, backend.ready[index]);
@@ -62,13 +63,13 @@ async function startRegistry(site: Site): Promise<void> {
 
 function javaCommand(withAgent: boolean): string {
   // A program under the agent usually has no tracing library, not even the API.
-  const jars = readFileSync(join(build, 'java/classpath'), 'utf8')
+  const jars = readFileSync(join(target, 'classpath'), 'utf8')
     .trim()
     .split(':')
     .filter((jar) => !withAgent || !/opentelemetry|micrometer-tracing|otlp/.test(jar));
-  const tracing = withAgent ? `-javaagent:${build}/java/dependency/opentelemetry-javaagent.jar` : '';
+  const tracing = withAgent ? `-javaagent:${target}/dependency/opentelemetry-javaagent.jar` : '';
   const options = '--server.port=8003 --spring.application.name=java --rollcall.register=false --rollcall.timeout=1m';
-  return `${quickJvm} java ${tracing} -cp ${build}/java/classes:${jars.join(':')} tracing.Service ${options} --logging.exception-conversion-word=%ex{5}`;
+  return `${quickJvm} java ${tracing} -cp ${target}/classes:${jars.join(':')} tracing.Service ${options} --logging.exception-conversion-word=%ex{5}`;
 }
 
 /** Resolves with the programs whose callbacks could inherit a trace. In Go, a context is always explicit. */
@@ -79,7 +80,7 @@ async function startPrograms(site: Site, withAgent: boolean): Promise<TerminalCo
       `env ${variables} OTEL_SERVICE_NAME=${name} ROLLCALL_SERVICE=${name} ROLLCALL_ID=${name}-1 ROLLCALL_SERVER=${member} ${command}`,
       ready,
     );
-  const python = `${build}/venv/bin/opentelemetry-instrument ${build}/venv/bin/python ${programs}/python/service.py`;
+  const python = `${programs}/.venv/bin/opentelemetry-instrument ${programs}/.venv/bin/python ${programs}/python/service.py`;
   const hooks = `--require @opentelemetry/auto-instrumentations-node/register --import ${root}/node_modules/tsx/dist/loader.mjs`;
   // The default detectors query the metadata addresses of clouds.
   const local = `OTEL_NODE_RESOURCE_DETECTORS=env NODE_PATH=${programs}/node/node_modules`;

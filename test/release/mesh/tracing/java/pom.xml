@@ -33,7 +33,7 @@
   </dependencies>
 
   <build>
-    <directory>${project.basedir}/../build/java</directory>
+    <directory>${project.basedir}/target</directory>
     <plugins>
       <plugin>
         <artifactId>maven-dependency-plugin</artifactId>
