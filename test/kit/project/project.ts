@@ -34,6 +34,7 @@ const skippedPaths: ReadonlySet<string> = new Set([
   'release',
   'rollcall-cluster',
   'clients/go/build',
+  'test/release/mesh/istio/build',
   'test/release/mesh/tracing/build',
   'clients/java/build',
   'clients/python/build',
