@@ -310,7 +310,7 @@ export class RollcallClient {
     return readMap(this.#send, this.#defaults.scoped(options));
   }
 
-  /** Returns the calls, errors and latency of each version in the last 15 minutes, as callers report them. */
+  /** Returns the calls, errors and latency of each version, and of a service's instances, as callers report them. */
   async callStats(options: types.MapOptions = {}): Promise<types.CallStatsRead> {
     return readCallStats(this.#send, this.#defaults.scoped(options));
   }

@@ -43,6 +43,8 @@ export const clientLimits = {
   /** The range of the interval between later reports, which the member chooses. */
   callReportMsMin: 5_000,
   callReportMsMax: 300_000,
+  /** Instances with figures of their own in one report. */
+  reportedInstancesMax: 1_000,
 
   /** The idle timeout of a backup stream. Longer than a member may take to start. */
   backupSilenceMs: 30_000,

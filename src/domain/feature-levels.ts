@@ -102,6 +102,8 @@ export const featureLevels = {
   'history-limit': 10,
   /** Members exchange the edges of the map as protobuf. */
   'map-edges': 10,
+  /** Members exchange the calls and latency buckets of each version and instance. */
+  'recent-calls': 10,
 } as const satisfies Record<string, number>;
 
 export type Feature = keyof typeof featureLevels;

@@ -1,4 +1,4 @@
-import type { CallCounts, MapArrow } from '../client/traffic/map-types.ts';
+import type { CallCounts, MapArrow, RecentFigures, RecentStats } from '../client/traffic/map-types.ts';
 
 // Service map formatting, shared by the CLI and the web UI.
 
@@ -32,4 +32,23 @@ export function formatCallStats(edge: MapArrow): { rate: string; errors: string;
 export function formatCallCounts({ calls, errors, totalUs }: CallCounts): { errors: string; mean: string } {
   if (calls === 0) return { errors: '', mean: '' };
   return { errors: `${rounded((100 * errors) / calls)}%`, mean: `${rounded(totalUs / calls / 1_000)} ms` };
+}
+
+/** Unknown values are ''. Percentiles get two digits, since they come from buckets. */
+export function formatRecentFigures(figures: RecentFigures): { errors: string; median: string; p99: string } {
+  const { calls, errors, medianUs, p99Us, timedCalls } = figures;
+  const ms = (us: number): string => (timedCalls === 0 ? '' : `${Number((us / 1_000).toPrecision(2))} ms`);
+  return { errors: calls === 0 ? '' : `${rounded((100 * errors) / calls)}%`, median: ms(medianUs), p99: ms(p99Us) };
+}
+
+/** Says what the figures lack. */
+export function missingFiguresNotes({ silentMembers, total, truncated, unattributedCalls }: RecentStats): string[] {
+  const untimed = total.calls - total.errors - total.timedCalls;
+  return [
+    silentMembers.length > 0 && `calls may be missing: no response from ${silentMembers.join(', ')}`,
+    truncated && 'calls may be missing: a member has reached a limit',
+    unattributedCalls > 0 &&
+      `the instances lack ${unattributedCalls} of the calls: none was found, the library is older, or a limit was reached`,
+    untimed > 0 && `the percentiles lack ${untimed} of the successful calls: older libraries do not report them`,
+  ].filter((note) => note !== false);
 }

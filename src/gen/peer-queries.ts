@@ -45,6 +45,149 @@ export function readMapEdgesResponse(reader: WireReader, max: Readonly<Record<'a
   return { arrows: $arrows, truncated: $truncated };
 }
 
+export interface RecentCallsRequest {
+  readonly name: string;
+  readonly versionsMax: number;
+  readonly instancesMax: number;
+}
+
+export function writeRecentCallsRequest(writer: WireWriter, message: RecentCallsRequest): void {
+  writer.string(1, message.name);
+  writer.uint(2, message.versionsMax);
+  writer.uint(3, message.instancesMax);
+}
+
+export function readRecentCallsRequest(reader: WireReader): RecentCallsRequest {
+  let $name: RecentCallsRequest['name'] = '';
+  let $versionsMax: RecentCallsRequest['versionsMax'] = 0;
+  let $instancesMax: RecentCallsRequest['instancesMax'] = 0;
+  while (reader.next()) {
+    switch (reader.field) {
+      case 1: $name = reader.string(); break;
+      case 2: $versionsMax = reader.uint(); break;
+      case 3: $instancesMax = reader.uint(); break;
+      default: reader.skip();
+    }
+  }
+  return { name: $name, versionsMax: $versionsMax, instancesMax: $instancesMax };
+}
+
+export interface RecentCallsResponse {
+  readonly versions: readonly PeerVersionCalls[];
+  readonly truncated: boolean;
+}
+
+export function writeRecentCallsResponse(writer: WireWriter, message: RecentCallsResponse): void {
+  for (const item of message.versions) { writePeerVersionCalls(writer.beginMessage(1), item); writer.endMessage(); }
+  writer.bool(2, message.truncated);
+}
+
+export function readRecentCallsResponse(reader: WireReader, max: Readonly<Record<'versions' | 'instances' | 'counts', number>>): RecentCallsResponse {
+  const $versions: RecentCallsResponse['versions'][number][] = [];
+  let $truncated: RecentCallsResponse['truncated'] = false;
+  while (reader.next()) {
+    switch (reader.field) {
+      case 1: if ($versions.push(readPeerVersionCalls(reader.message(), max)) > max.versions) throw new WireError('too many versions', reader.offset); break;
+      case 2: $truncated = reader.bool(); break;
+      default: reader.skip();
+    }
+  }
+  return { versions: $versions, truncated: $truncated };
+}
+
+export interface PeerVersionCalls {
+  readonly target: string;
+  readonly version: string;
+  readonly calls: number;
+  readonly errors: number;
+  readonly latency: PeerLatency | undefined;
+  readonly instances: readonly PeerInstanceCalls[];
+}
+
+export function writePeerVersionCalls(writer: WireWriter, message: PeerVersionCalls): void {
+  writer.string(1, message.target);
+  writer.string(2, message.version);
+  writer.uint(3, message.calls);
+  writer.uint(4, message.errors);
+  if (message.latency !== undefined) { writePeerLatency(writer.beginMessage(5), message.latency); writer.endMessage(); }
+  for (const item of message.instances) { writePeerInstanceCalls(writer.beginMessage(6), item); writer.endMessage(); }
+}
+
+export function readPeerVersionCalls(reader: WireReader, max: Readonly<Record<'instances' | 'counts', number>>): PeerVersionCalls {
+  let $target: PeerVersionCalls['target'] = '';
+  let $version: PeerVersionCalls['version'] = '';
+  let $calls: PeerVersionCalls['calls'] = 0;
+  let $errors: PeerVersionCalls['errors'] = 0;
+  let $latency: PeerVersionCalls['latency'];
+  const $instances: PeerVersionCalls['instances'][number][] = [];
+  while (reader.next()) {
+    switch (reader.field) {
+      case 1: $target = reader.string(); break;
+      case 2: $version = reader.string(); break;
+      case 3: $calls = reader.uint(); break;
+      case 4: $errors = reader.uint(); break;
+      case 5: $latency = readPeerLatency(reader.message(), max); break;
+      case 6: if ($instances.push(readPeerInstanceCalls(reader.message(), max)) > max.instances) throw new WireError('too many instances', reader.offset); break;
+      default: reader.skip();
+    }
+  }
+  return { target: $target, version: $version, calls: $calls, errors: $errors, latency: $latency, instances: $instances };
+}
+
+export interface PeerInstanceCalls {
+  readonly id: string;
+  readonly calls: number;
+  readonly errors: number;
+  readonly latency: PeerLatency | undefined;
+}
+
+export function writePeerInstanceCalls(writer: WireWriter, message: PeerInstanceCalls): void {
+  writer.string(1, message.id);
+  writer.uint(2, message.calls);
+  writer.uint(3, message.errors);
+  if (message.latency !== undefined) { writePeerLatency(writer.beginMessage(4), message.latency); writer.endMessage(); }
+}
+
+export function readPeerInstanceCalls(reader: WireReader, max: Readonly<Record<'counts', number>>): PeerInstanceCalls {
+  let $id: PeerInstanceCalls['id'] = '';
+  let $calls: PeerInstanceCalls['calls'] = 0;
+  let $errors: PeerInstanceCalls['errors'] = 0;
+  let $latency: PeerInstanceCalls['latency'];
+  while (reader.next()) {
+    switch (reader.field) {
+      case 1: $id = reader.string(); break;
+      case 2: $calls = reader.uint(); break;
+      case 3: $errors = reader.uint(); break;
+      case 4: $latency = readPeerLatency(reader.message(), max); break;
+      default: reader.skip();
+    }
+  }
+  return { id: $id, calls: $calls, errors: $errors, latency: $latency };
+}
+
+export interface PeerLatency {
+  readonly first: number;
+  readonly counts: readonly number[];
+}
+
+export function writePeerLatency(writer: WireWriter, message: PeerLatency): void {
+  writer.uint(1, message.first);
+  for (const item of message.counts) writer.uintPresent(2, item);
+}
+
+export function readPeerLatency(reader: WireReader, max: Readonly<Record<'counts', number>>): PeerLatency {
+  let $first: PeerLatency['first'] = 0;
+  const $counts: PeerLatency['counts'][number][] = [];
+  while (reader.next()) {
+    switch (reader.field) {
+      case 1: $first = reader.uint(); break;
+      case 2: if ($counts.push(reader.uint()) > max.counts) throw new WireError('too many counts', reader.offset); break;
+      default: reader.skip();
+    }
+  }
+  return { first: $first, counts: $counts };
+}
+
 export interface MemoryReport {
   readonly shortage: MemoryShortage;
   readonly capacityBytes: number;

@@ -24,7 +24,8 @@ export interface CountsMax {
   readonly ServiceTls: { readonly names: number };
   readonly Fallback: { readonly clusters: number };
   readonly SetRemoteRequest: { readonly servers: number };
-  readonly ReportCallsRequest: { readonly digests: number };
+  readonly LatencyBuckets: { readonly counts: number };
+  readonly ReportCallsRequest: { readonly digests: number; readonly instances: number };
   readonly TxnConfigRequest: { readonly compare: number; readonly then: number; readonly otherwise: number };
   readonly Rule: { readonly verbs: number };
   readonly Role: { readonly rules: number; readonly identities: number };
@@ -588,6 +589,13 @@ export function requestTables(max: CountsMax) {
       incarnation: { number: 3, type: 'uint64' },
     },
   } as const;
+  const LatencyBuckets = {
+    name: 'LatencyBuckets',
+    fields: {
+      first: { number: 1, type: 'uint32' },
+      counts: { number: 2, type: 'uint32s', countMax: max.LatencyBuckets.counts },
+    },
+  } as const;
   const CallDigest = {
     name: 'CallDigest',
     fields: {
@@ -598,6 +606,17 @@ export function requestTables(max: CountsMax) {
       total_us: { number: 5, type: 'uint64' },
       slowest_us: { number: 6, type: 'uint64' },
       version: { number: 7, type: 'string' },
+      latency: { number: 8, type: 'message', table: LatencyBuckets },
+    },
+  } as const;
+  const InstanceDigest = {
+    name: 'InstanceDigest',
+    fields: {
+      digest: { number: 1, type: 'uint32' },
+      id: { number: 2, type: 'string' },
+      calls: { number: 3, type: 'uint32' },
+      errors: { number: 4, type: 'uint32' },
+      latency: { number: 5, type: 'message', table: LatencyBuckets },
     },
   } as const;
   const ReportCallsRequest = {
@@ -607,6 +626,7 @@ export function requestTables(max: CountsMax) {
       service: { number: 2, type: 'string' },
       interval_ms: { number: 3, type: 'uint64' },
       digests: { number: 4, type: 'messages', table: CallDigest, countMax: max.ReportCallsRequest.digests },
+      instances: { number: 5, type: 'messages', table: InstanceDigest, countMax: max.ReportCallsRequest.instances },
     },
   } as const;
   const GetMapRequest = {
@@ -969,7 +989,9 @@ export function requestTables(max: CountsMax) {
     ListRemotesRequest,
     ListWatchersRequest,
     ReportHealthRequest,
+    LatencyBuckets,
     CallDigest,
+    InstanceDigest,
     ReportCallsRequest,
     GetMapRequest,
     GetCallStatsRequest,

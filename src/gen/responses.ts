@@ -393,6 +393,7 @@ export interface GetCallStatsResponse {
   readonly stepMs: number;
   readonly truncated: boolean;
   readonly silentMembers: readonly string[];
+  readonly recent: RecentStats | undefined;
 }
 
 export function writeGetCallStatsResponse(writer: WireWriter, message: GetCallStatsResponse): void {
@@ -401,6 +402,7 @@ export function writeGetCallStatsResponse(writer: WireWriter, message: GetCallSt
   writer.uint(3, Math.ceil(message.stepMs));
   writer.bool(4, message.truncated);
   for (const item of message.silentMembers) writer.stringPresent(5, item);
+  if (message.recent !== undefined) { writeRecentStats(writer.beginMessage(6), message.recent); writer.endMessage(); }
 }
 
 export interface ListHostsResponse {
@@ -1159,6 +1161,24 @@ export function writeVersionStats(writer: WireWriter, message: VersionStats): vo
   for (const item of message.steps) { writeCallCounts(writer.beginMessage(6), item); writer.endMessage(); }
 }
 
+export interface RecentStats {
+  readonly total: RecentFigures | undefined;
+  readonly versions: readonly RecentFigures[];
+  readonly instances: readonly RecentFigures[];
+  readonly unattributedCalls: number;
+  readonly truncated: boolean;
+  readonly silentMembers: readonly string[];
+}
+
+export function writeRecentStats(writer: WireWriter, message: RecentStats): void {
+  if (message.total !== undefined) { writeRecentFigures(writer.beginMessage(1), message.total); writer.endMessage(); }
+  for (const item of message.versions) { writeRecentFigures(writer.beginMessage(2), item); writer.endMessage(); }
+  for (const item of message.instances) { writeRecentFigures(writer.beginMessage(3), item); writer.endMessage(); }
+  writer.uint(4, message.unattributedCalls);
+  writer.bool(5, message.truncated);
+  for (const item of message.silentMembers) writer.stringPresent(6, item);
+}
+
 export interface HostSummary {
   readonly host: string;
   readonly zone: string;
@@ -1695,6 +1715,26 @@ export function writeCallCounts(writer: WireWriter, message: CallCounts): void {
   writer.uint(2, message.errors);
   writer.uint(3, message.totalUs);
   writer.uint(4, message.slowestUs);
+}
+
+export interface RecentFigures {
+  readonly version: string;
+  readonly id: string;
+  readonly calls: number;
+  readonly errors: number;
+  readonly timedCalls: number;
+  readonly medianUs: number;
+  readonly p99Us: number;
+}
+
+export function writeRecentFigures(writer: WireWriter, message: RecentFigures): void {
+  writer.string(1, message.version);
+  writer.string(2, message.id);
+  writer.uint(3, message.calls);
+  writer.uint(4, message.errors);
+  writer.uint(5, message.timedCalls);
+  writer.uint(6, message.medianUs);
+  writer.uint(7, message.p99Us);
 }
 
 export interface LockOwner {

@@ -19647,6 +19647,9 @@ export namespace rollcall {
             /** CallDigest version. */
             version: string;
 
+            /** CallDigest latency. */
+            latency?: (rollcall.v1.LatencyBuckets.$Properties|null);
+
             /**
              * Creates a new CallDigest instance using the specified properties.
              * @param [properties] Properties to set
@@ -19700,12 +19703,175 @@ export namespace rollcall {
                 /** CallDigest version */
                 version?: (string|null);
 
+                /** CallDigest latency */
+                latency?: (rollcall.v1.LatencyBuckets.$Properties|null);
+
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
             /** Shape of a CallDigest. */
             type $Shape = rollcall.v1.CallDigest.$Properties;
+        }
+
+        /**
+         * Properties of a LatencyBuckets.
+         * @deprecated Use rollcall.v1.LatencyBuckets.$Properties instead.
+         */
+        interface ILatencyBuckets extends rollcall.v1.LatencyBuckets.$Properties {
+        }
+
+        /** Represents a LatencyBuckets. */
+        class LatencyBuckets {
+
+            /**
+             * Constructs a new LatencyBuckets.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.LatencyBuckets.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** LatencyBuckets first. */
+            first: number;
+
+            /** LatencyBuckets counts. */
+            counts: number[];
+
+            /**
+             * Creates a new LatencyBuckets instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns LatencyBuckets instance
+             */
+            static create(properties: rollcall.v1.LatencyBuckets.$Shape): rollcall.v1.LatencyBuckets & rollcall.v1.LatencyBuckets.$Shape;
+            static create(properties?: rollcall.v1.LatencyBuckets.$Properties): rollcall.v1.LatencyBuckets;
+
+            /**
+             * Encodes the specified LatencyBuckets message. Does not implicitly {@link rollcall.v1.LatencyBuckets.verify|verify} messages.
+             * @param message LatencyBuckets message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.LatencyBuckets.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a LatencyBuckets message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.LatencyBuckets & rollcall.v1.LatencyBuckets.$Shape} LatencyBuckets
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.LatencyBuckets & rollcall.v1.LatencyBuckets.$Shape;
+        }
+
+        namespace LatencyBuckets {
+
+            /** Properties of a LatencyBuckets. */
+            interface $Properties {
+
+                /** LatencyBuckets first */
+                first?: (number|null);
+
+                /** LatencyBuckets counts */
+                counts?: (number[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a LatencyBuckets. */
+            type $Shape = rollcall.v1.LatencyBuckets.$Properties;
+        }
+
+        /**
+         * Properties of an InstanceDigest.
+         * @deprecated Use rollcall.v1.InstanceDigest.$Properties instead.
+         */
+        interface IInstanceDigest extends rollcall.v1.InstanceDigest.$Properties {
+        }
+
+        /** Represents an InstanceDigest. */
+        class InstanceDigest {
+
+            /**
+             * Constructs a new InstanceDigest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.InstanceDigest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** InstanceDigest digest. */
+            digest: number;
+
+            /** InstanceDigest id. */
+            id: string;
+
+            /** InstanceDigest calls. */
+            calls: number;
+
+            /** InstanceDigest errors. */
+            errors: number;
+
+            /** InstanceDigest latency. */
+            latency?: (rollcall.v1.LatencyBuckets.$Properties|null);
+
+            /**
+             * Creates a new InstanceDigest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns InstanceDigest instance
+             */
+            static create(properties: rollcall.v1.InstanceDigest.$Shape): rollcall.v1.InstanceDigest & rollcall.v1.InstanceDigest.$Shape;
+            static create(properties?: rollcall.v1.InstanceDigest.$Properties): rollcall.v1.InstanceDigest;
+
+            /**
+             * Encodes the specified InstanceDigest message. Does not implicitly {@link rollcall.v1.InstanceDigest.verify|verify} messages.
+             * @param message InstanceDigest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.InstanceDigest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes an InstanceDigest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.InstanceDigest & rollcall.v1.InstanceDigest.$Shape} InstanceDigest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.InstanceDigest & rollcall.v1.InstanceDigest.$Shape;
+        }
+
+        namespace InstanceDigest {
+
+            /** Properties of an InstanceDigest. */
+            interface $Properties {
+
+                /** InstanceDigest digest */
+                digest?: (number|null);
+
+                /** InstanceDigest id */
+                id?: (string|null);
+
+                /** InstanceDigest calls */
+                calls?: (number|null);
+
+                /** InstanceDigest errors */
+                errors?: (number|null);
+
+                /** InstanceDigest latency */
+                latency?: (rollcall.v1.LatencyBuckets.$Properties|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of an InstanceDigest. */
+            type $Shape = rollcall.v1.InstanceDigest.$Properties;
         }
 
         /**
@@ -19738,6 +19904,9 @@ export namespace rollcall {
 
             /** ReportCallsRequest digests. */
             digests: rollcall.v1.CallDigest.$Properties[];
+
+            /** ReportCallsRequest instances. */
+            instances: rollcall.v1.InstanceDigest.$Properties[];
 
             /**
              * Creates a new ReportCallsRequest instance using the specified properties.
@@ -19782,6 +19951,9 @@ export namespace rollcall {
 
                 /** ReportCallsRequest digests */
                 digests?: (rollcall.v1.CallDigest.$Properties[]|null);
+
+                /** ReportCallsRequest instances */
+                instances?: (rollcall.v1.InstanceDigest.$Properties[]|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -20513,6 +20685,9 @@ export namespace rollcall {
             /** GetCallStatsResponse silentMembers. */
             silentMembers: string[];
 
+            /** GetCallStatsResponse recent. */
+            recent?: (rollcall.v1.RecentStats.$Properties|null);
+
             /**
              * Creates a new GetCallStatsResponse instance using the specified properties.
              * @param [properties] Properties to set
@@ -20560,12 +20735,211 @@ export namespace rollcall {
                 /** GetCallStatsResponse silentMembers */
                 silentMembers?: (string[]|null);
 
+                /** GetCallStatsResponse recent */
+                recent?: (rollcall.v1.RecentStats.$Properties|null);
+
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
             /** Shape of a GetCallStatsResponse. */
             type $Shape = rollcall.v1.GetCallStatsResponse.$Properties;
+        }
+
+        /**
+         * Properties of a RecentStats.
+         * @deprecated Use rollcall.v1.RecentStats.$Properties instead.
+         */
+        interface IRecentStats extends rollcall.v1.RecentStats.$Properties {
+        }
+
+        /** Represents a RecentStats. */
+        class RecentStats {
+
+            /**
+             * Constructs a new RecentStats.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.RecentStats.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** RecentStats total. */
+            total?: (rollcall.v1.RecentFigures.$Properties|null);
+
+            /** RecentStats versions. */
+            versions: rollcall.v1.RecentFigures.$Properties[];
+
+            /** RecentStats instances. */
+            instances: rollcall.v1.RecentFigures.$Properties[];
+
+            /** RecentStats unattributedCalls. */
+            unattributedCalls: number;
+
+            /** RecentStats truncated. */
+            truncated: boolean;
+
+            /** RecentStats silentMembers. */
+            silentMembers: string[];
+
+            /**
+             * Creates a new RecentStats instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns RecentStats instance
+             */
+            static create(properties: rollcall.v1.RecentStats.$Shape): rollcall.v1.RecentStats & rollcall.v1.RecentStats.$Shape;
+            static create(properties?: rollcall.v1.RecentStats.$Properties): rollcall.v1.RecentStats;
+
+            /**
+             * Encodes the specified RecentStats message. Does not implicitly {@link rollcall.v1.RecentStats.verify|verify} messages.
+             * @param message RecentStats message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.RecentStats.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a RecentStats message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.RecentStats & rollcall.v1.RecentStats.$Shape} RecentStats
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.RecentStats & rollcall.v1.RecentStats.$Shape;
+        }
+
+        namespace RecentStats {
+
+            /** Properties of a RecentStats. */
+            interface $Properties {
+
+                /** RecentStats total */
+                total?: (rollcall.v1.RecentFigures.$Properties|null);
+
+                /** RecentStats versions */
+                versions?: (rollcall.v1.RecentFigures.$Properties[]|null);
+
+                /** RecentStats instances */
+                instances?: (rollcall.v1.RecentFigures.$Properties[]|null);
+
+                /** RecentStats unattributedCalls */
+                unattributedCalls?: (number|null);
+
+                /** RecentStats truncated */
+                truncated?: (boolean|null);
+
+                /** RecentStats silentMembers */
+                silentMembers?: (string[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a RecentStats. */
+            type $Shape = rollcall.v1.RecentStats.$Properties;
+        }
+
+        /**
+         * Properties of a RecentFigures.
+         * @deprecated Use rollcall.v1.RecentFigures.$Properties instead.
+         */
+        interface IRecentFigures extends rollcall.v1.RecentFigures.$Properties {
+        }
+
+        /** Represents a RecentFigures. */
+        class RecentFigures {
+
+            /**
+             * Constructs a new RecentFigures.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rollcall.v1.RecentFigures.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** RecentFigures version. */
+            version: string;
+
+            /** RecentFigures id. */
+            id: string;
+
+            /** RecentFigures calls. */
+            calls: number;
+
+            /** RecentFigures errors. */
+            errors: number;
+
+            /** RecentFigures timedCalls. */
+            timedCalls: number;
+
+            /** RecentFigures medianUs. */
+            medianUs: number;
+
+            /** RecentFigures p99Us. */
+            p99Us: number;
+
+            /**
+             * Creates a new RecentFigures instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns RecentFigures instance
+             */
+            static create(properties: rollcall.v1.RecentFigures.$Shape): rollcall.v1.RecentFigures & rollcall.v1.RecentFigures.$Shape;
+            static create(properties?: rollcall.v1.RecentFigures.$Properties): rollcall.v1.RecentFigures;
+
+            /**
+             * Encodes the specified RecentFigures message. Does not implicitly {@link rollcall.v1.RecentFigures.verify|verify} messages.
+             * @param message RecentFigures message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rollcall.v1.RecentFigures.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a RecentFigures message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rollcall.v1.RecentFigures & rollcall.v1.RecentFigures.$Shape} RecentFigures
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rollcall.v1.RecentFigures & rollcall.v1.RecentFigures.$Shape;
+        }
+
+        namespace RecentFigures {
+
+            /** Properties of a RecentFigures. */
+            interface $Properties {
+
+                /** RecentFigures version */
+                version?: (string|null);
+
+                /** RecentFigures id */
+                id?: (string|null);
+
+                /** RecentFigures calls */
+                calls?: (number|null);
+
+                /** RecentFigures errors */
+                errors?: (number|null);
+
+                /** RecentFigures timedCalls */
+                timedCalls?: (number|null);
+
+                /** RecentFigures medianUs */
+                medianUs?: (number|null);
+
+                /** RecentFigures p99Us */
+                p99Us?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a RecentFigures. */
+            type $Shape = rollcall.v1.RecentFigures.$Properties;
         }
 
         /**

@@ -28101,6 +28101,7 @@ export const rollcall = $root.rollcall = (() => {
             CallDigest.prototype.totalUs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             CallDigest.prototype.slowestUs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             CallDigest.prototype.version = "";
+            CallDigest.prototype.latency = null;
 
             CallDigest.create = function(properties) {
                 return new CallDigest(properties);
@@ -28127,6 +28128,8 @@ export const rollcall = $root.rollcall = (() => {
                     writer.uint32(48).uint64(message.slowestUs);
                 if (message.version != null && $Object.hasOwnProperty.call(message, "version") && message.version !== "")
                     writer.uint32(58).string(message.version);
+                if (message.latency != null && $Object.hasOwnProperty.call(message, "latency"))
+                    $root.rollcall.v1.LatencyBuckets.encode(message.latency, writer.uint32(66).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -28223,6 +28226,12 @@ export const rollcall = $root.rollcall = (() => {
                                 delete message.version;
                             continue;
                         }
+                    case 8: {
+                            if (wireType !== 2)
+                                break;
+                            message.latency = $root.rollcall.v1.LatencyBuckets.decode(reader, reader.size(), $undefined, _depth + 1, message.latency);
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -28243,10 +28252,246 @@ export const rollcall = $root.rollcall = (() => {
             return CallDigest;
         });
 
+        $late(v1, 'LatencyBuckets', function() {
+
+            const LatencyBuckets = function (properties) {
+                this.counts = [];
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            LatencyBuckets.prototype.first = 0;
+            LatencyBuckets.prototype.counts = $util.emptyArray;
+
+            LatencyBuckets.create = function(properties) {
+                return new LatencyBuckets(properties);
+            };
+
+            LatencyBuckets.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.first != null && $Object.hasOwnProperty.call(message, "first") && message.first !== 0)
+                    writer.uint32(8).uint32(message.first);
+                if (message.counts != null && message.counts.length)
+                    writer.uint32(18).uint32s(message.counts);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            LatencyBuckets.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.LatencyBuckets();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.first = value;
+                            else
+                                delete message.first;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType === 2) {
+                                if (!(message.counts && message.counts.length))
+                                    message.counts = [];
+                                reader.uint32s(message.counts);
+                                continue;
+                            }
+                            if (wireType !== 0)
+                                break;
+                            if (!(message.counts && message.counts.length))
+                                message.counts = [];
+                            message.counts.push(reader.uint32());
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return LatencyBuckets;
+        });
+
+        $late(v1, 'InstanceDigest', function() {
+
+            const InstanceDigest = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            InstanceDigest.prototype.digest = 0;
+            InstanceDigest.prototype.id = "";
+            InstanceDigest.prototype.calls = 0;
+            InstanceDigest.prototype.errors = 0;
+            InstanceDigest.prototype.latency = null;
+
+            InstanceDigest.create = function(properties) {
+                return new InstanceDigest(properties);
+            };
+
+            InstanceDigest.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.digest != null && $Object.hasOwnProperty.call(message, "digest") && message.digest !== 0)
+                    writer.uint32(8).uint32(message.digest);
+                if (message.id != null && $Object.hasOwnProperty.call(message, "id") && message.id !== "")
+                    writer.uint32(18).string(message.id);
+                if (message.calls != null && $Object.hasOwnProperty.call(message, "calls") && message.calls !== 0)
+                    writer.uint32(24).uint32(message.calls);
+                if (message.errors != null && $Object.hasOwnProperty.call(message, "errors") && message.errors !== 0)
+                    writer.uint32(32).uint32(message.errors);
+                if (message.latency != null && $Object.hasOwnProperty.call(message, "latency"))
+                    $root.rollcall.v1.LatencyBuckets.encode(message.latency, writer.uint32(42).fork(), _depth + 1).ldelim();
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            InstanceDigest.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.InstanceDigest();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.digest = value;
+                            else
+                                delete message.digest;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.id = value;
+                            else
+                                delete message.id;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.calls = value;
+                            else
+                                delete message.calls;
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.errors = value;
+                            else
+                                delete message.errors;
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 2)
+                                break;
+                            message.latency = $root.rollcall.v1.LatencyBuckets.decode(reader, reader.size(), $undefined, _depth + 1, message.latency);
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return InstanceDigest;
+        });
+
         $late(v1, 'ReportCallsRequest', function() {
 
             const ReportCallsRequest = function (properties) {
                 this.digests = [];
+                this.instances = [];
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
@@ -28257,6 +28502,7 @@ export const rollcall = $root.rollcall = (() => {
             ReportCallsRequest.prototype.service = "";
             ReportCallsRequest.prototype.intervalMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             ReportCallsRequest.prototype.digests = $util.emptyArray;
+            ReportCallsRequest.prototype.instances = $util.emptyArray;
 
             ReportCallsRequest.create = function(properties) {
                 return new ReportCallsRequest(properties);
@@ -28278,6 +28524,9 @@ export const rollcall = $root.rollcall = (() => {
                 if (message.digests != null && message.digests.length)
                     for (let i = 0; i < message.digests.length; ++i)
                         $root.rollcall.v1.CallDigest.encode(message.digests[i], writer.uint32(34).fork(), _depth + 1).ldelim();
+                if (message.instances != null && message.instances.length)
+                    for (let i = 0; i < message.instances.length; ++i)
+                        $root.rollcall.v1.InstanceDigest.encode(message.instances[i], writer.uint32(42).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -28344,6 +28593,14 @@ export const rollcall = $root.rollcall = (() => {
                             if (!(message.digests && message.digests.length))
                                 message.digests = [];
                             message.digests.push($root.rollcall.v1.CallDigest.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.instances && message.instances.length))
+                                message.instances = [];
+                            message.instances.push($root.rollcall.v1.InstanceDigest.decode(reader, reader.size(), $undefined, _depth + 1));
                             continue;
                         }
                     }
@@ -29404,6 +29661,7 @@ export const rollcall = $root.rollcall = (() => {
             GetCallStatsResponse.prototype.stepMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             GetCallStatsResponse.prototype.truncated = false;
             GetCallStatsResponse.prototype.silentMembers = $util.emptyArray;
+            GetCallStatsResponse.prototype.recent = null;
 
             GetCallStatsResponse.create = function(properties) {
                 return new GetCallStatsResponse(properties);
@@ -29428,6 +29686,8 @@ export const rollcall = $root.rollcall = (() => {
                 if (message.silentMembers != null && message.silentMembers.length)
                     for (let i = 0; i < message.silentMembers.length; ++i)
                         writer.uint32(42).string(message.silentMembers[i]);
+                if (message.recent != null && $Object.hasOwnProperty.call(message, "recent"))
+                    $root.rollcall.v1.RecentStats.encode(message.recent, writer.uint32(50).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -29501,6 +29761,12 @@ export const rollcall = $root.rollcall = (() => {
                             message.silentMembers.push(reader.stringVerify());
                             continue;
                         }
+                    case 6: {
+                            if (wireType !== 2)
+                                break;
+                            message.recent = $root.rollcall.v1.RecentStats.decode(reader, reader.size(), $undefined, _depth + 1, message.recent);
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -29519,6 +29785,310 @@ export const rollcall = $root.rollcall = (() => {
             };
 
             return GetCallStatsResponse;
+        });
+
+        $late(v1, 'RecentStats', function() {
+
+            const RecentStats = function (properties) {
+                this.versions = [];
+                this.instances = [];
+                this.silentMembers = [];
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            RecentStats.prototype.total = null;
+            RecentStats.prototype.versions = $util.emptyArray;
+            RecentStats.prototype.instances = $util.emptyArray;
+            RecentStats.prototype.unattributedCalls = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            RecentStats.prototype.truncated = false;
+            RecentStats.prototype.silentMembers = $util.emptyArray;
+
+            RecentStats.create = function(properties) {
+                return new RecentStats(properties);
+            };
+
+            RecentStats.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.total != null && $Object.hasOwnProperty.call(message, "total"))
+                    $root.rollcall.v1.RecentFigures.encode(message.total, writer.uint32(10).fork(), _depth + 1).ldelim();
+                if (message.versions != null && message.versions.length)
+                    for (let i = 0; i < message.versions.length; ++i)
+                        $root.rollcall.v1.RecentFigures.encode(message.versions[i], writer.uint32(18).fork(), _depth + 1).ldelim();
+                if (message.instances != null && message.instances.length)
+                    for (let i = 0; i < message.instances.length; ++i)
+                        $root.rollcall.v1.RecentFigures.encode(message.instances[i], writer.uint32(26).fork(), _depth + 1).ldelim();
+                if (message.unattributedCalls != null && $Object.hasOwnProperty.call(message, "unattributedCalls") && (typeof message.unattributedCalls === "object" ? message.unattributedCalls.low || message.unattributedCalls.high : message.unattributedCalls !== 0))
+                    writer.uint32(32).uint64(message.unattributedCalls);
+                if (message.truncated != null && $Object.hasOwnProperty.call(message, "truncated") && message.truncated !== false)
+                    writer.uint32(40).bool(message.truncated);
+                if (message.silentMembers != null && message.silentMembers.length)
+                    for (let i = 0; i < message.silentMembers.length; ++i)
+                        writer.uint32(50).string(message.silentMembers[i]);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            RecentStats.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.RecentStats();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            message.total = $root.rollcall.v1.RecentFigures.decode(reader, reader.size(), $undefined, _depth + 1, message.total);
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.versions && message.versions.length))
+                                message.versions = [];
+                            message.versions.push($root.rollcall.v1.RecentFigures.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.instances && message.instances.length))
+                                message.instances = [];
+                            message.instances.push($root.rollcall.v1.RecentFigures.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.unattributedCalls = value;
+                            else
+                                delete message.unattributedCalls;
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.bool())
+                                message.truncated = value;
+                            else
+                                delete message.truncated;
+                            continue;
+                        }
+                    case 6: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.silentMembers && message.silentMembers.length))
+                                message.silentMembers = [];
+                            message.silentMembers.push(reader.stringVerify());
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return RecentStats;
+        });
+
+        $late(v1, 'RecentFigures', function() {
+
+            const RecentFigures = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            RecentFigures.prototype.version = "";
+            RecentFigures.prototype.id = "";
+            RecentFigures.prototype.calls = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            RecentFigures.prototype.errors = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            RecentFigures.prototype.timedCalls = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            RecentFigures.prototype.medianUs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            RecentFigures.prototype.p99Us = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+
+            RecentFigures.create = function(properties) {
+                return new RecentFigures(properties);
+            };
+
+            RecentFigures.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.version != null && $Object.hasOwnProperty.call(message, "version") && message.version !== "")
+                    writer.uint32(10).string(message.version);
+                if (message.id != null && $Object.hasOwnProperty.call(message, "id") && message.id !== "")
+                    writer.uint32(18).string(message.id);
+                if (message.calls != null && $Object.hasOwnProperty.call(message, "calls") && (typeof message.calls === "object" ? message.calls.low || message.calls.high : message.calls !== 0))
+                    writer.uint32(24).uint64(message.calls);
+                if (message.errors != null && $Object.hasOwnProperty.call(message, "errors") && (typeof message.errors === "object" ? message.errors.low || message.errors.high : message.errors !== 0))
+                    writer.uint32(32).uint64(message.errors);
+                if (message.timedCalls != null && $Object.hasOwnProperty.call(message, "timedCalls") && (typeof message.timedCalls === "object" ? message.timedCalls.low || message.timedCalls.high : message.timedCalls !== 0))
+                    writer.uint32(40).uint64(message.timedCalls);
+                if (message.medianUs != null && $Object.hasOwnProperty.call(message, "medianUs") && (typeof message.medianUs === "object" ? message.medianUs.low || message.medianUs.high : message.medianUs !== 0))
+                    writer.uint32(48).uint64(message.medianUs);
+                if (message.p99Us != null && $Object.hasOwnProperty.call(message, "p99Us") && (typeof message.p99Us === "object" ? message.p99Us.low || message.p99Us.high : message.p99Us !== 0))
+                    writer.uint32(56).uint64(message.p99Us);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            RecentFigures.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message, value;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.rollcall.v1.RecentFigures();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.version = value;
+                            else
+                                delete message.version;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.id = value;
+                            else
+                                delete message.id;
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.calls = value;
+                            else
+                                delete message.calls;
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.errors = value;
+                            else
+                                delete message.errors;
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.timedCalls = value;
+                            else
+                                delete message.timedCalls;
+                            continue;
+                        }
+                    case 6: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.medianUs = value;
+                            else
+                                delete message.medianUs;
+                            continue;
+                        }
+                    case 7: {
+                            if (wireType !== 0)
+                                break;
+                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
+                                message.p99Us = value;
+                            else
+                                delete message.p99Us;
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return RecentFigures;
         });
 
         $late(v1, 'ListHostsRequest', function() {

@@ -8,6 +8,25 @@ const callFigures = {
   slowestUs: count('the longest one'),
 };
 
+const recentFigures = part('recent-figures', {
+  version: text('of the instances that were called; may be empty'),
+  id: text('the instance; empty for a service or a version'),
+  calls: count('each attempt counts'),
+  errors: count('failed attempts'),
+  timedCalls: count('the calls that the percentiles cover: the successful ones, except those of older libraries'),
+  medianUs: count('their median duration, in microseconds; 0 without timed calls'),
+  p99Us: count('their 99th percentile'),
+});
+
+export const recentStats = part('recent-calls', {
+  total: recentFigures.describe('the whole service'),
+  versions: list(recentFigures, 'at most 100, those with the most errors and calls first'),
+  instances: list(recentFigures, 'at most 1,000, by id; also those that have deregistered since'),
+  unattributedCalls: count('calls that found no instance, or whose instance an older library or a limit left out'),
+  truncated: flag('a member has reached a limit'),
+  silentMembers: list(z.string(), 'members that did not respond: the reports to them are missing'),
+});
+
 // The output of `rollcall trace`, `map`, `hosts` and `drain --host` with `--output json`.
 
 export const callDocuments = {

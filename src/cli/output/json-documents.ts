@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { callDocuments } from './json-calls.ts';
+import { callDocuments, recentStats } from './json-calls.ts';
 import { configDocuments } from './json-config.ts';
 import { historyDocuments } from './json-history.ts';
 import { lockDocuments } from './json-locks.ts';
@@ -328,6 +328,7 @@ export const jsonDocuments = {
     instances: list(instanceReport, 'in byte order of their ids'),
     drains: list(drain, 'all drains of the service, also those that cover no instance now'),
     fallback: fallbackReport.describe('where its calls go; absent: it has no fallback').optional(),
+    recent: recentStats.nullable().describe('the calls of the last minute; null: the members are too old or too busy'),
   }),
   ...callDocuments,
   'rollcall.drain.v1': document('rollcall.drain.v1', {

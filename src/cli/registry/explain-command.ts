@@ -5,7 +5,7 @@ import { downReasonKey } from '../../domain/instances/host.ts';
 import { formatAge } from '../../base/text/duration.ts';
 import { printable } from '../../base/text/printable.ts';
 import { SystemClock } from '../../base/system-clock.ts';
-import type { Explained, InstanceReport } from '../../client/types.ts';
+import type { Explained, InstanceReport, RecentStats } from '../../client/types.ts';
 import { failureText } from '../../client/traffic/failure-text.ts';
 import { coveredText, drainText, isPortless, selectorOption, stateText } from '../../format/callable-text.ts';
 import { type CliContext, type CliIo, contextOf, withRetryNotices } from '../context.ts';
@@ -13,6 +13,7 @@ import { CliError, exitCodes } from '../exit-codes.ts';
 import { type Output, tableLines } from '../output/output.ts';
 import { fallbackLines } from '../../format/remote-text.ts';
 import { type ConsistencyFlags, readOptions, unknownService, withReadOptions } from './read-commands.ts';
+import { recentCalls, recentCallsLines } from './recent-calls.ts';
 import { counted } from '../output/render.ts';
 
 const examples = `
@@ -31,7 +32,8 @@ export function addExplainCommand(program: Command, io: CliIo): void {
     .summary('show which instances can be called, and why')
     .description(
       'Shows for each instance of a service whether it can be called, and why: its own status, drains by operators, ' +
-        'its last check, and the age of its lease. Those that cannot be called come first.',
+        'its last check, and the age of its lease. Those that cannot be called come first. Then it shows the calls, ' +
+        'errors, median and 99th percentile of each version and instance, as callers reported them in the last minute.',
     )
     .option('--id <id>', 'only this instance');
   withReadOptions(explain)
@@ -40,10 +42,15 @@ export function addExplainCommand(program: Command, io: CliIo): void {
       const context = contextOf(explain, io);
       const { id } = flags;
       const request = { ...readOptions(context, flags), id };
-      const explained = await withRetryNotices(context, (client) => client.explain(service, request));
+      const [explained, recent] = await withRetryNotices(context, (client) =>
+        Promise.all([
+          client.explain(service, request),
+          recentCalls(client, { namespace: context.namespace, service }, id),
+        ]),
+      );
       const isUnknown =
         id !== undefined && explained.instances.length + (explained.expiry?.instances.length ?? 0) === 0;
-      await show(context, service, explained, id !== undefined && explained.instances.length === 0);
+      await show(context, service, explained, recent, id !== undefined && explained.instances.length === 0);
       if (!explained.known) throw unknownService(context, service);
       if (isUnknown) {
         const hint = `see who removed it: \`rollcall history ${service} --id ${id}\``;
@@ -58,12 +65,20 @@ async function show(
   { namespace, output }: CliContext,
   service: string,
   explained: Explained,
+  recent: RecentStats | undefined,
   hidesSummary: boolean,
 ): Promise<void> {
   const { header, instances, ...facts } = explained;
   if (output.format === 'json') {
     const reports = instances.map(({ lease = null, ...report }) => ({ ...report, lease }));
-    await output.json('rollcall.explain.v1', { namespace, service, ...facts, instances: reports, ...header });
+    await output.json('rollcall.explain.v1', {
+      namespace,
+      service,
+      ...facts,
+      instances: reports,
+      recent: recent ?? null,
+      ...header,
+    });
     return;
   }
   if (!facts.known) return;
@@ -74,6 +89,7 @@ async function show(
     ...(facts.expiry === undefined ? [] : expiryLines(facts.expiry, nowMs)),
     ...drainLines(output, service, explained, nowMs).map(printable),
     ...(facts.fallback === undefined ? [] : fallbackLines(facts.fallback).map(printable)),
+    ...recentCallsLines(recent),
   ]);
 }
 

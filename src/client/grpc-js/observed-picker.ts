@@ -23,8 +23,8 @@ const traces = new WeakMap<object, { readonly parent: TraceContext; attempts: nu
 export function observedPicker(grpc: Grpc, picker: experimental.Picker, of: ObservedService): experimental.Picker {
   const { COMPLETE, QUEUE } = grpc.experimental.PickResultType;
   const { clock, resolver } = of;
-  const end = (span: CallSpan | undefined, durationMs: number, code: number, version?: string): void => {
-    resolver.counted(durationMs, faultCodes.has(code), version);
+  const end = (span: CallSpan | undefined, durationMs: number, code: number, endpoint?: ResolvedEndpoint): void => {
+    resolver.counted(durationMs, faultCodes.has(code), endpoint);
     const name = grpc.status[code] ?? 'UNKNOWN';
     if (span?.isRecording) span.set({ 'rpc.system.name': 'grpc', 'rpc.status_code': name });
     span?.end(code === 0 ? undefined : name);
@@ -56,7 +56,7 @@ export function observedPicker(grpc: Grpc, picker: experimental.Picker, of: Obse
         ...result,
         onCallEnded: (code, details, trailer) => {
           onCallEnded?.(code, details, trailer);
-          end(span, clock.monotonicMs() - startMs, code, endpoint?.version);
+          end(span, clock.monotonicMs() - startMs, code, endpoint);
         },
       };
     },

@@ -124,7 +124,7 @@ export class ServiceResolver {
       isOpen = false;
       const endMs = clock.monotonicMs();
       this.#balancer.ended(id, endMs, outcome);
-      this.counted(endMs - startMs, Boolean(outcome.failed || outcome.erred || outcome.abandoned), picked.version);
+      this.counted(endMs - startMs, Boolean(outcome.failed || outcome.erred || outcome.abandoned), picked);
       // An error response proves that the connection works.
       if (outcome.failed && !outcome.erred) this.unreachable(id);
     };
@@ -165,8 +165,8 @@ export class ServiceResolver {
    * Records a call for the service map.
    * @internal
    */
-  counted(durationMs: number, isError: boolean, version?: string): void {
-    this.#meter?.add(durationMs, isError, version);
+  counted(durationMs: number, isError: boolean, instance?: ResolvedEndpoint): void {
+    this.#meter?.add(durationMs, isError, instance?.version, instance?.id);
   }
 
   /** @internal */

@@ -5,60 +5,15 @@ import { ClientError } from '../client-error.ts';
 import { defaultNamespace } from '../convert.ts';
 import { isNamespace, isService } from '../input-checks.ts';
 import { clientLimits } from '../limits.ts';
+import { detailedDigests, totalDigests } from './call-digests.ts';
+import { CallMeter } from './call-meter.ts';
+
+/** @internal */
+export { CallMeter };
 
 interface Name {
   readonly namespace?: string | undefined;
   readonly service: string;
-}
-
-interface Counts {
-  calls: number;
-  errors: number;
-  totalUs: number;
-  slowestUs: number;
-}
-
-/** Versions of one service in a report. Calls to further ones count without a version. */
-const versionsMax = 16;
-
-const noCalls = (): Counts => ({ calls: 0, errors: 0, totalUs: 0, slowestUs: 0 });
-
-function count(counts: Counts, durationUs: number, isError: boolean): void {
-  counts.calls += 1;
-  if (isError) counts.errors += 1;
-  counts.totalUs += durationUs;
-  if (durationUs > counts.slowestUs) counts.slowestUs = durationUs;
-}
-
-/**
- * Counts the calls to one service since the last report.
- * @internal
- */
-export class CallMeter {
-  /** Open resolvers. */
-  users = 0;
-  #total = noCalls();
-  readonly #versions = new Map<string, Counts>();
-
-  /** @param version The instance's version; '' if it has none, or the call found no instance. */
-  add(durationMs: number, isError: boolean, version: string = ''): void {
-    const versions = this.#versions;
-    const key = versions.size < versionsMax || versions.has(version) ? version : '';
-    let counts = versions.get(key);
-    if (counts === undefined) versions.set(key, (counts = noCalls()));
-    const durationUs = Math.round(durationMs * 1_000);
-    count(counts, durationUs, isError);
-    count(this.#total, durationUs, isError);
-  }
-
-  /** Resets the counts. `byVersion` is never empty, so that a service without calls stays on the map. */
-  take(): { total: Counts; byVersion: (Counts & { version?: string })[] } {
-    const total = this.#total;
-    const byVersion = [...this.#versions].map(([version, counts]) => (version ? { version, ...counts } : counts));
-    this.#total = noCalls();
-    this.#versions.clear();
-    return { total, byVersion: byVersion.length > 0 ? byVersion : [total] };
-  }
 }
 
 /** @internal */
@@ -152,23 +107,22 @@ export class CallReporter {
 
   async #send(intervalMs: number): Promise<AnswerOf<'reportCalls'>> {
     const { clock, send } = this.#options;
-    const { callReportMsMax, watchesMax } = clientLimits;
+    const { callReportMsMax } = clientLimits;
     const taken = [...this.#meters].map(([key, meter]) => {
       const [namespace = '', service = ''] = key.split('/');
       if (meter.users === 0) this.#meters.delete(key);
-      return { name: { namespace, service }, ...meter.take() };
+      return { name: { namespace, service }, versions: meter.take() };
     });
     const report = { namespace: this.#name?.namespace ?? '', service: this.#name?.service ?? '', intervalMs };
-    const digests = taken.flatMap(({ byVersion, name }) => byVersion.map((counts) => ({ ...name, ...counts })));
-    if (digests.length <= watchesMax && clock.monotonicMs() >= this.#totalsUntilMs) {
+    if (clock.monotonicMs() >= this.#totalsUntilMs) {
       try {
-        return await send({ ...report, digests });
+        return await send({ ...report, ...detailedDigests(taken) });
       } catch (error) {
         if (!(error instanceof ClientError && error.code === 'INVALID_ARGUMENT')) throw error;
         this.#totalsUntilMs = clock.monotonicMs() + callReportMsMax;
       }
     }
-    return send({ ...report, digests: taken.slice(-watchesMax).map(({ name, total }) => ({ ...name, ...total })) });
+    return send({ ...report, ...totalDigests(taken) });
   }
 }
 

@@ -3,7 +3,7 @@ import { checkArguments } from '../arguments.ts';
 import { fieldsOf, type SendOrder } from '../calls/answers.ts';
 import { defaultNamespace, fromHeader } from '../convert.ts';
 import { withWholeNumbers } from '../input-checks.ts';
-import type { CallStatsRead, MapOptions, MapRead } from './map-types.ts';
+import type { CallStatsRead, MapOptions, MapRead, RecentFigures, RecentStats } from './map-types.ts';
 
 export async function readMap(send: SendOrder, options: MapOptions): Promise<MapRead> {
   checkArguments.map('', options);
@@ -31,6 +31,33 @@ export async function readCallStats(send: SendOrder, options: MapOptions): Promi
     const { steps, total, ...rest } = fieldsOf(VersionStats, each);
     return { ...rest, ...fieldsOf(CallCounts, total ?? {}), steps: steps.map((step) => fieldsOf(CallCounts, step)) };
   });
-  const { header, silentMembers, stepMs, truncated } = response;
-  return { header: fromHeader(header), versions, stepMs, truncated, silentMembers };
+  const { header, recent, silentMembers, stepMs, truncated } = response;
+  return {
+    header: fromHeader(header),
+    versions,
+    stepMs,
+    truncated,
+    silentMembers,
+    ...(recent && { recent: fromRecent(recent) }),
+  };
+}
+
+function fromRecent(recent: rollcall.v1.RecentStats.$Properties): RecentStats {
+  const { instances, silentMembers, total, truncated, unattributedCalls, versions } = fieldsOf(
+    rollcall.v1.RecentStats,
+    recent,
+  );
+  return {
+    total: fromFigures(total ?? {}),
+    versions: versions.map(fromFigures),
+    instances: instances.map(fromFigures),
+    unattributedCalls,
+    truncated,
+    silentMembers,
+  };
+}
+
+function fromFigures(figures: rollcall.v1.RecentFigures.$Properties): RecentFigures {
+  const { calls, errors, id, medianUs, p99Us, timedCalls, version } = fieldsOf(rollcall.v1.RecentFigures, figures);
+  return { version, id, calls, errors, timedCalls, medianUs, p99Us };
 }

@@ -68,4 +68,36 @@ export interface CallStatsRead extends Omit<MapRead, 'arrows'> {
   /** Those with the most errors and calls first. */
   readonly versions: readonly VersionStats[];
   readonly stepMs: number;
+  /** Only with the option `service`, and once all members support it. It does not depend on `windowMs`. */
+  readonly recent?: RecentStats;
+}
+
+/** The calls to one service that all callers have reported in the last 40 to 60 seconds. */
+export interface RecentStats {
+  readonly total: RecentFigures;
+  /** At most 100, those with the most errors and calls first. They include `unattributedCalls`. */
+  readonly versions: readonly RecentFigures[];
+  /** At most 1,000, by id. An instance may have deregistered since, and appears once for each version that it had. */
+  readonly instances: readonly RecentFigures[];
+  /** Calls that `instances` lacks: they found no instance, their library is older, or a limit was reached. */
+  readonly unattributedCalls: number;
+  /** A member has reached a limit. Instances that fail or are slow are left out last. */
+  readonly truncated: boolean;
+  /** Members that did not respond; the reports to them are missing. */
+  readonly silentMembers: readonly string[];
+}
+
+/** The calls to a service, a version or an instance. */
+export interface RecentFigures {
+  /** As in `VersionStats`; '' for a service. */
+  readonly version: string;
+  /** The instance; '' for a service or a version. */
+  readonly id: string;
+  readonly calls: number;
+  readonly errors: number;
+  /** The calls that the percentiles cover: the successful ones, except those of older libraries. */
+  readonly timedCalls: number;
+  /** Within 10 % from 0.1 ms to 100 s, like `p99Us`. 0: there are no timed calls. */
+  readonly medianUs: number;
+  readonly p99Us: number;
 }

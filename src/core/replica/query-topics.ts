@@ -21,6 +21,7 @@ export const peerQueryTopics = [
   'memory',
   // From here on, the bodies are messages of queries.proto.
   'map-edges',
+  'recent-calls',
 ] as const;
 
 export type PeerQueryTopic = (typeof peerQueryTopics)[number];

@@ -110,6 +110,8 @@ export const apiLimits = {
   /** Call digests per report, and in total per member. */
   mapDigestsPerReportMax: 1_000,
   mapDigestsMax: 100_000,
+  /** Instances with figures of their own in one report. */
+  mapInstancesPerReportMax: 1_000,
   /** The shortest time between two reports. A member lengthens it to stay within `mapReportsPerSecond`. */
   mapReportMsMin: 5_000,
   mapReportsPerSecond: 200,

@@ -1,7 +1,8 @@
-import type { MapEdge } from '../../registry/api/traffic/map-types.ts';
+import type { MapEdge, VersionTally } from '../../registry/api/traffic/map-types.ts';
 import type { ServiceCount, ServiceCounts } from '../../registry/api/registry/service-counts.ts';
 import type { Credentials } from '../../registry/auth/credentials.ts';
 import { type Clock, nextTurn } from '../../base/clock.ts';
+import { percentileUs } from '../../domain/latency.ts';
 import type { VersionStats } from '../../gen/responses.ts';
 import { callHistoryLimits } from '../../registry/api/traffic/call-history.ts';
 import { callerOf } from './caller-of.ts';
@@ -10,7 +11,7 @@ import type { TrafficApi } from '../../registry/api/traffic/traffic-api.ts';
 
 export interface ServiceMetricsOptions {
   readonly counts: Pick<ServiceCounts, 'of'>;
-  readonly traffic: Pick<TrafficApi, 'getCallStats' | 'getMap'>;
+  readonly traffic: Pick<TrafficApi, 'getCallStats' | 'getMap' | 'recentVersions'>;
   readonly credentials: Credentials;
   readonly clock: Clock;
 }
@@ -81,6 +82,19 @@ const versionMetrics: readonly Metric<VersionStats>[] = [
   },
 ];
 
+const percentileMetrics: readonly Metric<VersionTally>[] = [
+  {
+    name: 'rollcall_version_median_seconds',
+    help: 'Median duration of the successful calls in the last minute.',
+    valueOf: (tally) => percentileSeconds(tally, 50),
+  },
+  {
+    name: 'rollcall_version_p99_seconds',
+    help: '99th percentile of the duration of the successful calls in the last minute.',
+    valueOf: (tally) => percentileSeconds(tally, 99),
+  },
+];
+
 const contentType = 'text/plain; version=0.0.4; charset=utf-8';
 /** Written in one turn of the event loop: about a millisecond. */
 const linesPerPiece = 500;
@@ -109,14 +123,29 @@ export function serviceMetricsRoutes({ clock, counts, credentials, traffic }: Se
     text: 'calls to each version of a service, for Prometheus',
     respond: async (request) => {
       const all = { namespace: '', service: '', windowMs: callHistoryLimits.windowMsMax };
-      const stats = await traffic.getCallStats(all, await callerOf(request, credentials));
-      return { status: 200, contentType, body: textOf(versionMetrics, stats.versions, versionLabels, clock) };
+      const caller = await callerOf(request, credentials);
+      const [stats, recent] = await Promise.all([traffic.getCallStats(all, caller), traffic.recentVersions(caller)]);
+      async function* body(): AsyncGenerator<string> {
+        yield* textOf(versionMetrics, stats.versions, versionLabels, clock);
+        yield* textOf(percentileMetrics, recent, tallyLabels, clock);
+      }
+      return { status: 200, contentType, body: body() };
     },
   };
   return [services, map, versions];
 }
 
-function versionLabels(stats: VersionStats): string {
+function percentileSeconds({ latency }: VersionTally, percent: number): number | undefined {
+  const us = percentileUs(latency, percent);
+  return us === undefined ? undefined : us / 1e6;
+}
+
+function tallyLabels({ target, version }: VersionTally): string {
+  const [namespace = '', service = ''] = target.split('/');
+  return versionLabels({ namespace, service, version });
+}
+
+function versionLabels(stats: Pick<VersionStats, 'namespace' | 'service' | 'version'>): string {
   return `${serviceLabels(stats)},version="${escaped(stats.version)}"`;
 }
 

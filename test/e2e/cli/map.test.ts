@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Client, credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { jsonDocuments } from '../../../src/cli/output/json-documents.ts';
 import { RollcallClient } from '../../../src/client/client.ts';
 import type { ClientOptions } from '../../../src/client/client-options.ts';
 import { methods } from '../../../src/client/connection/methods.ts';
@@ -39,6 +40,20 @@ function run(args: readonly string[], token?: string): Promise<{ readonly stdout
   return new Promise((resolve) => {
     execFile(process.execPath, [launcher, ...args], options, (_error, stdout, stderr) => resolve({ stdout, stderr }));
   });
+}
+
+/** Ten calls to the instance `id`: eight of 1 ms, one of 2 ms, and an error. */
+async function reportInstance(member: number, service: string, id: string): Promise<void> {
+  const tally = { calls: 10, errors: 1, latency: { first: 13, counts: [8, 0, 0, 0, 1] } };
+  const report = { intervalMs: 5_000, digests: [{ service, version: 'v1', ...tally }], instances: [{ id, ...tally }] };
+  const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(report) };
+  const response = await fetch(`http://127.0.0.1:${cluster.members[member]?.web}/api/v1/traffic/report-calls`, init);
+  expect(response.status).toBe(200);
+}
+
+async function versionMetrics(token?: string): Promise<string> {
+  const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
+  return (await fetch(`http://127.0.0.1:${cluster.members[0]?.web}/metrics/versions`, { headers })).text();
 }
 
 beforeAll(async () => {
@@ -125,6 +140,32 @@ it('adds up the versions that callers report to different members, and moves the
   await vi.waitFor(() => expect(resolver.pick().id).toBe('v2'), soon);
 });
 
+it('gives the figures of each instance through every member, in `explain` and in metrics', async () => {
+  await admin.register({ instance: { service: 'cart', id: 'c0', endpoints }, lifetime: { persistent: true } });
+  const clients = [0, 1, 2].map((member) => clientAt(member));
+  // Figures expire, so each attempt reports again.
+  await vi.waitFor(
+    async () => {
+      for (const member of clients.keys()) await reportInstance(member, 'cart', `c${member}`);
+      const instances = ['c0', 'c1', 'c2'].map((id) => ({ id, medianUs: 1_037, p99Us: 2_075 }));
+      for (const client of clients) {
+        expect((await client.callStats({ service: 'cart' })).recent).toMatchObject({ instances, silentMembers: [] });
+      }
+      expect((await run(['explain', 'cart'])).stdout).toMatch(
+        /^VERSION +INSTANCE +CALLS +ERRORS +MEDIAN +P99\nv1 +\(all\) +\d+0 +10% +1 ms +2.1 ms\nv1 +c0 +\d+0 +10% /m,
+      );
+      const { stdout } = await run(['explain', 'cart', '--id', 'c0', '--output', 'json']);
+      expect(jsonDocuments['rollcall.explain.v1'].parse(JSON.parse(stdout))).toMatchObject({
+        recent: { instances: instances.slice(0, 1) },
+      });
+      expect(await versionMetrics()).toContain(
+        'rollcall_version_p99_seconds{namespace="default",service="cart",version="v1"} 0.002075',
+      );
+    },
+    { ...soon, timeout: 60_000 },
+  );
+});
+
 it('identifies a raw gRPC client by its registration, and a proxy by its cluster', async () => {
   const channel = new Client(addressOf(1), credentials.createInsecure());
   const same = (bytes: Uint8Array): Buffer => Buffer.from(bytes);
@@ -171,4 +212,8 @@ it('shows an edge only to readers of both services, and ignores a spoofed caller
   await expect(clientAt(0, { token: onlyShop }).fetch('bank', '/')).rejects.toThrow(missing);
   const traced = await run(['trace', 'bank'], onlyShop);
   expect(traced.stderr).toContain(missing);
+  await reportInstance(0, 'bank', 'b0');
+  expect(await versionMetrics(onlyBank)).toContain('_median_seconds{namespace="default",service="bank"');
+  expect(await versionMetrics(onlyShop)).not.toContain('bank');
+  await expect(clientAt(0, { token: onlyShop }).callStats({ service: 'bank' })).rejects.toThrow(missing);
 });

@@ -30,7 +30,7 @@ async function scrape(found: readonly ServiceCount[], authorization?: string) {
     throw error;
   };
   const unused = () => expect.fail('nobody requests calls');
-  const traffic = { getMap: unused, getCallStats: unused };
+  const traffic = { getMap: unused, getCallStats: unused, recentVersions: unused };
   const routes = serviceMetricsRoutes({ counts: { of }, traffic, credentials, clock });
   server = new HttpServer({ routes, clock, onError, quotas: new Quotas() });
   const port = await server.start('127.0.0.1', 0);

@@ -103,7 +103,9 @@ it('encodes the largest numbers that clients can report, for a limited number of
   }
   const stats = await read();
   expect(stats).toMatchObject({ truncated: true, silentMembers: [], versions: { length: versionsMax } });
-  expect(encode(writeGetCallStatsResponse, { header: undefined, ...stats }).length).toBeLessThan(65_536);
+  expect(encode(writeGetCallStatsResponse, { header: undefined, recent: undefined, ...stats }).length).toBeLessThan(
+    65_536,
+  );
 });
 
 it('hides services that the caller may not read, and names silent members', async () => {

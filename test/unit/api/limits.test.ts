@@ -235,6 +235,14 @@ const edges: Readonly<Record<keyof typeof apiLimits, Edge | Elsewhere>> = {
       return parseReportCalls(v1.ReportCallsRequest.encode({ intervalMs: 1, digests }).finish());
     },
   },
+  mapInstancesPerReportMax: {
+    field: 'instances',
+    at: (length) => {
+      const instances = Array.from({ length }, (_, i) => ({ id: `i${i}`, calls: 1 }));
+      const digests = [{ service: 'web', calls: length }];
+      return parseReportCalls(v1.ReportCallsRequest.encode({ intervalMs: 1, digests, instances }).finish());
+    },
+  },
   mapArrowsMax: { test: 'test/integration/api/call-map.test.ts' },
   mapDigestsMax: { test: 'test/integration/api/call-map.test.ts' },
   mapRenewersMax: { test: 'test/integration/api/call-map.test.ts' },

@@ -2,6 +2,7 @@ import { requestTables, Verb } from '../../../gen/request-tables.ts';
 import { accessTableLimits } from '../../../core/state-machine/tables/access-table.ts';
 import { configTableLimits } from '../../../core/state-machine/tables/config-table.ts';
 import { policyTableLimits } from '../../../core/state-machine/tables/policy-table.ts';
+import { latencyBuckets } from '../../../domain/latency.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { followLimits } from '../follow/limits.ts';
 import { restoreLimits } from '../../../domain/limits/restore-limits.ts';
@@ -38,8 +39,9 @@ export const tables = requestTables({
     metadata: apiLimits.metadataPairsMax,
   },
   KeepAliveRequest: { lease_ids: apiLimits.leaseIdsMax },
+  LatencyBuckets: { counts: latencyBuckets },
   MetadataCondition: { values: apiLimits.filterValuesMax },
-  ReportCallsRequest: { digests: apiLimits.mapDigestsPerReportMax },
+  ReportCallsRequest: { digests: apiLimits.mapDigestsPerReportMax, instances: apiLimits.mapInstancesPerReportMax },
   RestoreInstancesRequest: { removals: restoreLimits.removalsMax },
   Role: { rules: accessTableLimits.rulesMax, identities: accessTableLimits.identitiesMax },
   Route: { shares: policyTableLimits.sharesMax },

@@ -55,7 +55,7 @@ export class CallStats {
     name: string,
     windowMs: number,
     sees: (target: string) => boolean,
-  ): Promise<Omit<GetCallStatsResponse, 'header'>> {
+  ): Promise<Omit<GetCallStatsResponse, 'header' | 'recent'>> {
     const { rows, ...rest } = await this.#read({ name, windowMs, by: name === '' ? 'version' : 'step' }, sees);
     const versions = rows.map(({ spanMs, steps, target, version }) => {
       const [namespace = '', service = ''] = target.split('/');

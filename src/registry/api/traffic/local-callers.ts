@@ -6,7 +6,8 @@ import type { Registry } from '../../../core/state-machine/interfaces.ts';
 import { serviceTarget } from '../allowed-commands.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
 import { CallHistory } from './call-history.ts';
-import type { Follower, LeaseHolder, MapEdge, ReportCallsRequest } from './map-types.ts';
+import { CallWindow } from './call-window.ts';
+import type { CallDigest, Follower, LeaseHolder, MapEdge, ReportCallsRequest } from './map-types.ts';
 import type { Caller } from '../types.ts';
 
 export interface LocalCallersOptions {
@@ -32,6 +33,7 @@ const unreported = { reporting: 0, callsPerMinute: 0, errorsPerMinute: 0, meanUs
 /** Tracks which of this member's clients watch which services. This state is not replicated. */
 export class LocalCallers {
   readonly history: CallHistory;
+  readonly window: CallWindow;
   readonly #options: LocalCallersOptions;
   readonly #sources: (() => Iterable<Follower>)[] = [];
   /** The last report of each connection, oldest first. */
@@ -43,6 +45,7 @@ export class LocalCallers {
     this.#options = options;
     const { clock, quotas } = options;
     this.history = new CallHistory(clock, quotas);
+    this.window = new CallWindow(clock, quotas);
     this.#digests = quotas.create('call_digests', apiLimits.mapDigestsMax);
   }
 
@@ -79,7 +82,9 @@ export class LocalCallers {
       const message = `this member has ${mapDigestsMax} digests of calls, the maximum; report again later`;
       throw new RollcallError('OVERLOADED', message, { retryAfterMs: mapReportMsMin });
     }
-    this.#reports.set(origin, { ...request, digests, holding, identity, untilMs: nowMs + nextMs + lateMs });
+    const untilMs = nowMs + nextMs + lateMs;
+    this.#reports.set(origin, { ...request, digests: digests.map(withoutDetails), holding, identity, untilMs });
+    this.window.add(digests, key);
     const caller = this.#believed(identity, request.name);
     this.history.add({ caller, identity: caller === '' ? identity : '' }, digests, request.intervalMs, key);
     return nextMs;
@@ -156,4 +161,9 @@ export class LocalCallers {
     this.#reports.get(origin)?.holding.release();
     this.#reports.delete(origin);
   }
+}
+
+/** The map needs no buckets or instances, and the quota of digests does not count their memory. */
+function withoutDetails({ calls, errors, slowestUs, target, totalUs, version }: CallDigest): CallDigest {
+  return { target, version, calls, errors, totalUs, slowestUs };
 }

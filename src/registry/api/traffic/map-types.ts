@@ -1,4 +1,5 @@
 import type { ServiceName } from '../../../core/state-machine/interfaces.ts';
+import type { CallTally, Latency } from '../../../domain/latency.ts';
 import type { WithHeader } from '../types.ts';
 import type * as wire from '../../../gen/responses.ts';
 
@@ -12,6 +13,24 @@ export interface CallDigest {
   readonly errors: number;
   readonly totalUs: number;
   readonly slowestUs: number;
+  /** Older libraries report neither. */
+  readonly latency?: Latency;
+  readonly instances?: readonly InstanceTally[];
+}
+
+export interface InstanceTally extends CallTally {
+  /** As callers report it: it may be unregistered, or in another cluster, such as `eu/web-1`. */
+  readonly id: string;
+}
+
+/** Its own numbers include the calls that `instances` lacks. */
+export interface VersionTally extends CallTally, Pick<CallDigest, 'target' | 'version'> {
+  readonly instances: readonly InstanceTally[];
+}
+
+export interface VersionTallies {
+  readonly versions: readonly VersionTally[];
+  readonly truncated: boolean;
 }
 
 export interface ReportCallsRequest {

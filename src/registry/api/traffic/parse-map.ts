@@ -1,15 +1,24 @@
 import { invalidField } from '../../../domain/errors.ts';
+import { type CallTally, type Latency, latencyBuckets, noLatency, timedCalls } from '../../../domain/latency.ts';
 import { serviceTarget } from '../allowed-commands.ts';
 import { apiLimits } from '../../../domain/limits/api-limits.ts';
-import { checkBytesMax, checkedNamespace, checkRange, checkService } from '../../../domain/limits/field-checks.ts';
+import {
+  checkBytesMax,
+  checkedNamespace,
+  checkPresent,
+  checkRange,
+  checkService,
+} from '../../../domain/limits/field-checks.ts';
 import { callHistoryLimits } from './call-history.ts';
-import type { GetCallStatsRequest, GetMapRequest, ReportCallsRequest } from './map-types.ts';
+import type { GetCallStatsRequest, GetMapRequest, InstanceTally, ReportCallsRequest } from './map-types.ts';
 import { tables } from '../decoding/request-tables.ts';
 import { decodeRequest } from '../decoding/strict-decoder.ts';
 
 // Parses service map requests. For any input, these throw only INVALID_FIELD or MALFORMED_MESSAGE.
 
 const { stepMs, windowMsMax } = callHistoryLimits;
+/** The id of an instance in another cluster begins with the cluster's name and a slash. */
+const reportedIdBytesMax = apiLimits.hostLabelBytesMax + 1 + apiLimits.idBytesMax;
 
 export function parseGetMap(bytes: Uint8Array): GetMapRequest {
   return checkedQuery(decodeRequest(tables.GetMapRequest, bytes).values);
@@ -35,14 +44,47 @@ export function parseReportCalls(bytes: Uint8Array): ReportCallsRequest {
   checkRange('interval_ms', values.interval_ms, 1, Number.MAX_SAFE_INTEGER);
   const seen = new Set<string>();
   const digests = values.digests.map(({ values: digest }, i) => {
-    const { calls, errors, slowest_us: slowestUs, total_us: totalUs, version } = digest;
+    const { slowest_us: slowestUs, total_us: totalUs, version } = digest;
     const target = nameOf(`digests[${i}].`, digest);
     checkBytesMax(`digests[${i}].version`, version, apiLimits.versionBytesMax);
     const key = `${target} ${version}`;
     if (seen.has(key)) throw invalidField(`digests[${i}].service`, 'appears twice with one version; add up its calls');
     seen.add(key);
-    checkRange(`digests[${i}].errors`, errors, 0, calls);
-    return { target, version, calls, errors, totalUs, slowestUs };
+    const instances: InstanceTally[] = [];
+    return { target, version, totalUs, slowestUs, instances, ...checkedTally(`digests[${i}]`, digest) };
   });
+  const unassigned = digests.map(({ calls, errors, instances }) => ({ calls, errors, instances }));
+  for (const [i, { values: instance }] of values.instances.entries()) {
+    const path = `instances[${i}]`;
+    const rest = unassigned[instance.digest];
+    if (rest === undefined) throw invalidField(`${path}.digest`, `is ${instance.digest}, must be an index of digests`);
+    checkPresent(`${path}.id`, instance.id);
+    checkBytesMax(`${path}.id`, instance.id, reportedIdBytesMax);
+    checkRange(`${path}.calls`, instance.calls, 1, 2 ** 32 - 1);
+    for (const name of ['calls', 'errors'] as const) {
+      rest[name] -= instance[name];
+      if (rest[name] < 0)
+        throw invalidField(`${path}.${name}`, `gives the instances more ${name} than their digest has`);
+    }
+    rest.instances.push({ id: instance.id, ...checkedTally(path, instance) });
+  }
   return { name: values.service === '' ? '' : nameOf('', values), intervalMs: values.interval_ms, digests };
+}
+
+function checkedTally(
+  path: string,
+  sent: Omit<CallTally, 'latency'> & { readonly latency: { readonly values: Latency } | undefined },
+): CallTally {
+  const { calls, errors } = sent;
+  const latency = sent.latency?.values ?? noLatency;
+  checkRange(`${path}.errors`, errors, 0, calls);
+  checkRange(`${path}.latency.first`, latency.first, 0, latencyBuckets - Math.max(1, latency.counts.length));
+  const timed = timedCalls(latency);
+  if (timed > calls - errors) {
+    throw invalidField(
+      `${path}.latency.counts`,
+      `add up to ${timed}, but only ${calls - errors} calls were successful`,
+    );
+  }
+  return { calls, errors, latency };
 }

@@ -25,9 +25,16 @@ import { needFeature } from '../caught-up.ts';
 import { type Freshness, readHeader, untilFresh, writeHeader } from '../fresh-state.ts';
 import { serveWatcherRequests, listWatchers } from './list-watchers.ts';
 import type { LocalCallers } from './local-callers.ts';
-import type { GetCallStatsRequest, GetMapResponse, GetMapRequest, ReportCallsRequest } from './map-types.ts';
+import type {
+  GetCallStatsRequest,
+  GetMapResponse,
+  GetMapRequest,
+  ReportCallsRequest,
+  VersionTally,
+} from './map-types.ts';
 import { changePolicy, readPolicies } from './policies.ts';
 import { type NoteLookup, RecentCallers } from './recent-callers.ts';
+import { RecentCalls } from './recent-calls.ts';
 import { activeFallbacks, fallbackReport } from './fallback-reports.ts';
 import { assertKnown } from '../registry/remote-watches.ts';
 import { FollowHub, type FollowHubOptions } from '../follow/follow-hub.ts';
@@ -81,6 +88,7 @@ export class TrafficApi {
   readonly follows: FollowHub;
   readonly outages: ServiceOutages;
   readonly inventory: Inventory;
+  readonly recentCalls: RecentCalls;
   readonly #options: TrafficApiOptions;
   readonly #watchers: WatcherSource[];
   readonly #map: CallMap;
@@ -99,6 +107,7 @@ export class TrafficApi {
     options.callers.addFollowers(() => this.follows.followers());
     this.#map = new CallMap(replica, options.callers, options.clock);
     this.#stats = new CallStats(replica, options.callers.history);
+    this.recentCalls = new RecentCalls(replica, options.callers.window);
     this.inventory = new Inventory(options);
     this.#recent = new RecentCallers(replica, options.clock);
     this.noteLookup = this.#recent.note;
@@ -275,10 +284,21 @@ export class TrafficApi {
       await needFeature(replica, 'window_ms', 'call-history');
       const name = request.service === '' ? '' : serviceTarget(request);
       const sees = (target: string): boolean => access.sees(caller, target);
-      const found = await this.#statsReads.run('read', caller, () =>
-        this.#stats.versions(name, request.windowMs, sees),
+      const [found, recent] = await this.#statsReads.run('read', caller, () =>
+        Promise.all([
+          this.#stats.versions(name, request.windowMs, sees),
+          name === '' ? undefined : this.recentCalls.ofService(name),
+        ]),
       );
-      return { header: readHeader(replica, 'stale'), ...found };
+      return { header: readHeader(replica, 'stale'), recent, ...found };
+    });
+  }
+
+  /** The last minute of each version that the caller may read. */
+  recentVersions(caller: Caller): Promise<readonly VersionTally[]> {
+    return this.#read('GetCallStats', noService, stale, caller, async () => {
+      const versions = await this.#statsReads.run('read', caller, () => this.recentCalls.ofAllVersions());
+      return versions?.filter(({ target }) => this.#options.access.sees(caller, target)) ?? [];
     });
   }
 

@@ -1,0 +1,80 @@
+import type { RequestOf } from '../calls/answers.ts';
+import { clientLimits } from '../limits.ts';
+import { CallCounter, type MeteredCalls } from './call-meter.ts';
+
+/** @internal */
+export interface MeteredService {
+  readonly name: { readonly namespace: string; readonly service: string };
+  readonly versions: MeteredCalls;
+}
+
+type Digests = Pick<RequestOf<'reportCalls'>, 'digests' | 'instances'>;
+
+/** The calls of one digest. */
+interface Group {
+  readonly name: MeteredService['name'] & { readonly version?: string };
+  readonly counters: readonly (readonly [id: string, counter: CallCounter])[];
+}
+
+const { reportedInstancesMax, watchesMax } = clientLimits;
+
+/**
+ * The digests of a report, within a member's limits.
+ * @internal
+ */
+export function detailedDigests(services: readonly MeteredService[]): Digests {
+  const versions = services.flatMap(byVersion);
+  const groups = versions.length <= watchesMax ? versions : byService(services);
+  const totals = groups.map((group) => ({ total: totalOf(group), ...group }));
+  const called = totals.flatMap(({ counters, total }, digest) =>
+    counters
+      .filter(([id]) => id !== '')
+      .map(([id, counter]) => ({ digest, id, counter, slowness: counter.meanUs / (total.meanUs || 1) })),
+  );
+  if (called.length > reportedInstancesMax) {
+    called.sort((a, b) => b.counter.errors - a.counter.errors || b.slowness - a.slowness);
+  }
+  return {
+    digests: totals.map(({ name, total }) => ({ latency: bucketsOf(total), ...name, ...countsOf(total) })),
+    instances: called.slice(0, reportedInstancesMax).map(({ counter, digest, id }) => {
+      return { digest, id, calls: counter.calls, errors: counter.errors, latency: bucketsOf(counter) };
+    }),
+  };
+}
+
+/**
+ * One digest for each service, which members of every release accept.
+ * @internal
+ */
+export function totalDigests(services: readonly MeteredService[]): Digests {
+  return { digests: byService(services).map((group) => ({ ...group.name, ...countsOf(totalOf(group)) })) };
+}
+
+/** Never empty, so that a service without calls stays on the map. */
+function byVersion({ name, versions }: MeteredService): Group[] {
+  if (versions.size === 0) return [{ name, counters: [] }];
+  return Array.from(versions, ([version, ids]) => ({
+    name: version ? { version, ...name } : name,
+    counters: [...ids],
+  }));
+}
+
+function byService(services: readonly MeteredService[]): Group[] {
+  return services
+    .slice(-watchesMax)
+    .map((each) => ({ name: each.name, counters: byVersion(each).flatMap(({ counters }) => counters) }));
+}
+
+function totalOf({ counters }: Group): CallCounter {
+  const total = new CallCounter();
+  for (const [, counter] of counters) total.add(counter);
+  return total;
+}
+
+function countsOf({ calls, errors, slowestUs, totalUs }: CallCounter) {
+  return { calls, errors, totalUs, slowestUs };
+}
+
+function bucketsOf({ latency: { counts, first } }: CallCounter) {
+  return counts.length === 0 ? null : { first, counts: [...counts] };
+}

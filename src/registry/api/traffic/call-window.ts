@@ -1,0 +1,192 @@
+import type { Clock } from '../../../base/clock.ts';
+import { type CallTally, latencyBuckets, latencyOf, noLatency, percentileUs } from '../../../domain/latency.ts';
+import type { Holding, Quotas, SharedQuota } from '../../../domain/limits/shared-quota.ts';
+import type { CallDigest, InstanceTally, VersionTallies } from './map-types.ts';
+import { prominence } from './prominent-calls.ts';
+
+/** A version or an instance takes about 2 KiB. */
+export const callWindowLimits = {
+  stepMs: 20_000,
+  /** The last step has only begun, so the window is 40 to 60 s long. */
+  steps: 3,
+  versionsMax: 5_000,
+  instancesMax: 12_000,
+  /** A reserve beyond `instancesMax`, for instances that fail or are slow. */
+  outliersMax: 1_000,
+} as const;
+
+const { stepMs, steps } = callWindowLimits;
+/** A step has the latency buckets, then the calls and the errors. */
+const callsAt = latencyBuckets;
+const errorsAt = callsAt + 1;
+const width = errorsAt + 1;
+
+interface Series {
+  /** A ring of steps. Its size is fixed, so a count of series limits the memory. */
+  readonly ring: Uint32Array;
+  readonly holding: Holding;
+}
+
+interface VersionSeries extends Series {
+  readonly target: string;
+  readonly version: string;
+  readonly instances: Map<string, Series & { readonly isOutlier: boolean }>;
+  /** When a limit last cost it the calls of an instance. */
+  droppedStep: number;
+}
+
+/** The calls to each version and instance that this member's clients have reported in the last minute. */
+export class CallWindow {
+  readonly #clock: Clock;
+  /** Aligns the steps of members whose wall clocks agree. */
+  readonly #offsetMs: number;
+  readonly #quotas: Readonly<Record<'instances' | 'outliers' | 'versions', SharedQuota>>;
+  readonly #versions = new Map<string, VersionSeries>();
+  #step = 0;
+  /** When a limit last cost the calls of a version. */
+  #droppedStep = Number.NEGATIVE_INFINITY;
+
+  constructor(clock: Clock, quotas: Quotas) {
+    this.#clock = clock;
+    this.#offsetMs = clock.wallMs() - clock.monotonicMs();
+    this.#quotas = {
+      versions: quotas.create('call_versions', callWindowLimits.versionsMax),
+      instances: quotas.create('call_instances', callWindowLimits.instancesMax),
+      outliers: quotas.create('call_outliers', callWindowLimits.outliersMax),
+    };
+  }
+
+  /** Records one report in the step of its arrival. */
+  add(digests: readonly CallDigest[], quotaKey: string): void {
+    this.#advance();
+    // A rejection scans all users of the quota, so a report causes only one.
+    const full = new Set<SharedQuota>();
+    const acquire: Acquire = (quota, onEvicted) => {
+      const holding = full.has(quota) ? undefined : quota.acquire(quotaKey, onEvicted);
+      if (holding === undefined) full.add(quota);
+      return holding;
+    };
+    for (const { calls, errors, instances = [], latency = noLatency, target, version } of digests) {
+      const series = calls === 0 ? undefined : this.#version(target, version, acquire);
+      if (series === undefined) continue;
+      record(series, this.#step, { calls, errors, latency });
+      let usualUs: number | undefined;
+      const standsOut = (tally: CallTally): boolean => prominence(tally, (usualUs ??= medianOf(series))) >= 1;
+      for (const tally of instances) {
+        const own = series.instances.get(tally.id) ?? this.#createInstance(series, tally, standsOut, acquire);
+        if (own !== undefined) record(own, this.#step, tally);
+      }
+    }
+  }
+
+  /** @param name `namespace/service`; '': all. */
+  read(name: string, withInstances: boolean): VersionTallies {
+    this.#advance();
+    const found = [...this.#versions.values()].filter(({ target }) => name === '' || target === name);
+    const isRecent = (step: number): boolean => this.#step - step < steps;
+    return {
+      versions: found.map((series) => ({
+        target: series.target,
+        version: series.version,
+        instances: withInstances ? Array.from(series.instances, ([id, own]) => ({ id, ...tallyOf(own) })) : [],
+        ...tallyOf(series),
+      })),
+      truncated: isRecent(this.#droppedStep) || (withInstances && found.some((each) => isRecent(each.droppedStep))),
+    };
+  }
+
+  #version(target: string, version: string, acquire: Acquire): VersionSeries | undefined {
+    const key = `${target} ${version}`;
+    const known = this.#versions.get(key);
+    if (known !== undefined) return known;
+    const drop = (): undefined => {
+      this.#forget(key);
+      this.#droppedStep = this.#step;
+    };
+    const holding = acquire(this.#quotas.versions, drop);
+    if (holding === undefined) return drop();
+    const ring = new Uint32Array(steps * width);
+    const series = { ring, holding, target, version, instances: new Map(), droppedStep: Number.NEGATIVE_INFINITY };
+    this.#versions.set(key, series);
+    return series;
+  }
+
+  #createInstance(
+    of: VersionSeries,
+    tally: InstanceTally,
+    standsOut: (tally: CallTally) => boolean,
+    acquire: Acquire,
+  ): Series | undefined {
+    const { id } = tally;
+    const drop = (): undefined => {
+      of.instances.delete(id);
+      of.droppedStep = this.#step;
+    };
+    const ordinary = acquire(this.#quotas.instances, drop);
+    const holding = ordinary ?? (standsOut(tally) ? acquire(this.#quotas.outliers, drop) : undefined);
+    if (holding === undefined) return drop();
+    const series = { ring: new Uint32Array(steps * width), holding, isOutlier: ordinary === undefined };
+    of.instances.set(id, series);
+    return series;
+  }
+
+  /** Clears the steps that have left the window, and frees series without calls and outliers that have recovered. */
+  #advance(): void {
+    const now = Math.floor((this.#clock.monotonicMs() + this.#offsetMs) / stepMs);
+    if (now <= this.#step) return;
+    const from = Math.max(this.#step, now - steps) + 1;
+    this.#step = now;
+    for (const [key, series] of this.#versions) {
+      clear(series, from, now);
+      for (const [id, own] of series.instances) {
+        clear(own, from, now);
+        const hasCalls = sumAt(own, callsAt) > 0;
+        if (hasCalls && (!own.isOutlier || prominence(tallyOf(own), medianOf(series)) >= 1)) continue;
+        if (hasCalls) series.droppedStep = now;
+        own.holding.release();
+        series.instances.delete(id);
+      }
+      if (sumAt(series, callsAt) === 0) this.#forget(key);
+    }
+  }
+
+  #forget(key: string): void {
+    const series = this.#versions.get(key);
+    if (series === undefined) return;
+    for (const { holding } of [series, ...series.instances.values()]) holding.release();
+    this.#versions.delete(key);
+  }
+}
+
+type Acquire = (quota: SharedQuota, onEvicted: () => void) => Holding | undefined;
+
+/** Ignores what would overflow a step. No other count exceeds the calls, so all sums stay consistent and safe. */
+function record({ ring }: Series, step: number, { calls, errors, latency }: CallTally): void {
+  const start = (step % steps) * width;
+  if ((ring[start + callsAt] ?? 0) + calls >= 2 ** 32) return;
+  const add = (at: number, count: number): void => {
+    ring[start + at] = (ring[start + at] ?? 0) + count;
+  };
+  add(callsAt, calls);
+  add(errorsAt, errors);
+  latency.counts.forEach((count, i) => add(latency.first + i, count));
+}
+
+function clear({ ring }: Series, from: number, to: number): void {
+  for (let step = from; step <= to; step++) ring.fill(0, (step % steps) * width, ((step % steps) + 1) * width);
+}
+
+function sumAt({ ring }: Series, at: number): number {
+  let sum = 0;
+  for (let i = at; i < ring.length; i += width) sum += ring[i] ?? 0;
+  return sum;
+}
+
+function tallyOf(series: Series): CallTally {
+  const latency = latencyOf((bucket) => sumAt(series, bucket));
+  return { calls: sumAt(series, callsAt), errors: sumAt(series, errorsAt), latency };
+}
+
+function medianOf(series: Series): number | undefined {
+  return percentileUs(tallyOf(series).latency, 50);
+}

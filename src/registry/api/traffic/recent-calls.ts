@@ -1,0 +1,136 @@
+import { peerMessage } from '../../../base/encoding/peer-message.ts';
+import type { Replica } from '../../../core/replica/types.ts';
+import { levelAllows } from '../../../domain/feature-levels.ts';
+import {
+  type CallTally,
+  latencyBuckets,
+  mergeTallies,
+  noLatency,
+  noTally,
+  percentileUs,
+  timedCalls,
+} from '../../../domain/latency.ts';
+import * as wire from '../../../gen/peer-queries.ts';
+import type { RecentFigures, RecentStats } from '../../../gen/responses.ts';
+import { type CallWindow, callWindowLimits } from './call-window.ts';
+import type { InstanceTally, VersionTallies, VersionTally } from './map-types.ts';
+import { fitting } from './prominent-calls.ts';
+import { type PeerQuery, requestAll } from './request-all.ts';
+
+export interface ServiceTally extends CallTally {
+  /** Those with the most errors and calls first. */
+  readonly versions: readonly VersionTally[];
+}
+
+export interface ClusterCalls {
+  /** By `namespace/service`. Only services with calls. */
+  readonly services: ReadonlyMap<string, ServiceTally>;
+  readonly silentMembers: readonly string[];
+  /** A member has left out instances or versions. */
+  readonly truncated: boolean;
+}
+
+/** Of the response about one service. */
+export const recentStatsLimits = { versionsMax: 100, instancesMax: 1_000 } as const;
+
+const { versionsMax } = callWindowLimits;
+const instancesMax = callWindowLimits.instancesMax + callWindowLimits.outliersMax;
+const max = { versions: versionsMax, instances: instancesMax, counts: latencyBuckets };
+
+export const recentCallsMessages: PeerQuery<wire.RecentCallsRequest, wire.RecentCallsResponse> = {
+  query: peerMessage('recent calls request', {
+    write: wire.writeRecentCallsRequest,
+    read: wire.readRecentCallsRequest,
+  }),
+  response: peerMessage('recent calls', {
+    write: wire.writeRecentCallsResponse,
+    read: (reader) => wire.readRecentCallsResponse(reader, max),
+  }),
+};
+
+/**
+ * Merges the calls of the last minute from all members. It checks no permissions. Its results are undefined until the
+ * cluster's feature level allows the query.
+ */
+export class RecentCalls {
+  readonly #replica: Replica;
+
+  constructor(replica: Replica, window: Pick<CallWindow, 'read'>) {
+    this.#replica = replica;
+    replica.onQuery('recent-calls', async (_from, bytes) => {
+      const query = recentCallsMessages.query.decode(bytes);
+      return recentCallsMessages.response.encode(fitting(window.read(query.name, query.instancesMax > 0), query));
+    });
+  }
+
+  /** Every service, with its versions and their instances. */
+  async ofAllServices(): Promise<ClusterCalls | undefined> {
+    const found = await this.#read({ name: '', versionsMax, instancesMax });
+    if (found === undefined) return undefined;
+    const services = new Map<string, CallTally & { readonly versions: VersionTally[] }>();
+    for (const version of found.versions) {
+      const known = services.get(version.target);
+      const versions = known?.versions ?? [];
+      versions.push(version);
+      services.set(version.target, { versions, ...mergeTallies(known ?? noTally, version) });
+    }
+    return { services, silentMembers: found.silentMembers, truncated: found.truncated };
+  }
+
+  /** The versions of every service, without instances. */
+  async ofAllVersions(): Promise<readonly VersionTally[] | undefined> {
+    return (await this.#read({ name: '', versionsMax, instancesMax: 0 }))?.versions;
+  }
+
+  /** @param name `namespace/service`. */
+  async ofService(name: string): Promise<RecentStats | undefined> {
+    const found = await this.#read({ name, ...recentStatsLimits });
+    if (found === undefined) return undefined;
+    const { silentMembers, truncated, versions } = found;
+    const total = figuresOf('', '', versions.reduce(mergeTallies, noTally));
+    const instances = versions
+      .flatMap((of) => of.instances.map((each) => figuresOf(of.version, each.id, each)))
+      .sort((a, b) => Number(a.id > b.id) - Number(a.id < b.id));
+    const attributed = instances.reduce((sum, { calls }) => sum + calls, 0);
+    return {
+      total,
+      versions: versions.map((each) => figuresOf(each.version, '', each)),
+      instances,
+      unattributedCalls: Math.max(0, total.calls - attributed),
+      truncated,
+      silentMembers,
+    };
+  }
+
+  async #read(query: wire.RecentCallsRequest): Promise<(VersionTallies & { silentMembers: string[] }) | undefined> {
+    if (!levelAllows(this.#replica.state.featureLevel, 'recent-calls')) return undefined;
+    const responses = await requestAll(this.#replica, 'recent-calls', recentCallsMessages, query);
+    const versions = merged(responses.flatMap(({ response }) => response?.versions ?? []));
+    return {
+      silentMembers: responses.filter(({ response }) => response === undefined).map(({ member }) => member),
+      ...fitting({ versions, truncated: responses.some(({ response }) => response?.truncated) }, query),
+    };
+  }
+}
+
+function merged(rows: readonly wire.PeerVersionCalls[]): VersionTally[] {
+  const versions = new Map<string, Omit<VersionTally, 'instances'> & { readonly byId: Map<string, InstanceTally> }>();
+  for (const row of rows) {
+    const { instances, target, version } = row;
+    const key = `${target} ${version}`;
+    const known = versions.get(key);
+    const byId = known?.byId ?? new Map<string, InstanceTally>();
+    for (const each of instances) byId.set(each.id, { id: each.id, ...added(byId.get(each.id), each) });
+    versions.set(key, { target, version, byId, ...added(known, row) });
+  }
+  return Array.from(versions.values(), ({ byId, ...rest }) => ({ instances: [...byId.values()], ...rest }));
+}
+
+function added(known: CallTally | undefined, more: Omit<wire.PeerInstanceCalls, 'id'>): CallTally {
+  return mergeTallies(known ?? noTally, { calls: more.calls, errors: more.errors, latency: more.latency ?? noLatency });
+}
+
+function figuresOf(version: string, id: string, { calls, errors, latency }: CallTally): RecentFigures {
+  const [medianUs = 0, p99Us = 0] = [percentileUs(latency, 50), percentileUs(latency, 99)];
+  return { version, id, calls, errors, timedCalls: timedCalls(latency), medianUs, p99Us };
+}

@@ -1,0 +1,42 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import * as grpc from '@grpc/grpc-js';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { RollcallClient } from '../../../src/client/client.ts';
+import { register } from '../../../src/client/grpc.ts';
+import { Greeter, GreeterClient } from '../client/greeters.ts';
+import { startGateway } from '../gateway/whole-gateway.ts';
+
+it('fetch, gRPC channels and the gateway report their instances with latency', async () => {
+  const { registry, stop, url } = await startGateway({ anonymous: true, services: { proxied: {} } });
+  const client = new RollcallClient({ servers: registry });
+  const web = createServer((_request, response) => response.end());
+  await once(web.listen(0, '127.0.0.1'), 'listening');
+  const greeter = await Greeter.start('greeter', {});
+  register(grpc, client);
+  const channel = new GreeterClient('rollcall:///greeter', {});
+  onTestFinished(() => (channel.close(), client.close(), greeter.kill(), web.close().closeAllConnections(), stop()));
+  const http = { protocol: 'http', port: (web.address() as AddressInfo).port };
+  const services = { fetched: http, proxied: http, greeter: { protocol: 'grpc', port: greeter.port } };
+  for (const [service, endpoint] of Object.entries(services)) {
+    const endpoints = [{ name: 'main', address: '127.0.0.1', ...endpoint }];
+    await client.register({
+      instance: { service, id: `${service}-1`, version: 'v1', endpoints },
+      lifetime: { persistent: true },
+    });
+  }
+  await vi.waitFor(
+    async () => {
+      await (await client.fetch('fetched', '/')).text();
+      await (await fetch(`${url}/proxied/`)).text();
+      await channel.hello();
+      for (const service of Object.keys(services)) {
+        const { recent } = await client.callStats({ service });
+        expect(recent?.instances).toMatchObject([{ id: `${service}-1`, version: 'v1' }]);
+        expect(recent?.instances[0]?.medianUs).toBeGreaterThan(0);
+      }
+    },
+    { timeout: 25_000, interval: 200 },
+  );
+});
